@@ -1,7 +1,7 @@
 /** Repeats a measurement with the registry in SQLite and in etcd. */
 import type { Report, Row } from "./report.ts";
-import { progress, type Run } from "./run.ts";
-import { type Etcd, etcdVersion, startEtcd } from "./servers/etcd.ts";
+import { printProgress, type Run } from "./run.ts";
+import { type Etcd, findEtcdVersion, startEtcd } from "./servers/etcd.ts";
 
 /**
  * Runs `measure` once with each store, and reports the rows of both.
@@ -12,13 +12,13 @@ export async function withBothStores(
   subject: string,
   measure: (run: Run, name: string, etcd?: Etcd) => AsyncIterable<Row>,
 ): Promise<Report> {
-  const hasEtcd = etcdVersion() !== undefined;
+  const hasEtcd = findEtcdVersion() !== undefined;
   const tables = [];
   for (const store of hasEtcd ? ["sqlite", "etcd"] : ["sqlite"]) {
     const name = `${subject}-${store}`;
     const rows: Row[] = [];
     for await (const row of measure(run, name, store === "etcd" ? await startEtcd(run, name) : undefined)) {
-      progress(`  ${name}: ${JSON.stringify(row)}`);
+      printProgress(`  ${name}: ${JSON.stringify(row)}`);
       rows.push(row);
     }
     tables.push({ title: `growth of ${subject}, --store ${store}`, rows });

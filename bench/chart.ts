@@ -1,6 +1,6 @@
 /** Draws a subject's comparisons as an SVG chart of ratios, which follows the reader's light or dark theme. */
 import { html } from "hono/html";
-import { type Comparison, formatNumber, ratioOf } from "./report.ts";
+import { type Comparison, computeRatio, formatNumber } from "./report.ts";
 
 const WIDTH = 760;
 const MARGIN = 16;
@@ -34,11 +34,11 @@ interface Bar {
  * Draws one bar for each competitor in each comparison, whether or not quorate is ahead.
  * @param conditions One line that says when and how the figures were measured.
  */
-export function chartOf(heading: string, conditions: string, comparisons: readonly Comparison[]): string {
-  const bars = comparisons.flatMap(barsOf);
+export function drawChart(heading: string, conditions: string, comparisons: readonly Comparison[]): string {
+  const bars = comparisons.flatMap(toBars);
   const height = HEAD_HEIGHT + bars.length * ROW_HEIGHT + MARGIN / 2;
   const ticks = AXIS.ticks.map((ratio) => {
-    const x = xOf(ratio);
+    const x = ratioToX(ratio);
     const label = ratio < 1 ? `1/${1 / ratio}` : `${ratio}x`;
     return html`<line class="${ratio === 1 ? "even" : ""}" x1="${x}" x2="${x}" y1="${HEAD_HEIGHT - 4}" y2="${height - 8}"/>
 <text class="note" x="${x}" y="${HEAD_HEIGHT - 10}" text-anchor="middle">${label}</text>
@@ -57,19 +57,20 @@ ${ticks}${bars.map(drawBar)}</svg>
   return String(svg);
 }
 
-function barsOf({ title, unit, better, lines: [ours, ...others] }: Comparison): Bar[] {
+function toBars({ title, unit, better, lines: [ours, ...others] }: Comparison): Bar[] {
   if (ours === undefined) return [];
-  const figure = (value: number): string => `${formatNumber(value)}${unit.startsWith("/") ? "" : " "}${unit}`;
+  const formatFigure = (value: number): string =>
+    `${formatNumber(value)}${unit.startsWith("/") ? "" : " "}${unit}`;
   return others.map(({ server, sample }) => ({
     title,
-    figures: `${figure(ours.sample.median)} against ${figure(sample.median)} of ${server}`,
-    ratio: ratioOf(ours.sample.median, sample.median, better),
+    figures: `${formatFigure(ours.sample.median)} against ${formatFigure(sample.median)} of ${server}`,
+    ratio: computeRatio(ours.sample.median, sample.median, better),
   }));
 }
 
 function drawBar({ title, figures, ratio }: Bar, row: number) {
   const y = HEAD_HEIGHT + row * ROW_HEIGHT;
-  const end = xOf(ratio);
+  const end = ratioToX(ratio);
   const isAhead = ratio >= 1;
   const label = Number.isFinite(ratio) ? `${ratio.toFixed(ratio < 10 ? 2 : 0)}x` : "";
   const labelX = isAhead ? end + 6 : AXIS.center + 6;
@@ -81,7 +82,7 @@ function drawBar({ title, figures, ratio }: Bar, row: number) {
 }
 
 /** A ratio beyond the axis is drawn at its end. Two zeros, such as no elections on either side, are even. */
-function xOf(ratio: number): number {
+function ratioToX(ratio: number): number {
   const offset = Math.log2(ratio) * AXIS.stepWidth || 0;
   return Math.round(AXIS.center + Math.max(-BAR_WIDTH_MAX, Math.min(offset, BAR_WIDTH_MAX)));
 }

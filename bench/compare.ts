@@ -1,7 +1,7 @@
 /** Builds a comparison between kinds of nodes. */
 import { must } from "#lib/assert.ts";
 import type { Better, Comparison } from "./report.ts";
-import { type Measured, sampleOf } from "./rounds.ts";
+import { type Measured, summarizeRounds } from "./rounds.ts";
 import type { NodeKind } from "./servers/nodes.ts";
 
 /**
@@ -23,7 +23,7 @@ export function compare(
     better,
     lines: kinds.map(({ name }, at) => ({
       server: name,
-      sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
+      sample: summarizeRounds(must(rounds[at], () => `no rounds of ${name}`)),
       ...(at === 0 || aim === undefined ? {} : { aim }),
     })),
   };

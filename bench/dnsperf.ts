@@ -1,6 +1,6 @@
 /** Generates DNS load over UDP with one dnsperf thread. */
 import { EnvironmentError } from "#lib/errors.ts";
-import { cpuSeconds, type Processes } from "./processes.ts";
+import { type Processes, readCpuSeconds } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 
 /** The number of source ports and of outstanding queries. */
@@ -17,7 +17,7 @@ export interface DnsLoad {
  * Measures answers per second and the CPU time that `pids` spend per answer.
  * @throws EnvironmentError if an answer is not NOERROR, or if more than 0.1 % of the queries are lost.
  */
-export async function dnsperf(
+export async function runDnsperf(
   processes: Processes,
   load: DnsLoad,
   pids: readonly number[],
@@ -31,10 +31,10 @@ export async function dnsperf(
     "-c": String(CLIENTS),
     "-q": String(OUTSTANDING),
   };
-  const before = cpuSeconds(pids);
+  const before = readCpuSeconds(pids);
   // Use EDNS, as etcd 3.4 and resolvers do.
   const output = await processes.run("load", "dnsperf", ["-e", ...Object.entries(flags).flat()]);
-  const used = cpuSeconds(pids) - before;
+  const used = readCpuSeconds(pids) - before;
   const completed = Number(/Queries completed:\s*(\d+)/.exec(output)?.[1]);
   const lost = Number(/Queries lost:\s*(\d+)/.exec(output)?.[1]);
   const rate = Number(/Queries per second:\s*([\d.]+)/.exec(output)?.[1]);

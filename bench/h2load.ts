@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
-import { cpuSeconds, type Processes } from "./processes.ts";
+import { type Processes, readCpuSeconds } from "./processes.ts";
 import type { Measured } from "./rounds.ts";
 
 export interface GrpcLoad {
@@ -24,10 +24,10 @@ const EMPTY_MESSAGE = Buffer.alloc(5);
  * Calls one gRPC method with an empty message. Measures responses per second and the CPU time that `pid` spends per response.
  * @throws EnvironmentError if any call fails.
  */
-export async function h2load(processes: Processes, load: GrpcLoad, pid: number): Promise<Measured> {
+export async function runH2load(processes: Processes, load: GrpcLoad, pid: number): Promise<Measured> {
   const body = join(load.folder, "empty-message");
   writeFileSync(body, EMPTY_MESSAGE);
-  const before = cpuSeconds([pid]);
+  const before = readCpuSeconds([pid]);
   const output = await processes.run("load", "h2load", [
     `-c${load.connections}`,
     `-m${load.streams}`,
@@ -41,8 +41,8 @@ export async function h2load(processes: Processes, load: GrpcLoad, pid: number):
     body,
     load.url,
   ]);
-  const used = cpuSeconds([pid]) - before;
-  const rate = rateIn(output);
+  const used = readCpuSeconds([pid]) - before;
+  const rate = parseRate(output);
   const [, failed, errored, timedOut] = / (\d+) failed, (\d+) errored, (\d+) timeout/.exec(output) ?? [];
   if (!(rate > 0) || failed !== "0" || errored !== "0" || timedOut !== "0") {
     throw new EnvironmentError("benchmark_failed", `${load.url}: h2load printed\n${output}`);
@@ -59,9 +59,9 @@ export async function getRepeatedly(processes: Processes, url: string, count: nu
   const output = await processes.run("load", "h2load", ["--h1", "-c100", `-n${count}`, url]);
   if (!output.includes(` ${count} succeeded`))
     throw new EnvironmentError("benchmark_failed", `${url}: h2load printed\n${output}`);
-  return rateIn(output);
+  return parseRate(output);
 }
 
-function rateIn(output: string): number {
+function parseRate(output: string): number {
   return Number(/finished in [^,]+, ([\d.]+) req\/s/.exec(output)?.[1]);
 }

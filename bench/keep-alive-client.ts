@@ -1,7 +1,7 @@
 /** A client of the discovery protocol that costs less CPU than `fetch`. */
 import { Agent, request } from "node:http";
 import { EnvironmentError } from "#lib/errors.ts";
-import { MEMBERS, memberId } from "./zone.ts";
+import { computeMemberId, MEMBERS } from "./zone.ts";
 
 export interface V2Response {
   readonly status: number;
@@ -32,7 +32,7 @@ export class KeepAliveClient {
   }
 
   /** Returns the discovery URL of a new token. */
-  async newToken(serviceUrl: string): Promise<string> {
+  async createToken(serviceUrl: string): Promise<string> {
     return (await this.send("GET", `${serviceUrl}/new?size=${MEMBERS}`)).text;
   }
 
@@ -43,7 +43,7 @@ export class KeepAliveClient {
   register(discoveryUrl: string, member: number, serviceUrl = discoveryUrl): Promise<V2Response> {
     const peerUrl = `http://10.0.0.${10 + member}:2380`;
     const body = new URLSearchParams({ value: `infra${member}=${peerUrl}` }).toString();
-    const url = `${via(serviceUrl, discoveryUrl)}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`;
+    const url = `${toFrontEndUrl(serviceUrl, discoveryUrl)}/${computeMemberId(peerUrl, discoveryUrl)}?prevExist=false`;
     return this.send("PUT", url, body);
   }
 
@@ -53,12 +53,12 @@ export class KeepAliveClient {
 }
 
 /** Returns a token's URL at another front end. */
-export function via(serviceUrl: string, discoveryUrl: string): string {
+export function toFrontEndUrl(serviceUrl: string, discoveryUrl: string): string {
   return new URL(new URL(discoveryUrl).pathname, serviceUrl).href;
 }
 
 /** Does `count` jobs over 100 connections, and returns their results in order. */
-export async function inParallel<T>(
+export async function runInParallel<T>(
   count: number,
   job: (client: KeepAliveClient, at: number) => Promise<T>,
 ): Promise<T[]> {

@@ -2,8 +2,8 @@
 import { closeSync, fdatasyncSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { arch, availableParallelism, cpus, loadavg, platform, release, totalmem } from "node:os";
 import { join } from "node:path";
-import { outputOf } from "./processes.ts";
-import { medianOf, quantileOf } from "./rounds.ts";
+import { captureOutput } from "./processes.ts";
+import { computeMedian, computeQuantile } from "./rounds.ts";
 
 const SYNC_COUNT = 200;
 const SYNC_BYTES = 4096;
@@ -29,17 +29,17 @@ export function describeMachine(dataFolder: string): Machine {
     cores: availableParallelism(),
     memoryGib: Math.round(totalmem() / 2 ** 30),
     system: `${platform()} ${release()} ${arch()}`,
-    filesystem: filesystemOf(dataFolder),
-    syncMs: syncLatency(dataFolder),
+    filesystem: findFilesystem(dataFolder),
+    syncMs: measureSyncLatency(dataFolder),
     loadBefore: loadavg()[0] ?? 0,
     node: process.version,
-    commit: outputOf("git", ["-C", import.meta.dirname, "describe", "--always", "--dirty"]),
+    commit: captureOutput("git", ["-C", import.meta.dirname, "describe", "--always", "--dirty"]),
     date: new Date().toISOString(),
   };
 }
 
 /** Returns the file system type of the longest mount point that contains the folder. */
-function filesystemOf(folder: string): string {
+function findFilesystem(folder: string): string {
   let best: readonly string[] = [];
   for (const line of readFileSync("/proc/mounts", "utf8").split("\n")) {
     const fields = line.split(" ");
@@ -50,7 +50,7 @@ function filesystemOf(folder: string): string {
   return best[2] ?? "unknown";
 }
 
-function syncLatency(folder: string): readonly [number, number] {
+function measureSyncLatency(folder: string): readonly [number, number] {
   const path = join(folder, "sync-latency");
   const file = openSync(path, "w");
   const page = Buffer.alloc(SYNC_BYTES);
@@ -63,7 +63,7 @@ function syncLatency(folder: string): readonly [number, number] {
   }
   closeSync(file);
   rmSync(path);
-  return [medianOf(times), quantileOf(times, 0.99)];
+  return [computeMedian(times), computeQuantile(times, 0.99)];
 }
 
 export function formatMachine(machine: Machine): string {

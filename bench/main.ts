@@ -8,9 +8,9 @@ import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { boolean, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { describeMachine, formatMachine } from "./machine.ts";
-import { findProgram, outputOf, Processes } from "./processes.ts";
+import { captureOutput, findProgram, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
-import { progress, type Run } from "./run.ts";
+import { printProgress, type Run } from "./run.ts";
 import { saveOverview, saveSubject } from "./save.ts";
 import { measureBootstraps } from "./subjects/bootstrap.ts";
 import { measureDns } from "./subjects/dns.ts";
@@ -137,7 +137,7 @@ async function main(argv: readonly string[]): Promise<number> {
   let failed = false;
   for (const [name, { heading, measure, load, needsAllCores }] of Object.entries(SUBJECTS)) {
     if (values.only.length > 0 && !values.only.some((only) => `${name}/`.startsWith(`${only}/`))) continue;
-    progress(`== ${name}`);
+    printProgress(`== ${name}`);
     if (load !== undefined && findProgram(load) === undefined) {
       reports.push({ comparisons: [], missing: [`${name}: ${load} is not installed`] });
       continue;
@@ -168,7 +168,7 @@ async function main(argv: readonly string[]): Promise<number> {
     missing: reports.flatMap(({ missing }) => missing),
   };
   const conditions = [
-    `load     ${wrkVersion()}, ${dnsperfVersion()}, ${h2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
+    `load     ${readWrkVersion()}, ${readDnsperfVersion()}, ${readH2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
     processes.pinned
       ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; new/all-cores and overload use all cores"
       : "cores    not pinned: servers and load share all cores",
@@ -195,17 +195,17 @@ function describeSubjects(): string {
     .join("\n");
 }
 
-function wrkVersion(): string {
-  return /wrk \S+/.exec(outputOf("wrk", ["-v"]))?.[0] ?? "wrk absent";
+function readWrkVersion(): string {
+  return /wrk \S+/.exec(captureOutput("wrk", ["-v"]))?.[0] ?? "wrk absent";
 }
 
-function dnsperfVersion(): string {
-  const version = /Version (\S+)/.exec(outputOf("dnsperf", ["-h"]))?.[1];
+function readDnsperfVersion(): string {
+  const version = /Version (\S+)/.exec(captureOutput("dnsperf", ["-h"]))?.[1];
   return version === undefined ? "dnsperf absent" : `dnsperf ${version}`;
 }
 
-function h2loadVersion(): string {
-  const version = /nghttp2\/(\S+)/.exec(outputOf("h2load", ["--version"]))?.[1];
+function readH2loadVersion(): string {
+  const version = /nghttp2\/(\S+)/.exec(captureOutput("h2load", ["--version"]))?.[1];
   return version === undefined ? "h2load absent" : `h2load ${version}`;
 }
 

@@ -2,7 +2,7 @@
 import { html } from "hono/html";
 import { must } from "#lib/assert.ts";
 import { STYLE } from "./chart.ts";
-import { type Comparison, formatNumber, ratioOf } from "./report.ts";
+import { type Comparison, computeRatio, formatNumber } from "./report.ts";
 
 const WIDTH = 800;
 const MARGIN = 24;
@@ -63,7 +63,7 @@ function drawRow({ label, detail, rival, verdicts: [won, lost], comparison }: Ov
   const { title, unit, better, lines } = comparison;
   const ours = must(lines[0], () => `"${title}" has no result`).sample.median;
   const theirs = must(lines[1], () => `"${title}" has no rival`).sample.median;
-  const ratio = ratioOf(ours, theirs, better);
+  const ratio = computeRatio(ours, theirs, better);
   const side = ratio >= 1 ? "ahead" : "behind";
   // The factor is never below 1, because "0.3x" beside "memory" would read as less memory.
   const verdict = ratio >= 1 ? `${ratio.toFixed(1)}× ${won}` : `${(1 / ratio).toFixed(1)}× ${lost}`;

@@ -44,7 +44,7 @@ export function findProgram(name: string): string | undefined {
 }
 
 /** Returns a program's output, or an empty string if it cannot be run. */
-export function outputOf(program: string, args: readonly string[]): string {
+export function captureOutput(program: string, args: readonly string[]): string {
   const path = findProgram(program);
   if (path === undefined) return "";
   const done = spawnSync(path, args, { encoding: "utf8" });
@@ -67,7 +67,7 @@ export class Processes {
     return this.#pinned;
   }
 
-  #command(cores: Cores, program: string, args: readonly string[]): [string, string[]] {
+  #buildCommand(cores: Cores, program: string, args: readonly string[]): [string, string[]] {
     const path = findProgram(program);
     if (path === undefined) throw new EnvironmentError("program_missing", `${program} is not installed`);
     if (!this.#pinned || this.#taskset === undefined || cores === "any") return [path, [...args]];
@@ -85,7 +85,7 @@ export class Processes {
     ready: () => Promise<boolean>,
     environment: Readonly<Record<string, string>> = {},
   ): Promise<Running> {
-    const [command, argv] = this.#command(cores, program, args);
+    const [command, argv] = this.#buildCommand(cores, program, args);
     const child = spawn(command, argv, {
       stdio: ["ignore", "pipe", "pipe"],
       env: { ...process.env, ...environment },
@@ -115,7 +115,7 @@ export class Processes {
 
   /** Runs a load generator to completion and returns its stdout and stderr. */
   async run(cores: Cores, program: string, args: readonly string[]): Promise<string> {
-    const [command, argv] = this.#command(cores, program, args);
+    const [command, argv] = this.#buildCommand(cores, program, args);
     const child = spawn(command, argv, { stdio: ["ignore", "pipe", "pipe"] });
     const exited = once(child, "close");
     if (child.pid !== undefined) this.#live.set(child.pid, { child, exited });
@@ -151,7 +151,7 @@ export class Processes {
 }
 
 /** Returns the user and system CPU seconds that these processes have used so far (proc(5), fields 14 and 15). */
-export function cpuSeconds(pids: readonly number[]): number {
+export function readCpuSeconds(pids: readonly number[]): number {
   const ticks = pids.map((pid) => {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
     // The second field is the program's name in parentheses and may hold spaces.
@@ -162,7 +162,7 @@ export function cpuSeconds(pids: readonly number[]): number {
 }
 
 /** Finds a loopback port that is currently free for both TCP and UDP. */
-export async function freePort(): Promise<number> {
+export async function findFreePort(): Promise<number> {
   for (;;) {
     const tcp = createServer().listen(0, "127.0.0.1");
     await once(tcp, "listening");

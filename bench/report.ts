@@ -34,7 +34,7 @@ export interface Report {
 }
 
 /** Returns quorate's advantage: 2 means twice the rate or half the time. */
-export function ratioOf(ours: number, peer: number, better: Better): number {
+export function computeRatio(ours: number, peer: number, better: Better): number {
   return better === "more" ? ours / peer : peer / ours;
 }
 
@@ -44,7 +44,7 @@ export function formatNumber(value: number): string {
   return value.toFixed(value >= 10 ? 1 : 2);
 }
 
-export function verdict(ratio: number, aim: number | undefined): string {
+export function formatVerdict(ratio: number, aim: number | undefined): string {
   if (aim === undefined) return "";
   return `aim ${aim}x: ${ratio >= aim ? "reached" : "not reached"}`;
 }
@@ -60,7 +60,7 @@ export function formatComparison({ title, unit, better, lines }: Comparison): st
   const ours = lines[0]?.sample.median ?? Number.NaN;
   const latencies = lines.some(({ sample }) => sample.p50Ms !== undefined) ? LATENCIES : [];
   const rows = lines.map(({ server, sample, aim }, at) => {
-    const ratio = ratioOf(ours, sample.median, better);
+    const ratio = computeRatio(ours, sample.median, better);
     return [
       server,
       formatNumber(sample.median),
@@ -68,7 +68,7 @@ export function formatComparison({ title, unit, better, lines }: Comparison): st
       withUnit(sample.cpuMicros, "µs"),
       ...latencies.map((name) => withUnit(sample[`${name}Ms`], "ms")),
       at === 0 ? "" : `${ratio.toFixed(2)}x`,
-      at === 0 ? "" : verdict(ratio, aim),
+      at === 0 ? "" : formatVerdict(ratio, aim),
     ];
   });
   const header = ["", unit, "rounds", "CPU/answer", ...latencies, "ours is", ""];
@@ -87,10 +87,10 @@ export function formatTable({ title, rows }: Table): string {
 
 /** Aligns columns of text to the left and all others to the right. */
 function align(rows: readonly (readonly string[])[], isText: (column: number) => boolean): string[] {
-  const widthOf = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  const getColumnWidth = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
   return rows.map((row) =>
     row
-      .map((cell, at) => (isText(at) ? cell.padEnd(widthOf(at)) : cell.padStart(widthOf(at))))
+      .map((cell, at) => (isText(at) ? cell.padEnd(getColumnWidth(at)) : cell.padStart(getColumnWidth(at))))
       .join("  ")
       .trimEnd(),
   );

@@ -20,7 +20,7 @@ export interface Sample {
   readonly p99Ms: number | undefined;
 }
 
-export function medianOf(values: readonly number[]): number {
+export function computeMedian(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;
   const upper = sorted[middle] ?? Number.NaN;
@@ -31,24 +31,24 @@ export function medianOf(values: readonly number[]): number {
  * Returns a quantile of the values.
  * @param fraction Between 0 and 1, such as 0.99.
  */
-export function quantileOf(values: readonly number[], fraction: number): number {
+export function computeQuantile(values: readonly number[], fraction: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))] ?? Number.NaN;
 }
 
-export function sampleOf(rounds: readonly Measured[]): Sample {
+export function summarizeRounds(rounds: readonly Measured[]): Sample {
   const values = rounds.map((round) => round.value);
-  const medianOfOptional = (figure: keyof Measured): number | undefined => {
+  const computeOptionalMedian = (figure: keyof Measured): number | undefined => {
     const figures = rounds.flatMap((round) => round[figure] ?? []);
-    return figures.length === 0 ? undefined : medianOf(figures);
+    return figures.length === 0 ? undefined : computeMedian(figures);
   };
   return {
-    median: medianOf(values),
+    median: computeMedian(values),
     low: Math.min(...values),
     high: Math.max(...values),
-    cpuMicros: medianOfOptional("cpuMicros"),
-    p50Ms: medianOfOptional("p50Ms"),
-    p99Ms: medianOfOptional("p99Ms"),
+    cpuMicros: computeOptionalMedian("cpuMicros"),
+    p50Ms: computeOptionalMedian("p50Ms"),
+    p99Ms: computeOptionalMedian("p99Ms"),
   };
 }
 

@@ -22,13 +22,13 @@ export interface Run {
 }
 
 /** Creates the folder of one server. */
-export function folderFor(run: Run, name: string): string {
+export function createServerFolder(run: Run, name: string): string {
   const folder = join(run.folder, name);
   mkdirSync(folder, { recursive: true });
   return folder;
 }
 
 /** Progress goes to standard error: standard output is the report. */
-export function progress(text: string): void {
+export function printProgress(text: string): void {
   process.stderr.write(`${text}\n`);
 }

@@ -1,7 +1,7 @@
 /** Writes the results as JSON and as charts. Each subject has its own files, so `--only` leaves the others in place. */
 import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { chartOf } from "./chart.ts";
+import { drawChart } from "./chart.ts";
 import type { Machine } from "./machine.ts";
 import { drawOverview } from "./overview.ts";
 import type { Report } from "./report.ts";
@@ -79,7 +79,7 @@ export function saveSubject(folder: string, subject: string, heading: string, fi
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${path}.json`, `${JSON.stringify(figures)}\n`);
   if (figures.comparisons.some(({ lines }) => lines.length > 1))
-    writeFileSync(`${path}.svg`, chartOf(heading, conditionsOf(figures), figures.comparisons));
+    writeFileSync(`${path}.svg`, drawChart(heading, describeConditions(figures), figures.comparisons));
 }
 
 /** Draws `bench-overview.svg` from the folder's JSON files, once they have all of its comparisons. */
@@ -96,14 +96,14 @@ export function saveOverview(folder: string): void {
       const comparison = all.find(({ title }) => title === row.title);
       if (comparison === undefined || comparison.lines.length < 2) return;
       rows.push({ ...row, comparison });
-      conditions ||= conditionsOf(comparison.figures);
+      conditions ||= describeConditions(comparison.figures);
     }
     sections.push({ heading: section.heading, rows });
   }
   writeFileSync(join(folder, "bench-overview.svg"), drawOverview(sections, conditions));
 }
 
-function conditionsOf({ machine, pinned }: Figures): string {
+function describeConditions({ machine, pinned }: Figures): string {
   const cores = pinned ? "servers on one core" : `${machine.cores} shared cores`;
   return `${machine.date.slice(0, 10)}, ${machine.cpu}, ${cores}, Node ${machine.node}`;
 }

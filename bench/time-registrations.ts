@@ -1,6 +1,6 @@
 /** Measures the latency of a registration and of the long poll that it wakes, serially over keep-alive connections. */
-import { KeepAliveClient, type V2Response, via } from "./keep-alive-client.ts";
-import { medianOf } from "./rounds.ts";
+import { KeepAliveClient, toFrontEndUrl, type V2Response } from "./keep-alive-client.ts";
+import { computeMedian } from "./rounds.ts";
 import { MEMBERS } from "./zone.ts";
 
 /** Milliseconds from the start of a PUT to its response, and to the response of the long poll. */
@@ -23,26 +23,29 @@ export async function timeRegistrations(
   const waiter = new KeepAliveClient();
   const times: Times[] = [];
   for (let cluster = 0; cluster < clusters; cluster++)
-    times.push(...(await oneCluster(create, writer, waiter, waitAt)));
+    times.push(...(await timeOneCluster(create, writer, waiter, waitAt)));
   writer.close();
   waiter.close();
-  return { put: medianOf(times.map(({ put }) => put)), woken: medianOf(times.map(({ woken }) => woken)) };
+  return {
+    put: computeMedian(times.map(({ put }) => put)),
+    woken: computeMedian(times.map(({ woken }) => woken)),
+  };
 }
 
 /** Returns a function that creates a token at a service. */
-export function viaNew(url: string): () => Promise<string> {
+export function makeTokenCreator(url: string): () => Promise<string> {
   return async () => (await fetch(`${url}/new?size=${MEMBERS}`)).text();
 }
 
 /** Registers the members of one new cluster while a poll waits for each. */
-async function oneCluster(
+async function timeOneCluster(
   create: () => Promise<string>,
   writer: KeepAliveClient,
   waiter: KeepAliveClient,
   waitAt: string | undefined,
 ): Promise<Times[]> {
   const discoveryUrl = await create();
-  const pollUrl = via(waitAt ?? discoveryUrl, discoveryUrl);
+  const pollUrl = toFrontEndUrl(waitAt ?? discoveryUrl, discoveryUrl);
   let { index } = await writer.send("GET", discoveryUrl);
   const times: Times[] = [];
   for (let member = 0; member < MEMBERS; member++) {

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { Resolver } from "node:dns/promises";
 import { EnvironmentError } from "#lib/errors.ts";
-import { resolverOf } from "./resolver.ts";
+import { createResolver } from "./resolver.ts";
 import type { Quorate } from "./servers/quorate.ts";
 
 export interface Target {
@@ -28,7 +28,7 @@ const PEER_PORT = 2380;
 const TTL_SECONDS = 300;
 
 /** etcd's member id: the first 8 bytes of SHA-1 over peer URL and discovery URL (etcd `membership/member.go`). */
-export function memberId(peerUrl: string, discoveryUrl: string): string {
+export function computeMemberId(peerUrl: string, discoveryUrl: string): string {
   const digest = createHash("sha1").update(peerUrl).update(discoveryUrl).digest();
   return digest.readBigUInt64BE().toString(16);
 }
@@ -36,7 +36,7 @@ export function memberId(peerUrl: string, discoveryUrl: string): string {
 /** Registers one member as etcd does. @throws EnvironmentError when it is rejected. */
 export async function register(discoveryUrl: string, name: string, address: string): Promise<void> {
   const peerUrl = `http://${address}:${PEER_PORT}`;
-  const response = await fetch(`${discoveryUrl}/${memberId(peerUrl, discoveryUrl)}?prevExist=false`, {
+  const response = await fetch(`${discoveryUrl}/${computeMemberId(peerUrl, discoveryUrl)}?prevExist=false`, {
     method: "PUT",
     body: new URLSearchParams({ value: `${name}=${peerUrl}` }),
   });
@@ -49,7 +49,7 @@ export async function register(discoveryUrl: string, name: string, address: stri
 
 /** Fills quorate with `count` clusters of three and reads back what it publishes for them. */
 export async function publish(quorate: Quorate, count: number): Promise<PublishedZone> {
-  const resolver = resolverOf(quorate.dnsPort);
+  const resolver = createResolver(quorate.dnsPort);
   const services: Service[] = [];
   for (let cluster = 0; cluster < count; cluster++) {
     const discoveryUrl = await (await fetch(`${quorate.url}/new?size=${MEMBERS}`)).text();
@@ -73,7 +73,7 @@ async function readBack(resolver: Resolver, service: string): Promise<Target[]> 
 
 /** Checks a DNS server against the zone. @throws EnvironmentError if its answers for the first ten services differ. */
 export async function checkAnswers(port: number, zone: PublishedZone, program: string): Promise<void> {
-  const resolver = resolverOf(port);
+  const resolver = createResolver(port);
   for (const { name, targets } of zone.services.slice(0, 10)) {
     const got = await readBack(resolver, name);
     if (targets.length !== MEMBERS || JSON.stringify(got) !== JSON.stringify(targets)) {
@@ -83,7 +83,7 @@ export async function checkAnswers(port: number, zone: PublishedZone, program: s
 }
 
 /** Formats the zone as a master file (RFC 1035 §5.1). */
-export function zoneFile({ origin, services }: PublishedZone): string {
+export function formatZoneFile({ origin, services }: PublishedZone): string {
   const records = services.flatMap(({ name, targets }) =>
     targets.flatMap((target) => [
       `${name}. ${TTL_SECONDS} IN SRV 0 0 ${target.port} ${target.name}.`,
@@ -100,7 +100,7 @@ export function zoneFile({ origin, services }: PublishedZone): string {
 }
 
 /** Returns the lines of dnsperf's query file: equal numbers of SRV and A queries, shuffled. */
-export function queries({ services }: PublishedZone): string[] {
+export function listQueries({ services }: PublishedZone): string[] {
   const lines = services.flatMap(({ name, targets }) =>
     targets.flatMap((target) => [`${name} SRV`, `${target.name} A`]),
   );

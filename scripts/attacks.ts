@@ -47,8 +47,8 @@ const COLUMNS = [
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const printRow = (cells: readonly string[]): void => print(`| ${cells.join(" | ")} |`);
-const percent = (share: number): string => `${Math.round(share * 100)} %`;
-const totalOf = ({ accepted, shed, others }: Tally): number =>
+const formatPercent = (share: number): string => `${Math.round(share * 100)} %`;
+const countRequests = ({ accepted, shed, others }: Tally): number =>
   Object.values(others).reduce((sum, count) => sum + count, accepted + shed);
 
 async function main(argv: readonly string[]): Promise<number> {
@@ -60,7 +60,7 @@ async function main(argv: readonly string[]): Promise<number> {
     );
     return 0;
   }
-  const selected = new Set(rest.length === 0 ? ATTACK_NAMES : rest.flatMap(namesMatching));
+  const selected = new Set(rest.length === 0 ? ATTACK_NAMES : rest.flatMap(findAttackNames));
   const names = ATTACK_NAMES.filter((name) => selected.has(name));
   if (values.list) {
     print(names.join("\n"));
@@ -83,7 +83,7 @@ async function main(argv: readonly string[]): Promise<number> {
       const faults = listFaults(run, { ...LIMITS, ...attack?.ownLimits });
       if (faults.length > 0) failed++;
       const result = faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`;
-      printRow([name, ...cellsOf(run), result + describeOwnLimits(attack?.ownLimits)]);
+      printRow([name, ...formatCells(run), result + describeOwnLimits(attack?.ownLimits)]);
     }
   } finally {
     await runner.close();
@@ -92,29 +92,29 @@ async function main(argv: readonly string[]): Promise<number> {
   return failed === 0 ? 0 : 1;
 }
 
-function namesMatching(pattern: string): string[] {
+function findAttackNames(pattern: string): string[] {
   if (ATTACK_NAMES.includes(pattern)) return [pattern];
   const names = ATTACK_NAMES.filter((name) => new RegExp(pattern).test(name));
   if (names.length === 0) throw new UsageError(`no attack matches ${pattern}; --list prints their names`);
   return names;
 }
 
-function cellsOf({ quiet, attacked, peakMegabytes, tally, cpuShare }: Measurement): string[] {
+function formatCells({ quiet, attacked, peakMegabytes, tally, cpuShare }: Measurement): string[] {
   return [
     `${quiet.medianMs.toFixed(2)} / ${attacked.medianMs.toFixed(2)}`,
     (attacked.medianMs / quiet.medianMs).toFixed(2),
     `${quiet.worstMs.toFixed(0)} / ${attacked.worstMs.toFixed(0)}`,
     peakMegabytes.toFixed(0),
     tally === undefined ? "" : describeTally(tally),
-    percent(cpuShare),
+    formatPercent(cpuShare),
   ];
 }
 
 function describeTally(tally: Tally): string {
-  const total = totalOf(tally);
+  const total = countRequests(tally);
   const shares = Object.entries({ accepted: tally.accepted, shed: tally.shed, ...tally.others })
     .filter(([, count]) => count > 0)
-    .map(([kind, count]) => `${percent(count / total)} ${/^\d/.test(kind) ? `status ${kind}` : kind}`);
+    .map(([kind, count]) => `${formatPercent(count / total)} ${/^\d/.test(kind) ? `status ${kind}` : kind}`);
   return total === 0 ? "none in time" : [total, ...shares].join(", ");
 }
 
@@ -138,7 +138,7 @@ function listFaults(
     memory: peakMegabytes >= limits.megabytes,
     "a process ended": Number.isNaN(peakMegabytes),
     "the flood missed its handler":
-      tally !== undefined && tally.accepted + tally.shed < (1 - UNEXPECTED_SHARE_MAX) * totalOf(tally),
+      tally !== undefined && tally.accepted + tally.shed < (1 - UNEXPECTED_SHARE_MAX) * countRequests(tally),
   };
   return Object.keys(faults).filter((fault) => faults[fault]);
 }

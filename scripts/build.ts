@@ -6,8 +6,8 @@ import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join, parse } from "node:path";
 import { type BuildOptions, build } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
-import { lateChunks } from "./late-chunks.ts";
-import { licensesOf } from "./license-of.ts";
+import { findLateChunks } from "./late-chunks.ts";
+import { formatLicenses } from "./licenses.ts";
 import { root } from "./tools.ts";
 
 const OUTPUT = join(root, "dist");
@@ -125,11 +125,11 @@ const bundles = await build([
 ]);
 
 const chunks = bundles.flatMap(({ output }) => output.filter((file) => file.type === "chunk"));
-const lateCode = Object.fromEntries(lateChunks(chunks).map(({ fileName, code }) => [fileName, code]));
+const lateCode = Object.fromEntries(findLateChunks(chunks).map(({ fileName, code }) => [fileName, code]));
 writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 
 const packages = chunks.flatMap(({ moduleIds }) => moduleIds.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
-writeFileSync(join(OUTPUT, "licenses.txt"), licensesOf([...new Set(packages)].toSorted()));
+writeFileSync(join(OUTPUT, "licenses.txt"), formatLicenses([...new Set(packages)].toSorted()));
 
 // Build the declarations last, because the setup of a clone takes dist/index.d.ts as the sign of a complete build.
 await build(declarations);

@@ -1,7 +1,7 @@
 /** `npm run check`: types, lint, format and conventions. It stops at the first step that fails. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pureFiles } from "./pure-files.ts";
+import { listPureFiles } from "./pure-files.ts";
 import { root, runTool } from "./tools.ts";
 
 const PURE_CONFIG = ".cache/tsconfig.pure.json";
@@ -25,7 +25,7 @@ writeFileSync(
   JSON.stringify({
     extends: "../tsconfig.json",
     compilerOptions: { types: [] },
-    include: pureFiles().map((file) => `../${file}`),
+    include: listPureFiles().map((file) => `../${file}`),
   }),
 );
 

@@ -8,7 +8,7 @@ import { UsageError } from "#lib/errors.ts";
 import { describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { ETCD_35, QUORATE } from "#test/interop/v2/differential/known.ts";
-import { DifferenceError, type Known } from "#test/interop/v2/differential/lockstep.ts";
+import { DifferenceError, type KnownDifference } from "#test/interop/v2/differential/lockstep.ts";
 import { type RunOptions, runDifferential } from "#test/interop/v2/differential/run.ts";
 import { startServer } from "#test/interop/v2/differential/servers.ts";
 import {
@@ -21,12 +21,13 @@ import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#tes
 import { Lab } from "#test/support/lab/lab.ts";
 import { runMain } from "./run-main.ts";
 
-const SUBJECTS: Readonly<Record<string, readonly [binaries: Found<EtcdBinaries>, known: readonly Known[]]>> =
-  {
-    quorate: [quorateNode, QUORATE],
-    "3.4": [etcd34, []],
-    "3.5": [etcd35, ETCD_35],
-  };
+const SUBJECTS: Readonly<
+  Record<string, readonly [binaries: Found<EtcdBinaries>, known: readonly KnownDifference[]]>
+> = {
+  quorate: [quorateNode, QUORATE],
+  "3.4": [etcd34, []],
+  "3.5": [etcd35, ETCD_35],
+};
 
 const FLAGS = {
   "What to compare": {

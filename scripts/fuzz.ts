@@ -4,7 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { checkNoArguments, parseFlags } from "#lib/flags/parse.ts";
 import { FUZZERS } from "#test/stress/fuzz/fuzzers.ts";
 import { runMain } from "./run-main.ts";
 
@@ -25,7 +25,7 @@ async function main(argv: readonly string[]): Promise<number> {
     print(`npm run fuzz -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
     return 0;
   }
-  refuseArguments(rest);
+  checkNoArguments(rest);
   const chosen = Object.entries(FUZZERS).filter(([name]) => [name, "all"].includes(values.only));
   const firstSeed = values.seed === -1 ? randomInt(2 ** 30) : values.seed;
   const endAt = performance.now() + values.minutes * 60_000;

@@ -4,19 +4,19 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { codecsText } from "./proto/codecs.ts";
-import { descriptorsText } from "./proto/descriptors.ts";
-import { generatedName, loadProtoFiles, PROTO } from "./proto/files.ts";
+import { generateCodecs } from "./proto/codecs.ts";
+import { generateDescriptors } from "./proto/descriptors.ts";
+import { getGeneratedFileName, loadProtoFiles, PROTO } from "./proto/files.ts";
 
 /** Returns the text of each generated file, by file name. */
 export function generate(): Map<string, string> {
   const files = loadProtoFiles();
-  const protoOf = new Map(
+  const protoFileByType = new Map(
     files.flatMap(({ name, types }) => types.map((type) => [type.fullName, name] as const)),
   );
   return new Map([
-    ...files.map((file) => [generatedName(file.name), codecsText(file, protoOf)] as const),
-    ["descriptors.ts", descriptorsText(files, protoOf)],
+    ...files.map((file) => [getGeneratedFileName(file.name), generateCodecs(file, protoFileByType)] as const),
+    ["descriptors.ts", generateDescriptors(files, protoFileByType)],
   ]);
 }
 

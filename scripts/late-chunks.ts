@@ -4,7 +4,7 @@ import type { OutputChunk } from "rolldown";
 const LATE_IMPORT = /\bloadLate\(\(\) => import\("\.\/(.+?)"\)/g;
 
 /** Returns each chunk that `loadLate` imports, with those of its imports that the caller has not loaded already. */
-export function lateChunks(chunks: readonly OutputChunk[]): OutputChunk[] {
+export function findLateChunks(chunks: readonly OutputChunk[]): OutputChunk[] {
   const withImports = (names: readonly string[]): Set<string> => {
     const found = new Set(names);
     for (const name of found)

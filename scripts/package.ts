@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, describeFlags, integer, text } from "#lib/flags/flags.ts";
-import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { checkNoArguments, parseFlags } from "#lib/flags/parse.ts";
 import { VERSION } from "#lib/version.ts";
 import { writeArchive } from "./package/archive.ts";
 import { writeDeb } from "./package/deb.ts";
@@ -44,7 +44,7 @@ async function main(argv: readonly string[]): Promise<number> {
     print(`npm run package -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
     return 0;
   }
-  refuseArguments(rest);
+  checkNoArguments(rest);
   const { only, output, compression, nodeArchive, testBuild } = values;
   if (testBuild && nodeArchive !== "")
     throw new UsageError("a test build does not use --node-archive; leave out one of the two flags");
@@ -63,14 +63,14 @@ async function main(argv: readonly string[]): Promise<number> {
     ? await withLock(fetchNpmCopy).catch(exitWithError)
     : await unpackOfficialNode(getOfficialNode(`linux-${process.arch}`), nodeArchive, join(stage, "node"));
   const tree = await assembleTree(join(stage, "tree"), version, nodeFolder);
-  if (only === "rootfs") assembleImageRoot(tree, cleared(join(output, "rootfs")));
+  if (only === "rootfs") assembleImageRoot(tree, clearPath(join(output, "rootfs")));
   for (const [format, name, write] of [
     ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
     ["deb", `quorate_${version}_${ARCHITECTURE}.deb`, writeDeb],
     ["image", `quorate-${version}-image-${ARCHITECTURE}.tar`, writeImage],
   ] as const) {
     if (only !== "all" && only !== format) continue;
-    const file = cleared(join(output, name));
+    const file = clearPath(join(output, name));
     write(tree, join(stage, format), file, compression);
     print(`${file}: ${(statSync(file).size / 1e6).toFixed(1)} MB`);
   }
@@ -78,7 +78,7 @@ async function main(argv: readonly string[]): Promise<number> {
 }
 
 /** Removes the result of an earlier run, and returns the path. */
-function cleared(path: string): string {
+function clearPath(path: string): string {
   rmSync(path, { recursive: true, force: true });
   return path;
 }

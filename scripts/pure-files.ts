@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { root } from "./tools.ts";
 
 /** Returns the paths, from the root, of the files whose opening comment says "Pure". */
-export function pureFiles(): string[] {
+export function listPureFiles(): string[] {
   return globSync("src/**/*.ts", { cwd: root }).filter((file) => {
     const [header = ""] = /^\/\*\*[\s\S]*?\*\//.exec(readFileSync(join(root, file), "utf8")) ?? [];
     return /\bPure\b/.test(header);

@@ -7,12 +7,12 @@ import { relative, resolve } from "node:path";
 import type { Difference } from "#test/raft/support/datadriven.ts";
 import { ENVIRONMENTS } from "#test/raft/support/environments.ts";
 import {
+  findScripts,
   hasReference,
   OWN_SCRIPTS,
   REFERENCE_ABSENT,
   REFERENCE_SCRIPTS,
   runFile,
-  scriptsIn,
 } from "#test/raft/support/script-files.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -23,14 +23,14 @@ function describeDifference({ directive, expected, actual }: Difference): string
   const printed = actual.split("\n");
   const at = printed.findIndex((line, i) => line !== wanted[i]);
   const line = at === -1 ? printed.length : at;
-  const shown = (lines: readonly string[]): string => lines[line] ?? "(end of output)";
+  const showLine = (lines: readonly string[]): string => lines[line] ?? "(end of output)";
   return (
     `  ${directive.position}: ${directive.command}: output line ${line + 1}\n` +
-    `    expected: ${shown(wanted)}\n    printed:  ${shown(printed)}`
+    `    expected: ${showLine(wanted)}\n    printed:  ${showLine(printed)}`
   );
 }
 
-function failuresOf(file: string): string[] {
+function listFailures(file: string): string[] {
   try {
     return runFile(file, ENVIRONMENTS).differences.map(describeDifference);
   } catch (error) {
@@ -47,8 +47,8 @@ const folders = given.length === 0 ? defaults : given.map((folder) => resolve(fo
 
 let passed = 0;
 let failed = 0;
-for (const file of folders.flatMap(scriptsIn)) {
-  const failures = failuresOf(file);
+for (const file of folders.flatMap(findScripts)) {
+  const failures = listFailures(file);
   if (failures.length === 0) passed++;
   else failed++;
   print(

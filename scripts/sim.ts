@@ -16,14 +16,14 @@ import { runNodeSeed } from "#test/sim/node/run.ts";
 import { runRegistrySeed } from "#test/sim/registry/run.ts";
 import { REGISTRY_FAULTS, REGISTRY_STATES } from "#test/sim/registry/world.ts";
 import { Report } from "#test/sim/report.ts";
-import { type Outcome, runSeed } from "#test/sim/run.ts";
+import { runSeed, type SimResult } from "#test/sim/run.ts";
 import { runMain } from "./run-main.ts";
 
 const KINDS = ["core", "nodes", "registry", "agent"] as const;
 type Kind = (typeof KINDS)[number];
 
 interface Simulator {
-  readonly run: (seed: number, keptLines?: number) => Outcome<string> | Promise<Outcome<string>>;
+  readonly run: (seed: number, keptLines?: number) => SimResult<string> | Promise<SimResult<string>>;
   readonly states: readonly string[];
   readonly faults?: readonly string[];
 }
@@ -35,7 +35,7 @@ const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   agent: { run: runAgentSeed, states: AGENT_STATES, faults: AGENT_FAULTS },
 };
 
-function kindOf(name: string): Kind {
+function parseKind(name: string): Kind {
   const kind = KINDS.find((each) => each === name);
   if (kind === undefined) throw new Error(`expected ${KINDS.join(", ")}`);
   return kind;
@@ -48,7 +48,7 @@ const FLAGS = {
       {
         fallback: KINDS,
         placeholder: KINDS.join(","),
-        each: kindOf,
+        each: parseKind,
       },
     ),
   },
@@ -72,19 +72,19 @@ const FLAGS = {
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-function commit(): string {
+function readCommitHash(): string {
   const { stdout } = spawnSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" });
   return stdout === null || stdout === "" ? "unknown" : stdout.trim();
 }
 
 /** Prints a failure and the command that reproduces it. */
-function printFailure(kind: Kind, { seed, steps, failure, lines }: Outcome<string>): void {
+function printFailure(kind: Kind, { seed, steps, failure, lines }: SimResult<string>): void {
   if (failure === undefined) return;
   const { checker, message, stack } = failure;
   print(lines.join("\n"));
   print(checker === "invariant" || checker === "crash" ? stack : message);
   print(
-    `${checker} failed at step ${steps} · seed=${seed} commit=${commit()} · replay: npm run sim -- --of ${kind} --seed ${seed} --trace`,
+    `${checker} failed at step ${steps} · seed=${seed} commit=${readCommitHash()} · replay: npm run sim -- --of ${kind} --seed ${seed} --trace`,
   );
 }
 
@@ -145,7 +145,7 @@ async function runSeeds(kind: Kind, { seeds, minutes, from, lines, failures }: S
     if (outcome.failure !== undefined) printFailure(kind, await run(next, lines));
   }
   const seconds = (performance.now() - start) / 1000;
-  print(report.text());
+  print(report.format());
   print(
     `${kind}: ${report.passed} seeds passed, ${report.failed} failed, in ${seconds.toFixed(1)} s from seed ${from} on`,
   );

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom } from "#test/stress/torture/random.ts";
 import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { Lab } from "#test/support/lab/lab.ts";
@@ -19,9 +19,9 @@ import { type FaultReport, runFaults } from "#test/system/node-faults/run.ts";
 import { soakPublic } from "#test/system/public-attack/soak.ts";
 import { launchRegistryFaults, registryFaultsNeed } from "#test/system/registry-faults/launch.ts";
 import { soakReplacement } from "#test/system/replacement/soak.ts";
-import { seededFlags } from "#test/system/v3-faults/flags.ts";
+import { createSeededFlags } from "#test/system/v3-faults/flags.ts";
+import { replace, runMixedScenario } from "#test/system/v3-faults/mixed-scenario.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";
-import { replace, shareLife } from "#test/system/v3-faults/shared-life.ts";
 import { runMain } from "./run-main.ts";
 
 const KINDS: Readonly<Record<string, Found<EtcdBinaries>>> = {
@@ -30,14 +30,14 @@ const KINDS: Readonly<Record<string, Found<EtcdBinaries>>> = {
   "3.5": etcd35,
 };
 
-function kindOf(name: string): EtcdBinaries {
+function parseKind(name: string): EtcdBinaries {
   const found = KINDS[name];
   if (found === undefined) throw new Error(`expected ${Object.keys(KINDS).join(", ")}`);
   if (found.type === "missing") throw new Error(found.reason);
   return found.value;
 }
 
-function nameOf(binaries: EtcdBinaries): string {
+function getKindName(binaries: EtcdBinaries): string {
   const known = Object.entries(KINDS).find(([, found]) => found.type === "found" && found.value === binaries);
   return known?.[0] ?? binaries.version;
 }
@@ -52,7 +52,7 @@ const FLAGS = {
     members: list("What it is made of: quorate, 3.4, 3.5", {
       fallback: ["quorate", "quorate", "quorate"],
       placeholder: "KIND",
-      each: kindOf,
+      each: parseKind,
     }),
   },
   "The run": {
@@ -63,7 +63,11 @@ const FLAGS = {
     ),
     only: text("The one replacement, agent or upkeep run to make, such as 'etcd 3.5' or quorate", "", "NAME"),
     api: text("What the load asks for", "v2", "v2 | v3"),
-    story: text("What happens to them: see test/system/v3-faults/shared-life.ts", "faults", "faults | life"),
+    story: text(
+      "What happens to them: see test/system/v3-faults/mixed-scenario.ts",
+      "faults",
+      "faults | life",
+    ),
     minutes: integer("How long in all", 2, 1, 100_000),
     seconds: integer("Of them for one cluster", 30, 1, 100_000),
     seed: integer("The first seed", 1, 0, Number.MAX_SAFE_INTEGER),
@@ -96,7 +100,7 @@ async function main(argv: readonly string[]): Promise<number> {
   for (let seed = values.seed; performance.now() < end; seed++) {
     const lab = new Lab();
     try {
-      const cluster = await Cluster.found(lab, members, { flags: seededFlags(seed) });
+      const cluster = await Cluster.found(lab, members, { flags: createSeededFlags(seed) });
       const { operations, unheard, faults } =
         api === "v2"
           ? await runFaults(cluster, { seed, seconds, clients, keys })
@@ -105,11 +109,11 @@ async function main(argv: readonly string[]): Promise<number> {
       print(`seed ${seed}: ${operations} operations, ${unheard} of them unheard, are linearizable (${met})`);
     } catch (error) {
       lab.saveOutputs(LOGS);
-      print(lab.tails());
+      print(lab.formatTails());
       print(error instanceof Error ? (error.stack ?? error.message) : String(error));
       print(`whole logs: ${LOGS}`);
       print(
-        `again: npm run soak -- --api ${api} --story ${story} --members ${members.map(nameOf).join(",")} --seed ${seed} --seconds ${seconds}`,
+        `again: npm run soak -- --api ${api} --story ${story} --members ${members.map(getKindName).join(",")} --seed ${seed} --seconds ${seconds}`,
       );
       return 1;
     } finally {
@@ -145,13 +149,13 @@ async function runV3(
   cluster: Cluster,
   { seed, seconds, clients, story }: V3Run,
 ): Promise<FaultReport> {
-  const faults = new Faults(cluster, seededRandom(seed));
+  const faults = new Faults(cluster, createSeededRandom(seed));
   const kinds = [...new Set(cluster.members.map(({ kind }) => kind))];
-  const live = async (): Promise<void> => {
+  const runLifecycle = async (): Promise<void> => {
     for (const leaving of cluster.members) await replace(lab, cluster, leaving, leaving.kind);
-    await shareLife(lab, cluster, kinds);
+    await runMixedScenario(lab, cluster, kinds);
   };
-  const disturb = story === "life" ? live : () => faults.run(AbortSignal.timeout(seconds * 1000));
+  const disturb = story === "life" ? runLifecycle : () => faults.run(AbortSignal.timeout(seconds * 1000));
   const { operations, unheard } = await runV3Faults(cluster, { seed, clients }, disturb);
   return { operations, unheard, faults: faults.counts };
 }

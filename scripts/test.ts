@@ -11,7 +11,7 @@ const SMOKE = "smoke";
 const args = process.argv.slice(2);
 const named = args[0] === "--tier" ? (args.splice(0, 2)[1] ?? "") : undefined;
 const paths = args.filter((arg) => /(?:^|\/)test\//.test(arg));
-const tiers = named?.split(",") ?? new Set(paths.length === 0 ? ["quick"] : paths.map(tierOf));
+const tiers = named?.split(",") ?? new Set(paths.length === 0 ? ["quick"] : paths.map(findTier));
 for (const tier of tiers) {
   if (TIERS.includes(tier) || tier === SMOKE) continue;
   process.stderr.write(`test: there is no tier "${tier}"; choose from ${[...TIERS, SMOKE].join(", ")}\n`);
@@ -24,6 +24,6 @@ await import("./build.ts");
 const projects = [...tiers].map((tier) => `--project=${tier === SMOKE ? `*-${tier}` : `${tier}*`}`);
 process.exitCode = runTool("vitest", ["run", ...projects, ...args]);
 
-function tierOf(path: string): string {
+function findTier(path: string): string {
   return TIERS.find((tier) => path.includes(`test/${tier}`)) ?? "quick";
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import * as api from "../src/index.ts";
 import { ROOT, run } from "./cli/support/command.ts";
-import { temporaryFolder } from "./support/temporary-folder.ts";
+import { createTemporaryFolder } from "./support/temporary-folder.ts";
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
 const REFERENCE = read("docs/reference/api.md");
@@ -34,7 +34,7 @@ test("each error code in the API's reference is thrown with the class that it na
     (codes.match(/\w+/g) ?? []).map((code) => ({ kind, code })),
   );
   expect(rows.length).toBeGreaterThan(10);
-  // Subclasses pass their code to `super`, and `refusalOf` takes it last.
+  // Subclasses pass their code to `super`, and `toServiceError` takes it last.
   // A signed token's rejections come from a table of HTTP statuses.
   const mapped: readonly string[] =
     read("src/client/signed/signed-token.ts").match(/(?<=^ {2}4\d\d: ")\w+/gm) ?? [];
@@ -55,7 +55,7 @@ test("the API's bundle loads only Node's own modules, and nothing that Node 18 l
 });
 
 test("an import from a clone warns if a source file is newer than the build", async () => {
-  const clone = temporaryFolder();
+  const clone = createTemporaryFolder();
   for (const file of ["package.json", "dist/index.js"]) cpSync(join(ROOT, file), join(clone, file));
   const warning = async (): Promise<string> =>
     (await run(process.execPath, [join(clone, "dist/index.js")])).stderr;

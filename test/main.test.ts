@@ -5,10 +5,10 @@
 import { Resolver } from "node:dns/promises";
 import { expect, test } from "vitest";
 import { QUORATE } from "./support/lab/binaries.ts";
-import { allReady, type Member, PROXY_READY, startMember } from "./support/lab/etcd.ts";
+import { type Member, PROXY_READY, startMember, waitUntilReady } from "./support/lab/etcd.ts";
 import { openLab } from "./support/lab/lab.ts";
 import { Quorate } from "./support/lab/quorate.ts";
-import { freePort } from "./support/ports.ts";
+import { getFreePort } from "./support/ports.ts";
 
 const NODE = { type: "found", value: { version: "quorate", etcd: QUORATE, command: ["node"] } } as const;
 const NAMES = ["m1", "m2", "m3"];
@@ -44,11 +44,11 @@ test("three nodes form a cluster with a token, and a fourth becomes a proxy", as
 
   const flags = ["--discovery", url];
   const members = await Promise.all(NAMES.map((name) => startMember(lab, node, { name, flags })));
-  await allReady(members);
+  await waitUntilReady(members);
   await expectOneCluster(members[0], members);
 
   const proxy = await startMember(lab, node, { name: "m4", flags });
-  await proxy.program.says(PROXY_READY);
+  await proxy.program.waitForOutput(PROXY_READY);
   await expectOneCluster(proxy, members);
   const status = await send(`${url}?status`);
   expect(JSON.parse(status)).toMatchObject({ missing: 0, members: NAMES.map(() => ({ role: "member" })) });
@@ -56,11 +56,11 @@ test("three nodes form a cluster with a token, and a fourth becomes a proxy", as
 
 test("three nodes form a cluster from the service's SRV records", async (context) => {
   const [lab, node] = openLab(context, NODE);
-  const service = await Quorate.start(lab, { dns: `127.0.0.1:${await freePort()}` });
-  const peers = await Promise.all(NAMES.map(async (name) => ({ name, peerPort: await freePort() })));
+  const service = await Quorate.start(lab, { dns: `127.0.0.1:${await getFreePort()}` });
+  const peers = await Promise.all(NAMES.map(async (name) => ({ name, peerPort: await getFreePort() })));
   // The service has no address for the first member's host, and is the only source of the others' addresses.
-  const hostOf = (name: string): string => (name === "m1" ? "localhost" : "127.0.0.1");
-  const declared = peers.map(({ name, peerPort }) => `member=${name}=http://${hostOf(name)}:${peerPort}`);
+  const getHost = (name: string): string => (name === "m1" ? "localhost" : "127.0.0.1");
+  const declared = peers.map(({ name, peerPort }) => `member=${name}=http://${getHost(name)}:${peerPort}`);
   const url = await send(`${service.url}/new?size=3&${declared.join("&")}`);
   const domain = (await send(`${url}?domain`)).trim();
 
@@ -78,9 +78,13 @@ test("three nodes form a cluster from the service's SRV records", async (context
   const byFlag = { flags: [...flags, "--name-server", service.dns] };
   const members = await Promise.all(
     peers.map((peer, at) =>
-      startMember(lab, node, { ...peer, advertised: hostOf(peer.name), ...(at === 0 ? byVariable : byFlag) }),
+      startMember(lab, node, {
+        ...peer,
+        advertised: getHost(peer.name),
+        ...(at === 0 ? byVariable : byFlag),
+      }),
     ),
   );
-  await allReady(members);
+  await waitUntilReady(members);
   await expectOneCluster(members[0], members);
 });

@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
  * long stall as one slow request.
  * @param work Gets the time at which it was due, on the clock of `performance.now`.
  */
-export async function atRate(
+export async function runAtRate(
   perSecond: number,
   seconds: number,
   work: (dueAt: number, count: number) => Promise<unknown>,

@@ -8,8 +8,8 @@
  */
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { quantileOf } from "../rounds.ts";
-import { MEMBERS, memberId } from "../zone.ts";
+import { computeQuantile } from "../rounds.ts";
+import { computeMemberId, MEMBERS } from "../zone.ts";
 import { Http1Connection } from "./http1-connection.ts";
 
 export interface BootstrapLoad {
@@ -45,7 +45,11 @@ const VALUES = PEER_URLS.map((url, at) => `infra${at}=${url}`);
 const FORMS = VALUES.map((value) => new URLSearchParams({ value }).toString());
 
 /** Repeats `bootstrap`, and fails as soon as one of them does. */
-export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad): Promise<BootstrapResult> {
+export async function repeatBootstraps({
+  urls,
+  concurrency,
+  seconds,
+}: BootstrapLoad): Promise<BootstrapResult> {
   const frontEnds = urls.map((url) => new URL(url));
   const times: number[] = [];
   const cpuBefore = process.cpuUsage();
@@ -64,8 +68,8 @@ export async function bootstraps({ urls, concurrency, seconds }: BootstrapLoad):
   return {
     bootstraps: times.length,
     perSecond: (times.length / elapsedMs) * 1000,
-    p50: quantileOf(times, 0.5),
-    p99: quantileOf(times, 0.99),
+    p50: computeQuantile(times, 0.5),
+    p99: computeQuantile(times, 0.99),
     cpuShare: (user + system) / 1000 / elapsedMs,
   };
 }
@@ -117,7 +121,7 @@ class Member {
   /** etcd checks that the cluster has room, creates its key, and then waits for that key's event. */
   async register(at: number): Promise<void> {
     await this.readCluster();
-    const key = `${this.#path}/${memberId(PEER_URLS[at] ?? "", this.#discoveryUrl)}`;
+    const key = `${this.#path}/${computeMemberId(PEER_URLS[at] ?? "", this.#discoveryUrl)}`;
     const { body } = await this.#connection.put(`${key}?prevExist=false`, FORMS[at] ?? "");
     const { value } = await this.#poll(`${key}?recursive=false`, parseNode(body).createdIndex);
     this.#check("its own registration as", value, VALUES[at] ?? "");

@@ -16,7 +16,7 @@ const PATIENCE_MS = 60_000;
  * Creates a value that begins with the time of its write.
  * @param writtenAt A time on the clock of `performance.now`.
  */
-export function timedValue(writtenAt: number, bytes: number): Uint8Array {
+export function createTimedValue(writtenAt: number, bytes: number): Uint8Array {
   const value = Buffer.alloc(bytes, "quorate");
   value.writeDoubleBE(writtenAt);
   return value;
@@ -51,7 +51,7 @@ export class EventDelays {
   }
 
   /** Waits until all watches exist and `count` events have arrived. @throws EnvironmentError */
-  async received(count: number): Promise<void> {
+  async waitForEvents(count: number): Promise<void> {
     for (let waited = 0; this.#uncreated > 0 || this.delays.length < count; waited += POLL_MS) {
       if (waited > PATIENCE_MS) this.#failure ??= `only ${this.delays.length} of ${count} events arrived`;
       if (this.#failure !== undefined) throw new EnvironmentError("benchmark_failed", this.#failure);

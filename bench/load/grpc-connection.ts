@@ -7,7 +7,7 @@ import { connect, type Socket } from "node:net";
 import { EnvironmentError } from "#lib/errors.ts";
 import { HpackDecoder } from "#wire/grpc/http2/hpack-decoder.ts";
 import {
-  FRAME_HEAD_BYTES,
+  FRAME_HEADER_BYTES,
   FrameFlag,
   FrameType,
   INITIAL_WINDOW,
@@ -74,8 +74,8 @@ export class GrpcConnection {
     const settings = Buffer.alloc(6);
     settings.writeUInt16BE(Setting.initialWindowSize, 0);
     settings.writeUInt32BE(WINDOW_MAX, 2);
-    this.#frame(FrameType.settings, 0, 0, settings);
-    this.#credit(WINDOW_MAX - INITIAL_WINDOW);
+    this.#writeFrame(FrameType.settings, 0, 0, settings);
+    this.#sendWindowUpdate(WINDOW_MAX - INITIAL_WINDOW);
   }
 
   static async open(url: string): Promise<GrpcConnection> {
@@ -89,7 +89,7 @@ export class GrpcConnection {
     const stream = { id: this.#nextId, listener, window: this.#streamWindow, parts: [], missing: 0 };
     this.#nextId += 2;
     this.#streams.set(stream.id, stream);
-    this.#frame(FrameType.headers, FrameFlag.endHeaders, stream.id, this.#headBlock(path));
+    this.#writeFrame(FrameType.headers, FrameFlag.endHeaders, stream.id, this.#encodeHeaders(path));
     return stream;
   }
 
@@ -101,11 +101,11 @@ export class GrpcConnection {
     }
     this.#window -= bytes;
     stream.window -= bytes;
-    const at = this.#reserve(FRAME_HEAD_BYTES + bytes);
-    this.#head(at, bytes, FrameType.data, isLast ? FrameFlag.endStream : 0, stream.id);
-    this.#output[at + FRAME_HEAD_BYTES] = 0;
-    this.#output.writeUInt32BE(message.length, at + FRAME_HEAD_BYTES + 1);
-    this.#output.set(message, at + FRAME_HEAD_BYTES + MESSAGE_HEAD_BYTES);
+    const at = this.#reserve(FRAME_HEADER_BYTES + bytes);
+    this.#writeFrameHead(at, bytes, FrameType.data, isLast ? FrameFlag.endStream : 0, stream.id);
+    this.#output[at + FRAME_HEADER_BYTES] = 0;
+    this.#output.writeUInt32BE(message.length, at + FRAME_HEADER_BYTES + 1);
+    this.#output.set(message, at + FRAME_HEADER_BYTES + MESSAGE_HEAD_BYTES);
   }
 
   call(path: string, message: Uint8Array, listener: Listener): void {
@@ -117,7 +117,7 @@ export class GrpcConnection {
     this.#socket.destroy();
   }
 
-  #headBlock(path: string): Buffer {
+  #encodeHeaders(path: string): Buffer {
     if (this.#lastHead?.path === path) return this.#lastHead.block;
     const entries = this.#headers.size;
     const parts = [Buffer.of(0x83, 0x86)];
@@ -172,7 +172,7 @@ export class GrpcConnection {
     this.#output.set(bytes, this.#reserve(bytes.length));
   }
 
-  #head(at: number, length: number, type: number, flags: number, id: number): void {
+  #writeFrameHead(at: number, length: number, type: number, flags: number, id: number): void {
     const output = this.#output;
     output.writeUIntBE(length, at, 3);
     output[at + 3] = type;
@@ -180,26 +180,26 @@ export class GrpcConnection {
     output.writeUInt32BE(id, at + 5);
   }
 
-  #frame(type: number, flags: number, id: number, payload: Uint8Array): void {
-    const at = this.#reserve(FRAME_HEAD_BYTES + payload.length);
-    this.#head(at, payload.length, type, flags, id);
-    this.#output.set(payload, at + FRAME_HEAD_BYTES);
+  #writeFrame(type: number, flags: number, id: number, payload: Uint8Array): void {
+    const at = this.#reserve(FRAME_HEADER_BYTES + payload.length);
+    this.#writeFrameHead(at, payload.length, type, flags, id);
+    this.#output.set(payload, at + FRAME_HEADER_BYTES);
   }
 
-  #credit(bytes: number): void {
+  #sendWindowUpdate(bytes: number): void {
     const payload = Buffer.alloc(4);
     payload.writeUInt32BE(bytes);
-    this.#frame(FrameType.windowUpdate, 0, 0, payload);
+    this.#writeFrame(FrameType.windowUpdate, 0, 0, payload);
   }
 
   #read(chunk: Buffer): void {
     const bytes = this.#input === undefined ? chunk : Buffer.concat([this.#input, chunk]);
     let at = 0;
-    while (bytes.length - at >= FRAME_HEAD_BYTES) {
+    while (bytes.length - at >= FRAME_HEADER_BYTES) {
       const length = bytes.readUIntBE(at, 3);
-      const end = at + FRAME_HEAD_BYTES + length;
+      const end = at + FRAME_HEADER_BYTES + length;
       if (end > bytes.length) break;
-      const payload = bytes.subarray(at + FRAME_HEAD_BYTES, end);
+      const payload = bytes.subarray(at + FRAME_HEADER_BYTES, end);
       this.#onFrame(bytes[at + 3] ?? 0, bytes[at + 4] ?? 0, bytes.readUInt32BE(at + 5), payload);
       at = end;
     }
@@ -212,7 +212,7 @@ export class GrpcConnection {
       case FrameType.data:
         this.#unacknowledged += payload.length;
         if (this.#unacknowledged > REPLENISH_BYTES) {
-          this.#credit(this.#unacknowledged);
+          this.#sendWindowUpdate(this.#unacknowledged);
           this.#unacknowledged = 0;
         }
         if (stream !== undefined) deliver(stream, payload);
@@ -230,10 +230,10 @@ export class GrpcConnection {
           if (payload.readUInt16BE(at) === Setting.initialWindowSize)
             this.#streamWindow = payload.readUInt32BE(at + 2);
         }
-        this.#frame(FrameType.settings, FrameFlag.ack, 0, Buffer.alloc(0));
+        this.#writeFrame(FrameType.settings, FrameFlag.ack, 0, Buffer.alloc(0));
         break;
       case FrameType.ping:
-        if ((flags & FrameFlag.ack) === 0) this.#frame(FrameType.ping, FrameFlag.ack, 0, payload);
+        if ((flags & FrameFlag.ack) === 0) this.#writeFrame(FrameType.ping, FrameFlag.ack, 0, payload);
         break;
       case FrameType.windowUpdate:
         if (id === 0) this.#window += payload.readUInt32BE(0);
@@ -265,10 +265,10 @@ export class GrpcConnection {
     }
     if ((flags & FrameFlag.endStream) === 0 || stream === undefined) return;
     this.#streams.delete(stream.id);
-    const valueOf = (name: string): string | undefined => headers[headers.indexOf(name) + 1];
+    const getHeader = (name: string): string | undefined => headers[headers.indexOf(name) + 1];
     stream.listener.onEnd(
-      valueOf("grpc-status"),
-      headers.includes("grpc-message") ? (valueOf("grpc-message") ?? "") : "",
+      getHeader("grpc-status"),
+      headers.includes("grpc-message") ? (getHeader("grpc-message") ?? "") : "",
     );
   }
 

@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { quantileOf } from "../rounds.ts";
-import { atRate } from "./at-rate.ts";
-import { EventDelays, timedValue } from "./event-delays.ts";
+import { computeQuantile } from "../rounds.ts";
+import { runAtRate } from "./at-rate.ts";
+import { createTimedValue, EventDelays } from "./event-delays.ts";
 import { callOnce, callUnread, GrpcConnection } from "./grpc-connection.ts";
 
 export const OBJECT_BYTES = 4000;
@@ -35,23 +35,25 @@ export interface KubernetesLoad {
 export type Latencies = readonly [p50: number, p99: number, max: number];
 export type KubernetesResult = Readonly<Record<"writes" | "events" | "pages", Latencies>>;
 
-const namespaceOf = (at: number): string => `${PREFIX}namespace-${String(at).padStart(4, "0")}/`;
-const under = (prefix: string) => ({
+const formatNamespace = (at: number): string => `${PREFIX}namespace-${String(at).padStart(4, "0")}/`;
+const prefixRange = (prefix: string) => ({
   key: Buffer.from(prefix),
   rangeEnd: Buffer.from(`${prefix.slice(0, -1)}0`),
 });
 
 /** Keys ascend with `at`. */
-export function objectKey(at: number, objects: number): Buffer {
+export function formatObjectKey(at: number, objects: number): Buffer {
   return Buffer.from(
-    `${namespaceOf(Math.floor((at * NAMESPACES) / objects))}pod-${String(at).padStart(9, "0")}`,
+    `${formatNamespace(Math.floor((at * NAMESPACES) / objects))}pod-${String(at).padStart(9, "0")}`,
   );
 }
 
-const putOf = (key: Uint8Array, writtenAt: number): rpc.RequestOp =>
-  rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key, value: timedValue(writtenAt, OBJECT_BYTES) }) });
+const buildPut = (key: Uint8Array, writtenAt: number): rpc.RequestOp =>
+  rpc.newRequestOp({
+    requestPut: rpc.newPutRequest({ key, value: createTimedValue(writtenAt, OBJECT_BYTES) }),
+  });
 
-async function txn(connection: GrpcConnection, request: Partial<rpc.TxnRequest>): Promise<number> {
+async function sendTxn(connection: GrpcConnection, request: Partial<rpc.TxnRequest>): Promise<number> {
   const bytes = await callOnce(connection, rpc.KV.Txn.path, rpc.encodeTxnRequest(rpc.newTxnRequest(request)));
   const { succeeded, header } = rpc.decodeTxnResponse(bytes);
   if (!succeeded)
@@ -69,8 +71,8 @@ export async function fillObjects({ url, objects, cacheFile }: KubernetesLoad): 
       const from = next;
       next = Math.min(from + FILL_OPS, objects);
       const batch = Array.from({ length: next - from }, (_, at) => ((from + at) * STRIDE) % objects);
-      const revision = await txn(connection, {
-        success: batch.map((at) => putOf(objectKey(at, objects), 0)),
+      const revision = await sendTxn(connection, {
+        success: batch.map((at) => buildPut(formatObjectKey(at, objects), 0)),
       });
       for (const at of batch) revisions[at] = revision;
     }
@@ -81,7 +83,7 @@ export async function fillObjects({ url, objects, cacheFile }: KubernetesLoad): 
 }
 
 /** Updates objects at a fixed rate, while watches, paged lists and compactions run concurrently. */
-export async function kubernetes({
+export async function runKubernetesLoad({
   url,
   objects,
   seconds,
@@ -90,14 +92,14 @@ export async function kubernetes({
   const revisions = JSON.parse(readFileSync(cacheFile, "utf8")) as number[];
   const connection = await GrpcConnection.open(url);
   const events = new EventDelays();
-  events.watch(connection, [{ ...under(PREFIX), prevKv: true }]);
+  events.watch(connection, [{ ...prefixRange(PREFIX), prevKv: true }]);
   const watches = Array.from({ length: NAMESPACES }, (_, at) => ({
-    ...under(namespaceOf(at)),
+    ...prefixRange(formatNamespace(at)),
     prevKv: true,
   }));
   for (const some of Map.groupBy(watches, (_, at) => at % WATCH_CONNECTIONS).values())
     events.watch(await GrpcConnection.open(url), some);
-  await events.received(0);
+  await events.waitForEvents(0);
 
   const writes: number[] = [];
   const pages: number[] = [];
@@ -106,10 +108,14 @@ export async function kubernetes({
   let listed = newest;
   const update = async (dueAt: number, count: number): Promise<void> => {
     const at = ((count + (objects >> 1)) * STRIDE) % objects;
-    const key = objectKey(at, objects);
+    const key = formatObjectKey(at, objects);
     const compare = rpc.newCompare({ key, target: rpc.CompareTarget.mod, modRevision: revisions[at] ?? 0 });
     const failure = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
-    newest = await txn(connection, { compare: [compare], success: [putOf(key, dueAt)], failure: [failure] });
+    newest = await sendTxn(connection, {
+      compare: [compare],
+      success: [buildPut(key, dueAt)],
+      failure: [failure],
+    });
     revisions[at] = newest;
     writes.push(performance.now() - dueAt);
   };
@@ -118,10 +124,10 @@ export async function kubernetes({
    * Reads pages one after another.
    * @param getPageRange Returns the range of keys that remain at a page.
    */
-  const list = async (rangeOf: (page: number) => Partial<rpc.RangeRequest>): Promise<void> => {
+  const list = async (getPageRange: (page: number) => Partial<rpc.RangeRequest>): Promise<void> => {
     for (let page = 0; performance.now() < end; page++) {
       const start = performance.now();
-      const request = rpc.newRangeRequest({ ...rangeOf(page), limit: PAGE_OBJECTS, revision: listed });
+      const request = rpc.newRangeRequest({ ...getPageRange(page), limit: PAGE_OBJECTS, revision: listed });
       await callUnread(connection, rpc.KV.Range.path, rpc.encodeRangeRequest(request));
       pages.push(performance.now() - start);
       await delay(Math.max(0, start + 1000 / PAGES_PER_SECOND - performance.now()));
@@ -137,17 +143,24 @@ export async function kubernetes({
     }
   };
   await Promise.all([
-    atRate(WRITES_PER_SECOND, seconds, update),
-    list((page) => ({ ...under(PREFIX), key: objectKey((page * PAGE_OBJECTS) % objects, objects) })),
-    list((page) => under(namespaceOf(page % NAMESPACES))),
+    runAtRate(WRITES_PER_SECOND, seconds, update),
+    list((page) => ({
+      ...prefixRange(PREFIX),
+      key: formatObjectKey((page * PAGE_OBJECTS) % objects, objects),
+    })),
+    list((page) => prefixRange(formatNamespace(page % NAMESPACES))),
     compact(),
   ]);
-  await events.received(2 * writes.length);
-  return { writes: latenciesOf(writes), events: latenciesOf(events.delays), pages: latenciesOf(pages) };
+  await events.waitForEvents(2 * writes.length);
+  return {
+    writes: summarizeLatencies(writes),
+    events: summarizeLatencies(events.delays),
+    pages: summarizeLatencies(pages),
+  };
 }
 
-const latenciesOf = (times: readonly number[]): Latencies => [
-  quantileOf(times, 0.5),
-  quantileOf(times, 0.99),
-  quantileOf(times, 1),
+const summarizeLatencies = (times: readonly number[]): Latencies => [
+  computeQuantile(times, 0.5),
+  computeQuantile(times, 0.99),
+  computeQuantile(times, 1),
 ];

@@ -2,18 +2,18 @@
  * The load generator: `node bench/load/main.ts JSON`. Prints its result as JSON, or exits with 1 if a call fails.
  */
 import { EnvironmentError } from "#lib/errors.ts";
-import { bootstraps } from "./bootstraps.ts";
-import { fillObjects, kubernetes } from "./kubernetes.ts";
+import { repeatBootstraps } from "./bootstraps.ts";
+import { fillObjects, runKubernetesLoad } from "./kubernetes.ts";
 import { type ReadLoad, watchBesideReads } from "./watch-beside-reads.ts";
-import { compact, fill, keepAlive, type Load, type Method, unary, watch } from "./work.ts";
+import { compact, fill, keepAlive, type Load, type Method, runUnary, watch } from "./work.ts";
 
 export type Work = Method | "watch" | "keepAlive" | "fill";
 
 const LOADS = {
-  put: (load: Load) => unary("put", load),
-  range: (load: Load) => unary("range", load),
-  serializable: (load: Load) => unary("serializable", load),
-  txn: (load: Load) => unary("txn", load),
+  put: (load: Load) => runUnary("put", load),
+  range: (load: Load) => runUnary("range", load),
+  serializable: (load: Load) => runUnary("serializable", load),
+  txn: (load: Load) => runUnary("txn", load),
   watch,
   keepAlive,
   fill,
@@ -21,8 +21,8 @@ const LOADS = {
   watchBesideGrpc: (load: ReadLoad) => watchBesideReads("grpc", load),
   watchBesideJson: (load: ReadLoad) => watchBesideReads("json", load),
   fillObjects,
-  kubernetes,
-  bootstraps,
+  kubernetes: runKubernetesLoad,
+  bootstraps: repeatBootstraps,
 };
 
 export type Loads = typeof LOADS;

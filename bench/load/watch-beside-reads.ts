@@ -5,9 +5,9 @@
 import { request } from "node:http";
 import { EnvironmentError } from "#lib/errors.ts";
 import { KV, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
-import { quantileOf } from "../rounds.ts";
-import { atRate } from "./at-rate.ts";
-import { EventDelays, timedValue } from "./event-delays.ts";
+import { computeQuantile } from "../rounds.ts";
+import { runAtRate } from "./at-rate.ts";
+import { createTimedValue, EventDelays } from "./event-delays.ts";
 import { callOnce, callUnread, GrpcConnection } from "./grpc-connection.ts";
 import type { Load, Result } from "./work.ts";
 
@@ -26,7 +26,7 @@ export async function watchBesideReads(protocol: "grpc" | "json", load: ReadLoad
   const connection = await GrpcConnection.open(load.url);
   const events = new EventDelays();
   events.watch(connection, [{ key: KEY }]);
-  await events.received(0);
+  await events.waitForEvents(0);
   const range = KV.Range.encodeRequest(
     newRangeRequest({ key: Buffer.from(FROM), rangeEnd: Buffer.from(TO) }),
   );
@@ -41,16 +41,16 @@ export async function watchBesideReads(protocol: "grpc" | "json", load: ReadLoad
     callOnce(
       connection,
       KV.Put.path,
-      KV.Put.encodeRequest(newPutRequest({ key: KEY, value: timedValue(dueAt, 8) })),
+      KV.Put.encodeRequest(newPutRequest({ key: KEY, value: createTimedValue(dueAt, 8) })),
     );
   await Promise.all([
-    atRate(PUTS_PER_SECOND, load.seconds, put),
+    runAtRate(PUTS_PER_SECOND, load.seconds, put),
     ...Array.from({ length: load.clients }, reader),
   ]);
   const perSecond = (answers / (performance.now() - start)) * 1000;
-  await events.received(PUTS_PER_SECOND * load.seconds);
+  await events.waitForEvents(PUTS_PER_SECOND * load.seconds);
   connection.close();
-  const at = (fraction: number): number => quantileOf(events.delays, fraction);
+  const at = (fraction: number): number => computeQuantile(events.delays, fraction);
   return { perSecond, answers, p50: at(0.5), p99: at(0.99), max: at(1) };
 }
 

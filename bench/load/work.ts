@@ -25,7 +25,7 @@ import {
   newWatchCreateRequest,
   newWatchRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { quantileOf } from "../rounds.ts";
+import { computeQuantile } from "../rounds.ts";
 import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts";
 
 const KV = "/etcdserverpb.KV/";
@@ -92,7 +92,7 @@ class Meter {
   }
 
   /** Records `count` responses. @returns false once the measurement is over. */
-  answered(startedAt: number, now: number, count = 1): boolean {
+  record(startedAt: number, now: number, count = 1): boolean {
     this.#answers += count;
     if (now >= this.#until) return false;
     if (now >= this.#from) {
@@ -115,7 +115,7 @@ class Meter {
 }
 
 /** Calls one method repeatedly from every client. */
-export async function unary(method: Method, load: Load): Promise<Result> {
+export async function runUnary(method: Method, load: Load): Promise<Result> {
   const connections = await openAll(load);
   return callRepeatedly(method, load, connections, new Meter(load));
 }
@@ -127,7 +127,7 @@ async function callRepeatedly(
   connections: readonly GrpcConnection[],
   meter: Meter,
 ): Promise<Result> {
-  const { path, message } = requestOf(method, load);
+  const { path, message } = buildRequest(method, load);
   await new Promise<void>((resolve, reject) => {
     let inFlight = 0;
     const send = (connection: GrpcConnection): void => {
@@ -136,8 +136,8 @@ async function callRepeatedly(
       connection.call(path, message(), {
         onEnd: (status, text) => {
           inFlight--;
-          if (status !== "0") reject(failure(path, status, text));
-          else if (meter.answered(startedAt, performance.now())) send(connection);
+          if (status !== "0") reject(toCallError(path, status, text));
+          else if (meter.record(startedAt, performance.now())) send(connection);
           else if (inFlight === 0) resolve();
         },
       });
@@ -155,14 +155,14 @@ async function callRepeatedly(
 export async function watch(load: Load): Promise<Result> {
   const connections = await openAll(load);
   const writer = await GrpcConnection.open(load.url);
-  const key = keyOf(0);
+  const key = formatKey(0);
   const request = encodeWatchRequest(newWatchRequest({ createRequest: newWatchCreateRequest({ key }) }));
   const meter = new Meter(load);
   await new Promise<void>((resolve, reject) => {
     let missing = load.clients;
     let startedAt = 0;
     let isCreated = false;
-    const put = encodePutRequest(newPutRequest({ key, value: valueOf(load) }));
+    const put = encodePutRequest(newPutRequest({ key, value: createValue(load) }));
     const next = (): void => {
       missing = load.clients;
       startedAt = performance.now();
@@ -170,7 +170,7 @@ export async function watch(load: Load): Promise<Result> {
     };
     const seen = (): void => {
       if (--missing > 0) return;
-      if (isCreated && !meter.answered(startedAt, performance.now(), load.clients)) resolve();
+      if (isCreated && !meter.record(startedAt, performance.now(), load.clients)) resolve();
       else {
         isCreated = true;
         next();
@@ -180,7 +180,7 @@ export async function watch(load: Load): Promise<Result> {
       const connection = pick(connections, client);
       const stream = connection.open("/etcdserverpb.Watch/Watch", {
         onMessage: seen,
-        onEnd: (status, text) => reject(failure("Watch", status, text)),
+        onEnd: (status, text) => reject(toCallError("Watch", status, text)),
       });
       connection.send(stream, request, false);
     }
@@ -208,13 +208,13 @@ export async function keepAlive(load: Load): Promise<Result> {
       const stream: LoadStream = connection.open(`${LEASE}LeaseKeepAlive`, {
         onMessage: () => {
           const now = performance.now();
-          if (!meter.answered(startedAt, now)) resolve();
+          if (!meter.record(startedAt, now)) resolve();
           else {
             startedAt = now;
             connection.send(stream, request, false);
           }
         },
-        onEnd: (status, text) => reject(failure("LeaseKeepAlive", status, text)),
+        onEnd: (status, text) => reject(toCallError("LeaseKeepAlive", status, text)),
       });
       connection.send(stream, request, false);
     }
@@ -236,7 +236,7 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
       next = Math.min(from + FILL_OPS, puts);
       const success = Array.from({ length: next - from }, (_, at) =>
         newRequestOp({
-          requestPut: newPutRequest({ key: keyOf((from + at) % load.keys), value: valueOf(load) }),
+          requestPut: newPutRequest({ key: formatKey((from + at) % load.keys), value: createValue(load) }),
         }),
       );
       const startedAt = performance.now();
@@ -249,9 +249,9 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
   return {
     perSecond: (puts / (performance.now() - start)) * 1000,
     answers: puts,
-    p50: quantileOf(latencies, 0.5),
-    p99: quantileOf(latencies, 0.99),
-    max: quantileOf(latencies, 1),
+    p50: computeQuantile(latencies, 0.5),
+    p99: computeQuantile(latencies, 0.99),
+    max: computeQuantile(latencies, 1),
   };
 }
 
@@ -259,7 +259,7 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
 export async function compact(load: CompactionLoad): Promise<CompactionResult> {
   const connection = await GrpcConnection.open(load.url);
   const createRevision = async (): Promise<number> => {
-    const put = encodePutRequest(newPutRequest({ key: keyOf(0), value: valueOf(load) }));
+    const put = encodePutRequest(newPutRequest({ key: formatKey(0), value: createValue(load) }));
     return decodePutResponse(await callOnce(connection, `${KV}Put`, put)).header?.revision ?? 0;
   };
   const compactTo = async (revision: number): Promise<void> => {
@@ -295,24 +295,24 @@ function pick(connections: readonly GrpcConnection[], client: number): GrpcConne
   return connection;
 }
 
-const failure = (what: string, status: string | undefined, text: string): EnvironmentError =>
+const toCallError = (what: string, status: string | undefined, text: string): EnvironmentError =>
   new EnvironmentError("benchmark_failed", `${what}: status ${status}: ${text}`);
 
-function keyOf(at: number): Uint8Array {
+function formatKey(at: number): Uint8Array {
   return Buffer.from(`bench/${String(at).padStart(10, "0")}`, "latin1");
 }
 
 /** Returns a value that is unique and cheap to create. */
-function valueOf({ valueBytes }: Pick<Load, "valueBytes">): Uint8Array {
+function createValue({ valueBytes }: Pick<Load, "valueBytes">): Uint8Array {
   const value = Buffer.alloc(valueBytes, "quorate");
   value.write(String(performance.now()), 0, "latin1");
   return value;
 }
 
-function requestOf(method: Method, load: Load): { path: string; message: () => Uint8Array } {
+function buildRequest(method: Method, load: Load): { path: string; message: () => Uint8Array } {
   let at = 0;
-  const key = (): Uint8Array => keyOf(at++ % load.keys);
-  const value = valueOf(load);
+  const key = (): Uint8Array => formatKey(at++ % load.keys);
+  const value = createValue(load);
   switch (method) {
     case "put":
       return { path: `${KV}Put`, message: () => encodePutRequest(newPutRequest({ key: key(), value })) };
@@ -325,14 +325,14 @@ function requestOf(method: Method, load: Load): { path: string; message: () => U
       };
     }
     case "txn":
-      return { path: `${KV}Txn`, message: () => txnOf(key(), value) };
+      return { path: `${KV}Txn`, message: () => buildTxn(key(), value) };
     default:
       return method satisfies never;
   }
 }
 
 /** Builds a transaction whose comparison always succeeds, and which then puts and reads the key. */
-function txnOf(key: Uint8Array, value: Uint8Array): Uint8Array {
+function buildTxn(key: Uint8Array, value: Uint8Array): Uint8Array {
   const compare = newCompare({
     key,
     target: CompareTarget.version,

@@ -2,10 +2,10 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, outputOf, type Running } from "../processes.ts";
-import { resolverOf } from "../resolver.ts";
-import { folderFor, type Run } from "../run.ts";
-import { type PublishedZone, zoneFile } from "../zone.ts";
+import { captureOutput, findFreePort, type Running } from "../processes.ts";
+import { createResolver } from "../resolver.ts";
+import { createServerFolder, type Run } from "../run.ts";
+import { formatZoneFile, type PublishedZone } from "../zone.ts";
 
 export interface DnsPeer {
   readonly program: string;
@@ -24,7 +24,7 @@ export interface DnsPeer {
 const dnsmasq: DnsPeer = {
   program: "dnsmasq",
   package: "dnsmasq-base",
-  version: () => /version (\S+)/.exec(outputOf("dnsmasq", ["--version"]))?.[1] ?? "?",
+  version: () => /version (\S+)/.exec(captureOutput("dnsmasq", ["--version"]))?.[1] ?? "?",
   configure: (folder, port, zone) => {
     const records = zone.services.flatMap(({ name, targets }) =>
       targets.flatMap((target) => [
@@ -55,9 +55,9 @@ ${records.join("\n")}
 const bind: DnsPeer = {
   program: "named",
   package: "bind9",
-  version: () => /BIND (\S+)/.exec(outputOf("named", ["-v"]))?.[1] ?? "?",
+  version: () => /BIND (\S+)/.exec(captureOutput("named", ["-v"]))?.[1] ?? "?",
   configure: (folder, port, zone, workers) => {
-    writeFileSync(join(folder, "zone"), zoneFile(zone));
+    writeFileSync(join(folder, "zone"), formatZoneFile(zone));
     const path = join(folder, "named.conf");
     writeFileSync(
       path,
@@ -78,9 +78,9 @@ zone "${zone.origin}" { type primary; file "zone"; };
 const knot: DnsPeer = {
   program: "knotd",
   package: "knot",
-  version: () => /(\d+\.\d+\.\d+)/.exec(outputOf("knotd", ["--version"]))?.[1] ?? "?",
+  version: () => /(\d+\.\d+\.\d+)/.exec(captureOutput("knotd", ["--version"]))?.[1] ?? "?",
   configure: (folder, port, zone, workers) => {
-    writeFileSync(join(folder, "zone"), zoneFile(zone));
+    writeFileSync(join(folder, "zone"), formatZoneFile(zone));
     const path = join(folder, "knot.conf");
     writeFileSync(
       path,
@@ -115,12 +115,12 @@ export async function startDnsPeer(
   zone: PublishedZone,
   name: string,
 ): Promise<DnsServer> {
-  const port = await freePort();
-  const folder = folderFor(run, name);
+  const port = await findFreePort();
+  const folder = createServerFolder(run, name);
   // Use one worker for each core available to the server.
   const workers = run.processes.pinned ? 1 : 2;
   const args = peer.configure(folder, port, zone, workers);
   const probe = zone.services.at(-1)?.name ?? zone.origin;
-  const ready = async (): Promise<boolean> => (await resolverOf(port).resolveSrv(probe)).length > 0;
+  const ready = async (): Promise<boolean> => (await createResolver(port).resolveSrv(probe)).length > 0;
   return { ...(await run.processes.start("server", peer.program, args, ready)), port };
 }

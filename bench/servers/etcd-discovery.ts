@@ -1,7 +1,7 @@
 /** Debian's etcd-discovery, the program behind discovery.etcd.io, over a real etcd. */
-import { findProgram, freePort, outputOf } from "../processes.ts";
+import { captureOutput, findFreePort, findProgram } from "../processes.ts";
 import type { Run } from "../run.ts";
-import { type Etcd, etcdVersion, startEtcd } from "./etcd.ts";
+import { type Etcd, findEtcdVersion, startEtcd } from "./etcd.ts";
 
 export interface EtcdDiscovery {
   readonly url: string;
@@ -10,17 +10,19 @@ export interface EtcdDiscovery {
 }
 
 /** Returns the reason why etcd-discovery cannot run here, if there is one. */
-export function etcdDiscoveryMissing(): string | undefined {
+export function explainMissingEtcdDiscovery(): string | undefined {
   if (findProgram("discovery.etcd.io") === undefined) {
     return "etcd-discovery: discovery.etcd.io is not installed (Debian package etcd-discovery)";
   }
-  return etcdVersion() === undefined ? "etcd-discovery: needs etcd (Debian package etcd-server)" : undefined;
+  return findEtcdVersion() === undefined
+    ? "etcd-discovery: needs etcd (Debian package etcd-server)"
+    : undefined;
 }
 
 /** The version comes from dpkg, because the program does not print one. */
-export function etcdDiscoveryName(): string {
-  const version = /^Version: ([\d.]+)/m.exec(outputOf("dpkg-query", ["-s", "etcd-discovery"]))?.[1];
-  return `etcd-discovery ${version ?? "?"} over etcd ${etcdVersion() ?? "?"}`;
+export function getEtcdDiscoveryName(): string {
+  const version = /^Version: ([\d.]+)/m.exec(captureOutput("dpkg-query", ["-s", "etcd-discovery"]))?.[1];
+  return `etcd-discovery ${version ?? "?"} over etcd ${findEtcdVersion() ?? "?"}`;
 }
 
 /** Starts the service over an etcd of its own. */
@@ -31,7 +33,7 @@ export async function startEtcdDiscovery(run: Run, name: string): Promise<EtcdDi
 }
 
 export async function startEtcdDiscoveryOver(run: Run, backend: Etcd): Promise<EtcdDiscovery> {
-  const url = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await findFreePort()}`;
   const { pid } = await run.processes.start(
     "server",
     "discovery.etcd.io",

@@ -1,15 +1,15 @@
 /** Starts real etcd nodes: as a competitor, as the backend of etcd-discovery and for bootstrap measurements. */
-import { type Cores, freePort, type Running } from "../processes.ts";
-import { folderFor, type Run } from "../run.ts";
-import { newestEtcd } from "./nodes.ts";
+import { type Cores, findFreePort, type Running } from "../processes.ts";
+import { createServerFolder, type Run } from "../run.ts";
+import { findNewestEtcd } from "./nodes.ts";
 
 export interface Etcd extends Running {
   readonly url: string;
 }
 
 /** Returns the version of the newest etcd with the v2 API, such as `3.5.16`, or undefined if none is installed. */
-export function etcdVersion(): string | undefined {
-  return newestEtcd("v2")?.name.replace("etcd ", "");
+export function findEtcdVersion(): string | undefined {
+  return findNewestEtcd("v2")?.name.replace("etcd ", "");
 }
 
 /** Starts a single-node cluster on the server core, with the v2 API and normal fsync. */
@@ -28,18 +28,18 @@ async function start(
   name: string,
   bootstrap: (peerUrl: string) => readonly string[],
 ): Promise<Etcd> {
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await findFreePort()}`;
+  const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
   const flags: Readonly<Record<string, string>> = {
     "--name": name,
-    "--data-dir": folderFor(run, name),
+    "--data-dir": createServerFolder(run, name),
     "--logger": "zap",
     "--listen-client-urls": url,
     "--advertise-client-urls": url,
     "--listen-peer-urls": peerUrl,
     "--initial-advertise-peer-urls": peerUrl,
   };
-  const program = newestEtcd("v2")?.program ?? "etcd";
+  const program = findNewestEtcd("v2")?.program ?? "etcd";
   const args = [...Object.entries(flags).flat(), ...bootstrap(peerUrl)];
   const running = await run.processes.start(cores, program, args, () => isHealthy(url));
   return { ...running, url };

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
-import { freePort, outputOf, type Running } from "../processes.ts";
-import { folderFor, type Run } from "../run.ts";
+import { captureOutput, findFreePort, type Running } from "../processes.ts";
+import { createServerFolder, type Run } from "../run.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 
@@ -24,14 +24,15 @@ export const QUORATE_NODE: NodeKind = {
  * Returns the newest installed etcd that has the API, or undefined. It searches the same locations as the interop
  * tests. etcd 3.6 removed the v2 API.
  */
-export function newestEtcd(api: "v2" | "v3"): NodeKind | undefined {
+export function findNewestEtcd(api: "v2" | "v3"): NodeKind | undefined {
   const programs = [
     ...["ETCD_37", "ETCD_36"].flatMap((name) => process.env[name] ?? []),
     ...["3.7", "3.6", "3.5"].map((minor) => join(ROOT, `.cache/etcd-${minor}/bin/etcd`)),
     "etcd",
   ];
   const installed = programs.flatMap((program) => {
-    const [, version, minor] = /etcd Version: (3\.(\d+)\S+)/.exec(outputOf(program, ["--version"])) ?? [];
+    const [, version, minor] =
+      /etcd Version: (3\.(\d+)\S+)/.exec(captureOutput(program, ["--version"])) ?? [];
     const hasV2 = Number(minor) < 6;
     if (version === undefined || (api === "v2" && !hasV2)) return [];
     const command = ["--logger", "zap", ...(hasV2 ? ["--enable-v2"] : [])];
@@ -41,8 +42,8 @@ export function newestEtcd(api: "v2" | "v3"): NodeKind | undefined {
 }
 
 /** Returns quorate and the newest etcd, or else the line of the report that says why etcd is absent. */
-export function v3Kinds(subject: string): { kinds: readonly NodeKind[]; missing: readonly string[] } {
-  const etcd = newestEtcd("v3");
+export function listV3Kinds(subject: string): { kinds: readonly NodeKind[]; missing: readonly string[] } {
+  const etcd = findNewestEtcd("v3");
   if (etcd !== undefined) return { kinds: [QUORATE_NODE, etcd], missing: [] };
   const missing = [
     `${subject} against etcd: etcd is not installed (run scripts/fetch-etcd.sh, or set ETCD_37)`,
@@ -74,8 +75,8 @@ export async function startCluster(
   for (let at = 1; at <= size; at++) {
     members.push({
       name: `${name}-${at}`,
-      url: `http://127.0.0.1:${await freePort()}`,
-      peerUrl: `${flags.includes("--peer-auto-tls") ? "https" : "http"}://127.0.0.1:${await freePort()}`,
+      url: `http://127.0.0.1:${await findFreePort()}`,
+      peerUrl: `${flags.includes("--peer-auto-tls") ? "https" : "http"}://127.0.0.1:${await findFreePort()}`,
     });
   }
   const list = members.map((member) => `${member.name}=${member.peerUrl}`).join(",");
@@ -91,8 +92,8 @@ export async function startByToken(
   name: string,
   discoveryUrl: string,
 ): Promise<Node> {
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await findFreePort()}`;
+  const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
   return start(run, kind, { name, url, peerUrl }, ["--discovery", discoveryUrl]);
 }
 
@@ -104,8 +105,8 @@ export async function addLearner(
   member: Node,
   flags: readonly string[],
 ): Promise<Node> {
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await findFreePort()}`;
+  const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
   const added = await post(member.url, "/v3/cluster/member/add", { peerURLs: [peerUrl], isLearner: true });
   const { members } = added as { members: { name?: string; peerURLs: string[] }[] };
   const list = members.map((each) => `${each.name ?? name}=${each.peerURLs[0]}`).join(",");
@@ -129,13 +130,13 @@ interface Status {
   readonly raftTerm: string;
 }
 
-export async function statusOf({ url }: Node): Promise<Status> {
+export async function fetchStatus({ url }: Node): Promise<Status> {
   return (await post(url, "/v3/maintenance/status", {})) as Status;
 }
 
-export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
+export async function findLeader(nodes: readonly Node[]): Promise<Node> {
   for (const node of nodes) {
-    const { header, leader } = await statusOf(node);
+    const { header, leader } = await fetchStatus(node);
     if (header.member_id === leader) return node;
   }
   throw new EnvironmentError("no_leader", `none of ${nodes.map(({ url }) => url).join(", ")} leads`);
@@ -145,7 +146,7 @@ export async function leaderOf(nodes: readonly Node[]): Promise<Node> {
  * Reads a process's resident memory.
  * @param field `RssAnon` leaves out mapped files, whose pages are shared between processes (proc(5)).
  */
-export function residentMebibytes(pid: number, field: "VmRSS" | "RssAnon" = "VmRSS"): number {
+export function readResidentMebibytes(pid: number, field: "VmRSS" | "RssAnon" = "VmRSS"): number {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   const kibibytes = new RegExp(`^${field}:\\s*(\\d+) kB`, "m").exec(status)?.[1];
   return Number(kibibytes) / 1024;
@@ -161,7 +162,7 @@ async function start(
   const { name, url, peerUrl } = member;
   const flags: Readonly<Record<string, string>> = {
     "--name": name,
-    "--data-dir": folderFor(run, name),
+    "--data-dir": createServerFolder(run, name),
     "--listen-client-urls": url,
     "--advertise-client-urls": url,
     "--listen-peer-urls": peerUrl,

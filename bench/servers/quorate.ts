@@ -1,7 +1,7 @@
 /** This checkout's `quorate serve`: durable, without rate limits. */
 import { join } from "node:path";
-import { freePort } from "../processes.ts";
-import { folderFor, type Run } from "../run.ts";
+import { findFreePort } from "../processes.ts";
+import { createServerFolder, type Run } from "../run.ts";
 import type { Etcd } from "./etcd.ts";
 
 export interface Quorate {
@@ -19,8 +19,8 @@ const ZONE = "discovery.internal";
  * @param store The etcd that holds the registry. The default is SQLite.
  */
 export async function startQuorate(run: Run, name: string, store?: Etcd): Promise<Quorate> {
-  const httpPort = await freePort();
-  const dnsPort = await freePort();
+  const httpPort = await findFreePort();
+  const dnsPort = await findFreePort();
   const url = `http://127.0.0.1:${httpPort}`;
   const flags: Readonly<Record<string, string>> = {
     "--listen-http": url,
@@ -28,7 +28,7 @@ export async function startQuorate(run: Run, name: string, store?: Etcd): Promis
     "--listen-dns": `127.0.0.1:${dnsPort}`,
     "--dns-zone": ZONE,
     ...(store === undefined
-      ? { "--data": folderFor(run, name) }
+      ? { "--data": createServerFolder(run, name) }
       : { "--store": "etcd", "--store-endpoints": store.url, "--store-prefix": `/${name}/` }),
     "--wait-timeout": "10m",
     "--rate-limit": "0",

@@ -1,13 +1,13 @@
 /** Measures whole bootstraps a second, with the simulated members of load/bootstraps.ts. */
 import { runLoad } from "../load/run-load.ts";
-import { cpuSeconds } from "../processes.ts";
+import { readCpuSeconds } from "../processes.ts";
 import type { Report } from "../report.ts";
-import { alternate, medianOf, sampleOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { alternate, computeMedian, summarizeRounds } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
 import { startEtcd } from "../servers/etcd.ts";
 import {
-  etcdDiscoveryMissing,
-  etcdDiscoveryName,
+  explainMissingEtcdDiscovery,
+  getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
 import { startQuorate } from "../servers/quorate.ts";
@@ -27,7 +27,7 @@ interface Contender {
 }
 
 export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Promise<Report> {
-  const reason = etcdDiscoveryMissing();
+  const reason = explainMissingEtcdDiscovery();
   if (reason !== undefined) return { comparisons: [], missing: [`whole bootstraps against ${reason}`] };
   const contenders = await startContenders(run, store);
   for (const contender of contenders) await measure(run, contender);
@@ -36,7 +36,7 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
   const title = `whole bootstraps, ${CONCURRENCY} at once, --store ${store}`;
   const lines = contenders.map(({ name }, at) => ({
     server: name,
-    sample: sampleOf(rounds[at] ?? []),
+    sample: summarizeRounds(rounds[at] ?? []),
     ...(at === 0 ? {} : { aim: AIMS[store] }),
   }));
   const rows = contenders.map(({ name }, at) => {
@@ -44,8 +44,8 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
     const loadShare = Math.max(...own.map((round) => round.loadShare));
     return {
       server: name,
-      "service, µs": medianOf(own.map((round) => round.cpuMicros - round.etcdMicros)),
-      "etcd, µs": medianOf(own.map((round) => round.etcdMicros)),
+      "service, µs": computeMedian(own.map((round) => round.cpuMicros - round.etcdMicros)),
+      "etcd, µs": computeMedian(own.map((round) => round.etcdMicros)),
       "load generator, % of a core": loadShare * 100,
       "limited by the load generator": loadShare > LOAD_SHARE_MAX ? "yes, so the rate is too low" : "no",
     };
@@ -65,18 +65,18 @@ async function startContenders(run: Run, store: keyof typeof AIMS): Promise<read
   const peer = await startEtcdDiscoveryOver(run, theirs);
   return [
     { name: "quorate", ...quorate, etcdPids: ours === undefined ? [] : [ours.pid] },
-    { name: etcdDiscoveryName(), ...peer, etcdPids: [theirs.pid] },
+    { name: getEtcdDiscoveryName(), ...peer, etcdPids: [theirs.pid] },
   ];
 }
 
 async function measure(run: Run, { name, url, pids, etcdPids }: Contender) {
-  const serviceBefore = cpuSeconds(pids);
-  const etcdBefore = cpuSeconds(etcdPids);
+  const serviceBefore = readCpuSeconds(pids);
+  const etcdBefore = readCpuSeconds(etcdPids);
   const load = { urls: [url], concurrency: CONCURRENCY, seconds: run.seconds };
   const { bootstraps, perSecond, p50, p99, cpuShare } = await runLoad(run, "bootstraps", load);
-  const serviceMicros = ((cpuSeconds(pids) - serviceBefore) / bootstraps) * 1e6;
-  const etcdMicros = ((cpuSeconds(etcdPids) - etcdBefore) / bootstraps) * 1e6;
-  progress(`  whole bootstraps: ${name} ${Math.round(perSecond)}/s`);
+  const serviceMicros = ((readCpuSeconds(pids) - serviceBefore) / bootstraps) * 1e6;
+  const etcdMicros = ((readCpuSeconds(etcdPids) - etcdBefore) / bootstraps) * 1e6;
+  printProgress(`  whole bootstraps: ${name} ${Math.round(perSecond)}/s`);
   return {
     value: perSecond,
     cpuMicros: serviceMicros + etcdMicros,

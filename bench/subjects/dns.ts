@@ -2,14 +2,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "#lib/assert.ts";
-import { dnsperf } from "../dnsperf.ts";
+import { runDnsperf } from "../dnsperf.ts";
 import { findProgram } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
-import { alternate, sampleOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { alternate, summarizeRounds } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
 import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
 import { startQuorate } from "../servers/quorate.ts";
-import { checkAnswers, publish, queries } from "../zone.ts";
+import { checkAnswers, listQueries, publish } from "../zone.ts";
 
 /**
  * The target ratio over dnsmasq, for one cluster. There is no target for a large zone, because dnsmasq slows down with
@@ -36,7 +36,7 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
   const quorate = await startQuorate(run, `dns-${clusters}-quorate`);
   const zone = await publish(quorate, clusters);
   const queryFile = join(run.folder, `dns-${clusters}-queries`);
-  writeFileSync(queryFile, `${queries(zone).join("\n")}\n`);
+  writeFileSync(queryFile, `${listQueries(zone).join("\n")}\n`);
   const contenders: Contender[] = [
     { name: "quorate", port: quorate.dnsPort, pids: quorate.pids, aim: undefined },
   ];
@@ -53,8 +53,8 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
 
   const title = `DNS, SRV and A in equal parts, ${clusters} cluster${clusters === 1 ? "" : "s"} of three`;
   const measure = async ({ name, port, pids }: Contender, seconds: number) => {
-    const measured = await dnsperf(run.processes, { port, queryFile, seconds }, pids);
-    progress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
+    const measured = await runDnsperf(run.processes, { port, queryFile, seconds }, pids);
+    printProgress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
     return measured;
   };
   for (const contender of contenders) await measure(contender, 1);
@@ -65,7 +65,7 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
     better: "more",
     lines: contenders.map(({ name, aim }, at) => ({
       server: name,
-      sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
+      sample: summarizeRounds(must(rounds[at], () => `no rounds of ${name}`)),
       ...(aim === undefined ? {} : { aim }),
     })),
   };

@@ -1,9 +1,13 @@
 /** Measures the time from requesting a token until three real etcd nodes are healthy. */
 import type { Report } from "../report.ts";
-import { alternate, sampleOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
-import { bootEtcd, etcdVersion } from "../servers/etcd.ts";
-import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../servers/etcd-discovery.ts";
+import { alternate, summarizeRounds } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
+import { bootEtcd, findEtcdVersion } from "../servers/etcd.ts";
+import {
+  explainMissingEtcdDiscovery,
+  getEtcdDiscoveryName,
+  startEtcdDiscovery,
+} from "../servers/etcd-discovery.ts";
 import { startQuorate } from "../servers/quorate.ts";
 
 const NAMES = ["infra0", "infra1", "infra2"];
@@ -16,16 +20,16 @@ interface Contender {
 }
 
 export async function measureEtcdStart(run: Run): Promise<Report> {
-  const version = etcdVersion();
+  const version = findEtcdVersion();
   if (version === undefined) {
     const reason = "three etcd from /new to healthy: etcd is not installed (Debian package etcd-server)";
     return { comparisons: [], missing: [reason] };
   }
   const contenders: Contender[] = [{ name: "quorate", url: (await startQuorate(run, "boot-quorate")).url }];
-  const reason = etcdDiscoveryMissing();
+  const reason = explainMissingEtcdDiscovery();
   if (reason === undefined) {
     const { url } = await startEtcdDiscovery(run, "boot-etcd-discovery");
-    contenders.push({ name: etcdDiscoveryName(), url });
+    contenders.push({ name: getEtcdDiscoveryName(), url });
   }
 
   let boots = 0;
@@ -36,7 +40,7 @@ export async function measureEtcdStart(run: Run): Promise<Report> {
     const nodes = await Promise.all(NAMES.map((node) => bootEtcd(run, `boot-${boot}-${node}`, discoveryUrl)));
     const value = (performance.now() - start) / 1000;
     await Promise.all(nodes.map((node) => node.stop()));
-    progress(`  etcd-start: ${name} ${value.toFixed(2)} s`);
+    printProgress(`  etcd-start: ${name} ${value.toFixed(2)} s`);
     return { value };
   });
   return {
@@ -47,7 +51,7 @@ export async function measureEtcdStart(run: Run): Promise<Report> {
         better: "less",
         lines: contenders.map(({ name }, at) => ({
           server: name,
-          sample: sampleOf(rounds[at] ?? []),
+          sample: summarizeRounds(rounds[at] ?? []),
         })),
       },
     ],

@@ -4,15 +4,15 @@ import { setTimeout as pause } from "node:timers/promises";
 import { assert } from "#lib/assert.ts";
 import { startCluster as startThrowAway } from "#tools/up/start-cluster.ts";
 import { compare } from "../compare.ts";
-import { cpuSeconds, type Running } from "../processes.ts";
+import { type Running, readCpuSeconds } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { printProgress, type Run } from "../run.ts";
 import {
+  findNewestEtcd,
   type NodeKind,
-  newestEtcd,
   QUORATE_NODE,
-  residentMebibytes,
+  readResidentMebibytes,
   startByToken,
   startCluster,
 } from "../servers/nodes.ts";
@@ -29,9 +29,9 @@ const UP_PORT = 23_790;
 const PUT = { method: "POST", body: JSON.stringify({ key: btoa("bench") }) };
 
 export async function measureFootprint(run: Run): Promise<Report> {
-  const newest = newestEtcd("v3");
+  const newest = findNewestEtcd("v3");
   // Discovery URLs belong to the v2 API.
-  const withV2 = newestEtcd("v2");
+  const withV2 = findNewestEtcd("v2");
   const kindsWith = (etcd: NodeKind | undefined): NodeKind[] => [QUORATE_NODE, ...(etcd ? [etcd] : [])];
   return {
     comparisons: [
@@ -100,7 +100,7 @@ async function timeStarts(
     const value = (performance.now() - startedAt) / 1000;
     // A leader that stops together with its followers would wait for one of them to take over.
     for (const each of processes) await each.stop();
-    progress(`  ${title}: ${kind.name} ${value.toFixed(2)} s`);
+    printProgress(`  ${title}: ${kind.name} ${value.toFixed(2)} s`);
     return { value };
   });
   return compare(title, "s", "less", kinds, rounds);
@@ -114,14 +114,14 @@ async function measureRest(run: Run, kinds: readonly NodeKind[]): Promise<readon
   await pause(REST_MS);
   const cpu = await Promise.all(
     clusters.map(async (pids) => {
-      const before = cpuSeconds(pids);
+      const before = readCpuSeconds(pids);
       await pause(IDLE_SECONDS * 1000);
-      return [{ value: ((cpuSeconds(pids) - before) * 1000) / IDLE_SECONDS / pids.length }];
+      return [{ value: ((readCpuSeconds(pids) - before) * 1000) / IDLE_SECONDS / pids.length }];
     }),
   );
   const memory = (field: "VmRSS" | "RssAnon"): Measured[][] =>
     clusters.map((pids) => [
-      { value: pids.reduce((sum, pid) => sum + residentMebibytes(pid, field), 0) / pids.length },
+      { value: pids.reduce((sum, pid) => sum + readResidentMebibytes(pid, field), 0) / pids.length },
     ]);
   return [
     compare("CPU time of one of three idle nodes", "ms/s", "less", kinds, cpu),

@@ -4,20 +4,20 @@
  */
 import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
-import { inParallel } from "../keep-alive-client.ts";
-import { cpuSeconds } from "../processes.ts";
+import { runInParallel } from "../keep-alive-client.ts";
+import { readCpuSeconds } from "../processes.ts";
 import { type Report, type Table } from "../report.ts";
-import { alternate, medianOf, quantileOf, sampleOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { alternate, computeMedian, computeQuantile, summarizeRounds } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
 import { startEtcd } from "../servers/etcd.ts";
 import {
-  etcdDiscoveryMissing,
-  etcdDiscoveryName,
+  explainMissingEtcdDiscovery,
+  getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
 import { startQuorate } from "../servers/quorate.ts";
-import { timeRegistrations, viaNew } from "../time-registrations.ts";
-import { wrk } from "../wrk.ts";
+import { makeTokenCreator, timeRegistrations } from "../time-registrations.ts";
+import { runWrk } from "../wrk.ts";
 import { MEMBERS } from "../zone.ts";
 import { CLUSTERS_PER_SECOND } from "./wake.ts";
 
@@ -64,12 +64,12 @@ async function withContenders(
   subject: string,
   measure: (contenders: readonly Contender[]) => Promise<Results>,
 ): Promise<Report> {
-  const reason = etcdDiscoveryMissing();
+  const reason = explainMissingEtcdDiscovery();
   if (reason !== undefined) return { comparisons: [], missing: [`${subject}/etcd against ${reason}`] };
   const etcd = await startEtcd(run, `${subject}-store`);
   const peer = await startEtcdDiscoveryOver(run, etcd);
   const contenders: Contender[] = [
-    { name: etcdDiscoveryName(), urls: [peer.url], pids: peer.pids, etcdPid: etcd.pid },
+    { name: getEtcdDiscoveryName(), urls: [peer.url], pids: peer.pids, etcdPid: etcd.pid },
   ];
   for (const count of [1, 2, 3]) {
     // Each group has its own prefix. Otherwise the idle front ends would receive every change.
@@ -97,12 +97,12 @@ async function compareThroughput(
     await load({ ...run, seconds: run.seconds * contender.urls.length }, contender);
   const rounds = await alternate(contenders, run.rounds, async (contender) => {
     const measured = await load(run, contender);
-    progress(`  ${what}: ${contender.name} ${JSON.stringify(measured)}`);
+    printProgress(`  ${what}: ${contender.name} ${JSON.stringify(measured)}`);
     return measured;
   });
   const [peer, ...groups] = contenders.map(({ name }, at) => ({
     server: name,
-    sample: sampleOf(rounds[at] ?? []),
+    sample: summarizeRounds(rounds[at] ?? []),
   }));
   const comparisons = groups.map(({ server, sample }) => ({
     title: `${what}, ${CONNECTIONS} connections, ${server.replace("quorate, ", "")}`,
@@ -115,19 +115,19 @@ async function compareThroughput(
   }));
   const rows = contenders.map(({ name }, at) => ({
     server: name,
-    "front ends, µs": medianOf((rounds[at] ?? []).map(({ frontMicros }) => frontMicros)),
-    "etcd, µs": medianOf((rounds[at] ?? []).map(({ etcdMicros }) => etcdMicros)),
+    "front ends, µs": computeMedian((rounds[at] ?? []).map(({ frontMicros }) => frontMicros)),
+    "etcd, µs": computeMedian((rounds[at] ?? []).map(({ etcdMicros }) => etcdMicros)),
   }));
   return { comparisons, tables: [{ title: `${what} over the same etcd: CPU time per request`, rows }] };
 }
 
 /** Starts counting CPU time. The returned function divides it by the requests since then. */
 function startMeter({ pids, etcdPid }: Contender): (requests: number) => Omit<Throughput, "value" | "p99Ms"> {
-  const front = cpuSeconds(pids);
-  const etcd = cpuSeconds([etcdPid]);
+  const front = readCpuSeconds(pids);
+  const etcd = readCpuSeconds([etcdPid]);
   return (requests) => ({
-    frontMicros: ((cpuSeconds(pids) - front) / requests) * 1e6,
-    etcdMicros: ((cpuSeconds([etcdPid]) - etcd) / requests) * 1e6,
+    frontMicros: ((readCpuSeconds(pids) - front) / requests) * 1e6,
+    etcdMicros: ((readCpuSeconds([etcdPid]) - etcd) / requests) * 1e6,
   });
 }
 
@@ -136,7 +136,7 @@ async function createTokens({ processes, seconds }: Run, contender: Contender): 
   const shares = await Promise.all(
     contender.urls.map((url, at, { length }) => {
       const connections = Math.floor((CONNECTIONS + at) / length);
-      return wrk(processes, { url: `${url}/new?size=${MEMBERS}`, connections, seconds }, []);
+      return runWrk(processes, { url: `${url}/new?size=${MEMBERS}`, connections, seconds }, []);
     }),
   );
   const perSecond = shares.reduce((sum, { value }) => sum + value, 0);
@@ -147,33 +147,35 @@ async function createTokens({ processes, seconds }: Run, contender: Contender): 
 /** The members of a cluster register at different front ends, as they do behind a load balancer. */
 async function fillClusters({ seconds }: Run, contender: Contender): Promise<Throughput> {
   const clusters = seconds * CONCURRENT_CLUSTERS_PER_SECOND;
-  const tokens = await inParallel(clusters, (client, at) => client.newToken(inTurn(contender.urls, at)));
+  const tokens = await runInParallel(clusters, (client, at) =>
+    client.createToken(pickInTurn(contender.urls, at)),
+  );
   const readMeter = startMeter(contender);
   const start = performance.now();
   const times = [] as number[];
-  await inParallel(clusters, async (client, at) => {
+  await runInParallel(clusters, async (client, at) => {
     for (let member = 0; member < MEMBERS; member++) {
       const sentAt = performance.now();
-      await client.register(inTurn(tokens, at), member, inTurn(contender.urls, at + member));
+      await client.register(pickInTurn(tokens, at), member, pickInTurn(contender.urls, at + member));
       times.push(performance.now() - sentAt);
     }
   });
   const value = (times.length / (performance.now() - start)) * 1000;
-  return { value, p99Ms: quantileOf(times, 0.99), ...readMeter(times.length) };
+  return { value, p99Ms: computeQuantile(times, 0.99), ...readMeter(times.length) };
 }
 
 async function compareLatency(run: Run, contenders: readonly Contender[]): Promise<Table> {
   const rounds = await alternate(contenders, run.rounds, ({ urls }) =>
-    timeRegistrations(run.seconds * CLUSTERS_PER_SECOND, viaNew(inTurn(urls, 0)), urls.at(-1)),
+    timeRegistrations(run.seconds * CLUSTERS_PER_SECOND, makeTokenCreator(pickInTurn(urls, 0)), urls.at(-1)),
   );
   const rows = contenders.map(({ name }, at) => ({
     server: name,
-    "answered, ms": medianOf((rounds[at] ?? []).map(({ put }) => put)),
-    "member woken, ms": medianOf((rounds[at] ?? []).map(({ woken }) => woken)),
+    "answered, ms": computeMedian((rounds[at] ?? []).map(({ put }) => put)),
+    "member woken, ms": computeMedian((rounds[at] ?? []).map(({ woken }) => woken)),
   }));
   return { title: "one registration at the first front end, while a member waits at the last", rows };
 }
 
-export function inTurn(urls: readonly string[], turn: number): string {
+export function pickInTurn(urls: readonly string[], turn: number): string {
   return must(urls[turn % urls.length], () => "there are no URLs");
 }

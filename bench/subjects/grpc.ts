@@ -1,11 +1,11 @@
 /** Compares the bare gRPC transport with @grpc/grpc-js, using empty messages. */
 import { connect } from "node:net";
 import { join } from "node:path";
-import { h2load } from "../h2load.ts";
-import { freePort } from "../processes.ts";
+import { runH2load } from "../h2load.ts";
+import { findFreePort } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
-import { alternate, sampleOf } from "../rounds.ts";
-import { folderFor, progress, type Run } from "../run.ts";
+import { alternate, summarizeRounds } from "../rounds.ts";
+import { createServerFolder, printProgress, type Run } from "../run.ts";
 
 const CONTENDERS = ["quorate", "grpc-js"] as const;
 const PATH = "/bench.Empty/Call";
@@ -23,7 +23,7 @@ interface Contender {
 }
 
 export async function measureGrpc(run: Run): Promise<Report> {
-  const folder = folderFor(run, "grpc");
+  const folder = createServerFolder(run, "grpc");
   const contenders: Contender[] = [];
   for (const name of CONTENDERS) contenders.push(await start(run, name));
   const comparisons: Comparison[] = [];
@@ -31,18 +31,21 @@ export async function measureGrpc(run: Run): Promise<Report> {
     const title = `gRPC, empty answers, ${connections} x ${streams} calls at a time`;
     const rounds = await alternate(contenders, run.rounds, async ({ name, url, pid }) => {
       const load = { url, connections, streams, seconds: run.seconds, folder };
-      const measured = await h2load(run.processes, load, pid);
-      progress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
+      const measured = await runH2load(run.processes, load, pid);
+      printProgress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
       return measured;
     });
-    const lines = contenders.map(({ name }, at) => ({ server: name, sample: sampleOf(rounds[at] ?? []) }));
+    const lines = contenders.map(({ name }, at) => ({
+      server: name,
+      sample: summarizeRounds(rounds[at] ?? []),
+    }));
     comparisons.push({ title, unit: "/s", better: "more", lines });
   }
   return { comparisons, missing: [] };
 }
 
 async function start(run: Run, name: Contender["name"]): Promise<Contender> {
-  const port = await freePort();
+  const port = await findFreePort();
   const script = join(import.meta.dirname, "../servers/grpc-empty.ts");
   const ready = (): Promise<boolean> => isListening(port);
   const { pid } = await run.processes.start("server", process.execPath, [script, name, String(port)], ready);

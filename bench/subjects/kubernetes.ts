@@ -7,18 +7,18 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { compare } from "../compare.ts";
 import { type Latencies, NAMESPACES, OBJECT_BYTES, WRITES_PER_SECOND } from "../load/kubernetes.ts";
 import { runLoad } from "../load/run-load.ts";
-import { cpuSeconds } from "../processes.ts";
+import { readCpuSeconds } from "../processes.ts";
 import type { Report } from "../report.ts";
 import type { Measured } from "../rounds.ts";
-import { folderFor, progress, type Run } from "../run.ts";
+import { createServerFolder, printProgress, type Run } from "../run.ts";
 import {
   addLearner,
+  listV3Kinds,
   type Node,
   type NodeKind,
   post,
-  residentMebibytes,
+  readResidentMebibytes,
   startCluster,
-  v3Kinds,
 } from "../servers/nodes.ts";
 
 const QUOTA = ["--quota-backend-bytes", String(8 * 2 ** 30)];
@@ -47,7 +47,7 @@ type Figures = Readonly<Record<keyof typeof FIGURES, Measured>>;
 
 /** The kinds run one after another, and only once, because storing the data takes most of the time. */
 export async function measureKubernetes(run: Run): Promise<Report> {
-  const { kinds, missing } = v3Kinds("kubernetes");
+  const { kinds, missing } = listV3Kinds("kubernetes");
   const results: Figures[] = [];
   for (const [at, kind] of kinds.entries()) results.push(await measureKind(run, kind, `kubernetes-${at}`));
   const comparisons = Object.entries(FIGURES).map(([name, [title, unit, aim]]) => {
@@ -58,7 +58,7 @@ export async function measureKubernetes(run: Run): Promise<Report> {
 }
 
 async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<Figures> {
-  const run = { ...parent, folder: folderFor(parent, name) };
+  const run = { ...parent, folder: createServerFolder(parent, name) };
   const [started] = await startCluster(run, kind, name, 1, QUOTA);
   const node = must(started, () => "a cluster of one has a node");
   const load = {
@@ -73,17 +73,17 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
     work: () => Promise<T>,
   ): Promise<readonly [T, seconds: number, cpu: number]> => {
     const start = performance.now();
-    const cpuBefore = cpuSeconds([node.pid]);
+    const cpuBefore = readCpuSeconds([node.pid]);
     const result = await work();
     const seconds = (performance.now() - start) / 1000;
-    const cpu = cpuSeconds([node.pid]) - cpuBefore;
+    const cpu = readCpuSeconds([node.pid]) - cpuBefore;
     const costs = `${cpu.toFixed(1)} s of CPU time; peak so far ${peak.anonymous.toFixed(0)} MiB`;
-    progress(`  ${kind.name}: ${what} in ${seconds.toFixed(1)} s, with ${costs}`);
+    printProgress(`  ${kind.name}: ${what} in ${seconds.toFixed(1)} s, with ${costs}`);
     return [result, seconds, cpu];
   };
   const [, fill] = await step("stored the data", () => runLoad(run, "fillObjects", load));
   const [latencies, seconds, cpu] = await step("served the load", () => runLoad(run, "kubernetes", load));
-  progress(`  ${kind.name}: median, p99 and worst ms: ${JSON.stringify(latencies, roundNumbers)}`);
+  printProgress(`  ${kind.name}: median, p99 and worst ms: ${JSON.stringify(latencies, roundNumbers)}`);
   await step("finished its last compaction", () => awaitIdle(node));
   const [newcomer, catchUp, catchUpCpu] = await step("a new member caught up", () =>
     addMember(run, kind, node),
@@ -111,9 +111,9 @@ async function measureKind(parent: Run, kind: NodeKind, name: string): Promise<F
  */
 async function awaitIdle({ pid }: Node): Promise<void> {
   for (let second = 0; second < IDLE_WAIT_SECONDS_MAX; second++) {
-    const before = cpuSeconds([pid]);
+    const before = readCpuSeconds([pid]);
     await delay(1000);
-    if (cpuSeconds([pid]) - before < IDLE_SHARE_MAX) return;
+    if (readCpuSeconds([pid]) - before < IDLE_SHARE_MAX) return;
   }
   throw new EnvironmentError(
     "benchmark_failed",
@@ -126,23 +126,25 @@ const roundNumbers = (_: string, value: unknown): unknown =>
 
 /** Resolves when the new member serves reads at the leader's revision. */
 async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMemory> {
-  const revisionAt = async ({ url }: Node): Promise<number> => {
+  const fetchRevision = async ({ url }: Node): Promise<number> => {
     const response = await post(url, "/v3/kv/range", { key: btoa("none"), serializable: true });
     return Number((response as { header: { revision: string } }).header.revision);
   };
-  const wanted = await revisionAt(leader);
+  const wanted = await fetchRevision(leader);
   const learner = await addLearner(run, kind, "newcomer", leader, QUOTA);
   const peak = new PeakMemory(learner);
   const deadline = performance.now() + CATCH_UP_MS_MAX;
   const caughtUp = new AbortController();
   const waitForRevision = async (): Promise<void> => {
-    while ((await revisionAt(learner).catch(() => 0)) < wanted && performance.now() < deadline)
+    while ((await fetchRevision(learner).catch(() => 0)) < wanted && performance.now() < deadline)
       await delay(SAMPLE_MS);
     caughtUp.abort();
   };
   await Promise.all([waitForRevision(), keepWriting(leader, caughtUp.signal)]);
   peak.stop();
-  progress(`  ${kind.name}: the new member used ${cpuSeconds([learner.pid]).toFixed(1)} s of CPU time`);
+  printProgress(
+    `  ${kind.name}: the new member used ${readCpuSeconds([learner.pid]).toFixed(1)} s of CPU time`,
+  );
   if (performance.now() < deadline) return peak;
   throw new EnvironmentError(
     "benchmark_failed",
@@ -170,8 +172,8 @@ class PeakMemory {
   constructor({ pid }: Node) {
     this.#timer = setInterval(() => {
       try {
-        this.resident = Math.max(this.resident, residentMebibytes(pid));
-        this.anonymous = Math.max(this.anonymous, residentMebibytes(pid, "RssAnon"));
+        this.resident = Math.max(this.resident, readResidentMebibytes(pid));
+        this.anonymous = Math.max(this.anonymous, readResidentMebibytes(pid, "RssAnon"));
       } catch {
         // The process has ended, which the load reports.
         this.stop();

@@ -2,12 +2,16 @@
 import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import type { Comparison, Line, Report } from "../report.ts";
-import { alternate, type Measured, sampleOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
-import { etcdVersion, startEtcd } from "../servers/etcd.ts";
-import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../servers/etcd-discovery.ts";
+import { alternate, type Measured, summarizeRounds } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
+import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
+import {
+  explainMissingEtcdDiscovery,
+  getEtcdDiscoveryName,
+  startEtcdDiscovery,
+} from "../servers/etcd-discovery.ts";
 import { startQuorate } from "../servers/quorate.ts";
-import { type HttpLoad, wrk } from "../wrk.ts";
+import { type HttpLoad, runWrk } from "../wrk.ts";
 
 /** The target ratio over etcd-discovery, with 100 connections. */
 const AIM = 5;
@@ -22,7 +26,7 @@ interface Contender {
 
 export async function measureNew(run: Run): Promise<Report> {
   const { contenders, missing } = await startServices(run, "new");
-  const version = etcdVersion();
+  const version = findEtcdVersion();
   if (version === undefined) {
     missing.push("/new against a plain POST to etcd: etcd is not installed (Debian package etcd-server)");
   } else {
@@ -66,11 +70,11 @@ async function startServices(
 ): Promise<{ contenders: Contender[]; missing: string[] }> {
   const { url, pids } = await startQuorate(run, `${name}-quorate`);
   const contenders = [{ name: "quorate", pids, load: { url: `${url}/new?size=3` }, isRival: false }];
-  const reason = etcdDiscoveryMissing();
+  const reason = explainMissingEtcdDiscovery();
   if (reason !== undefined) return { contenders, missing: [`/new against ${reason}`] };
   const peer = await startEtcdDiscovery(run, `${name}-etcd-discovery`);
   const load = { url: `${peer.url}/new?size=3` };
-  contenders.push({ name: etcdDiscoveryName(), pids: peer.pids, load, isRival: true });
+  contenders.push({ name: getEtcdDiscoveryName(), pids: peer.pids, load, isRival: true });
   return { contenders, missing: [] };
 }
 
@@ -81,8 +85,8 @@ async function measureRounds(
   connections: number,
 ): Promise<Measured[][]> {
   const measure = async ({ name, load, pids }: Contender, seconds: number): Promise<Measured> => {
-    const measured = await wrk(run.processes, { ...load, connections, seconds }, pids);
-    progress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
+    const measured = await runWrk(run.processes, { ...load, connections, seconds }, pids);
+    printProgress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
     return measured;
   };
   for (const contender of contenders) await measure(contender, 1);
@@ -92,7 +96,7 @@ async function measureRounds(
 function toLines(contenders: readonly Contender[], rounds: readonly Measured[][], aim?: number): Line[] {
   return contenders.map(({ name, isRival }, at) => ({
     server: name,
-    sample: sampleOf(must(rounds[at], () => `no rounds of ${name}`)),
+    sample: summarizeRounds(must(rounds[at], () => `no rounds of ${name}`)),
     ...(isRival && aim !== undefined && { aim }),
   }));
 }

@@ -3,16 +3,16 @@ import { plural } from "#lib/plural.ts";
 import { compare } from "../compare.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { printProgress, type Run } from "../run.ts";
 import {
-  leaderOf,
+  findLeader,
+  findNewestEtcd,
   type Node,
   type NodeKind,
-  newestEtcd,
   QUORATE_NODE,
   startCluster,
 } from "../servers/nodes.ts";
-import { wrk } from "../wrk.ts";
+import { runWrk } from "../wrk.ts";
 
 const CONNECTIONS = [1, 10, 100] as const;
 
@@ -23,14 +23,14 @@ interface Contender {
 }
 
 export async function measureNode(run: Run): Promise<Report> {
-  const etcd = newestEtcd("v2");
+  const etcd = findNewestEtcd("v2");
   const kinds = [QUORATE_NODE, ...(etcd === undefined ? [] : [etcd])];
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
     const contenders: Contender[] = [];
     for (const [at, kind] of kinds.entries()) {
       const nodes = await startCluster(run, kind, `node-${at}-of-${size}`, size);
-      contenders.push({ kind, nodes, leader: await leaderOf(nodes) });
+      contenders.push({ kind, nodes, leader: await findLeader(nodes) });
     }
     for (const connections of CONNECTIONS) {
       comparisons.push(await measureLoad(run, contenders, connections, "PUT"));
@@ -53,12 +53,12 @@ async function measureLoad(
   const measure = async ({ kind, nodes, leader }: Contender, seconds: number): Promise<Measured> => {
     const script = method === "PUT" ? { script: "put.lua" } : {};
     const load = { url: `${leader.url}/v2/keys/bench`, connections, seconds, ...script };
-    const measured = await wrk(
+    const measured = await runWrk(
       run.processes,
       load,
       nodes.map(({ pid }) => pid),
     );
-    progress(`  ${title}: ${kind.name} ${Math.round(measured.value)}/s`);
+    printProgress(`  ${title}: ${kind.name} ${Math.round(measured.value)}/s`);
     return measured;
   };
   for (const contender of contenders) await measure(contender, 1);

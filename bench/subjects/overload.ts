@@ -1,21 +1,21 @@
 /** Compares three members with peer TLS on a machine whose cores are all taken by busy loops. */
 import { compare } from "../compare.ts";
-import { cpuSeconds } from "../processes.ts";
+import { readCpuSeconds } from "../processes.ts";
 import type { Comparison, Report, Row } from "../report.ts";
 import { alternate } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
-import { leaderOf, type Node, startCluster, statusOf, v3Kinds } from "../servers/nodes.ts";
-import { load, warmUp } from "./v3.ts";
+import { printProgress, type Run } from "../run.ts";
+import { fetchStatus, findLeader, listV3Kinds, type Node, startCluster } from "../servers/nodes.ts";
+import { applyLoad, warmUp } from "./v3.ts";
 
 const BUSY_LOOPS = [8, 32];
 const PEER_TLS = ["--peer-auto-tls"];
 
 export async function measureOverload(run: Run): Promise<Report> {
-  const { kinds, missing } = v3Kinds("overload");
+  const { kinds, missing } = listV3Kinds("overload");
   const clusters: (readonly Node[])[] = [];
   for (const [at, kind] of kinds.entries()) {
     const nodes = await startCluster(run, kind, `overload-${at}`, 3, PEER_TLS);
-    await warmUp(run, await leaderOf(nodes));
+    await warmUp(run, await findLeader(nodes));
     clusters.push(nodes);
   }
   const comparisons: Comparison[] = [];
@@ -26,21 +26,21 @@ export async function measureOverload(run: Run): Promise<Report> {
     for (; running < loops; running++)
       await run.processes.start("any", "sh", ["-c", "while :; do :; done"], () => Promise.resolve(true));
     const title = `v3 put, 3 nodes with peer TLS, 1 client, beside ${loops} busy loops`;
-    const termsBefore = await Promise.all(clusters.map(termOf));
+    const termsBefore = await Promise.all(clusters.map(fetchTerm));
     const rounds = await alternate(clusters, run.rounds, async (nodes) => {
       const pids = nodes.map(({ pid }) => pid);
-      const before = cpuSeconds(pids);
-      const { perSecond, answers, p50, p99 } = await load(run, await leaderOf(nodes), { work: "put" });
-      progress(`  ${title}: ${Math.round(perSecond)}/s, p99 ${p99.toFixed(1)} ms`);
+      const before = readCpuSeconds(pids);
+      const { perSecond, answers, p50, p99 } = await applyLoad(run, await findLeader(nodes), { work: "put" });
+      printProgress(`  ${title}: ${Math.round(perSecond)}/s, p99 ${p99.toFixed(1)} ms`);
       return {
         value: perSecond,
-        cpuMicros: ((cpuSeconds(pids) - before) / answers) * 1e6,
+        cpuMicros: ((readCpuSeconds(pids) - before) / answers) * 1e6,
         p50Ms: p50,
         p99Ms: p99,
       };
     });
     comparisons.push(compare(title, "/s", "more", kinds, rounds));
-    const terms = await Promise.all(clusters.map(termOf));
+    const terms = await Promise.all(clusters.map(fetchTerm));
     for (const [at, kind] of kinds.entries()) {
       const startedAt = performance.now();
       const fresh = await startCluster(run, kind, `overload-${at}-beside-${loops}`, 3, PEER_TLS);
@@ -58,7 +58,7 @@ export async function measureOverload(run: Run): Promise<Report> {
 }
 
 /** Returns the highest Raft term. Every election advances the term, so its growth counts the elections. */
-async function termOf(nodes: readonly Node[]): Promise<number> {
-  const statuses = await Promise.all(nodes.map(statusOf));
+async function fetchTerm(nodes: readonly Node[]): Promise<number> {
+  const statuses = await Promise.all(nodes.map(fetchStatus));
   return Math.max(...statuses.map(({ raftTerm }) => Number(raftTerm)));
 }

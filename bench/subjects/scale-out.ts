@@ -4,25 +4,25 @@
  */
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { scanTokens } from "#discovery/registry/etcd/scan.ts";
-import { clusterIn } from "#discovery/registry/etcd/token-record.ts";
-import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
+import { getRecordCluster } from "#discovery/registry/etcd/token-record.ts";
+import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import { inParallel, KeepAliveClient } from "../keep-alive-client.ts";
-import { atRate } from "../load/at-rate.ts";
+import { KeepAliveClient, runInParallel } from "../keep-alive-client.ts";
+import { runAtRate } from "../load/at-rate.ts";
 import { bootstrap } from "../load/bootstraps.ts";
 import { runLoad } from "../load/run-load.ts";
-import { cpuSeconds } from "../processes.ts";
+import { readCpuSeconds } from "../processes.ts";
 import { type Report, type Row, type Table } from "../report.ts";
-import { alternate, medianOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { alternate, computeMedian } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
 import { type Etcd, startEtcd } from "../servers/etcd.ts";
-import { newestEtcd } from "../servers/nodes.ts";
+import { findNewestEtcd } from "../servers/nodes.ts";
 import { type Quorate, startQuorate } from "../servers/quorate.ts";
 import { MEMBERS } from "../zone.ts";
-import { inTurn } from "./front-ends.ts";
+import { pickInTurn } from "./front-ends.ts";
 import { type LeaderCosts, measureStoreLimit } from "./store-limit.ts";
 
 /** Three front ends may cost this many times as much per request as one. */
@@ -61,8 +61,8 @@ interface Cost extends Totals {
 }
 
 export async function measureScaleOut(run: Run): Promise<Report> {
-  const newest = newestEtcd("v3");
-  if (newest === undefined || newestEtcd("v2") === undefined)
+  const newest = findNewestEtcd("v3");
+  if (newest === undefined || findNewestEtcd("v2") === undefined)
     return { comparisons: [], missing: ["scale-out: etcd is not installed (Debian package etcd-server)"] };
   const etcd = await startEtcd(run, "scale-out-store");
   const one = [await startQuorate(run, "one", etcd)];
@@ -148,20 +148,20 @@ async function warmUp(run: Run, { url }: Quorate): Promise<void> {
 function paceRegistrations(factor: number, isSpread: boolean): Setup["prepare"] {
   return async ({ seconds }, urls) => {
     const clustersPerSecond = (factor * urls.length * REGISTRATIONS_PER_SECOND) / MEMBERS;
-    const tokens = await inParallel(clustersPerSecond * seconds, (client, at) =>
-      client.newToken(inTurn(urls, at)),
+    const tokens = await runInParallel(clustersPerSecond * seconds, (client, at) =>
+      client.createToken(pickInTurn(urls, at)),
     );
     const idleClients = new Map(urls.map((url) => [url, [] as KeepAliveClient[]]));
     const fill = async (_dueAt: number, at: number): Promise<void> => {
       for (let member = 0; member < MEMBERS; member++) {
-        const url = inTurn(urls, isSpread ? at + member : at);
+        const url = pickInTurn(urls, isSpread ? at + member : at);
         const client = idleClients.get(url)?.pop() ?? new KeepAliveClient();
-        await client.register(inTurn(tokens, at), member, url);
+        await client.register(pickInTurn(tokens, at), member, url);
         idleClients.get(url)?.push(client);
       }
     };
     return async () => {
-      await atRate(clustersPerSecond, seconds, fill);
+      await runAtRate(clustersPerSecond, seconds, fill);
       for (const client of [...idleClients.values()].flat()) client.close();
       return tokens.length * MEMBERS;
     };
@@ -172,7 +172,7 @@ function paceBootstraps({ seconds }: Run, urls: readonly string[]): Work {
   const frontEnds = urls.map((url) => new URL(url));
   const perSecond = BOOTSTRAPS_PER_SECOND * urls.length;
   return async () => {
-    await atRate(perSecond, seconds, (_dueAt, turn) => bootstrap(frontEnds, turn));
+    await runAtRate(perSecond, seconds, (_dueAt, turn) => bootstrap(frontEnds, turn));
     return perSecond * seconds;
   };
 }
@@ -221,12 +221,12 @@ async function measureCosts(run: Run, etcd: Etcd, setups: readonly Setup[]): Pro
     const perSecond = (count / (performance.now() - startedAt)) * 1000;
     const after = { ...readCpu(setup, etcd), ...(await readCalls(setup)) };
     const cost = { perSecond, ...mapTotals((name) => (after[name] - before[name]) / count) };
-    progress(`  ${setup.name}: ${JSON.stringify(cost)}`);
+    printProgress(`  ${setup.name}: ${JSON.stringify(cost)}`);
     return cost;
   });
   return rounds.map((costs) => ({
-    perSecond: medianOf(costs.map(({ perSecond }) => perSecond)),
-    ...mapTotals((name) => medianOf(costs.map((cost) => cost[name]))),
+    perSecond: computeMedian(costs.map(({ perSecond }) => perSecond)),
+    ...mapTotals((name) => computeMedian(costs.map((cost) => cost[name]))),
   }));
 }
 
@@ -244,9 +244,9 @@ function readCpu({ frontEnds, busy }: Setup, etcd: Etcd): Omit<Totals, "calls" |
   const pids = frontEnds.flatMap((each) => each.pids);
   const idlePids = pids.slice(busy);
   return {
-    busyMicros: cpuSeconds(pids.slice(0, busy)) * 1e6,
-    idleMicros: (cpuSeconds(idlePids) * 1e6) / Math.max(1, idlePids.length),
-    etcdMicros: cpuSeconds([etcd.pid]) * 1e6,
+    busyMicros: readCpuSeconds(pids.slice(0, busy)) * 1e6,
+    idleMicros: (readCpuSeconds(idlePids) * 1e6) / Math.max(1, idlePids.length),
+    etcdMicros: readCpuSeconds([etcd.pid]) * 1e6,
   };
 }
 
@@ -274,14 +274,14 @@ function toTable(unit: string, setups: readonly Setup[], costs: readonly Cost[])
 }
 
 /** Returns any complete cluster of a registry. */
-async function readSample({ url }: Etcd, prefix: string): Promise<Cluster> {
+async function readSample({ url }: Etcd, prefix: string): Promise<TokenCluster> {
   const keyspace = new EtcdKeyspace(new EtcdClient({ endpoints: [url], probeKey: prefix }));
   try {
     for await (const { record } of scanTokens(
       (query) => keyspace.range(query, TIMEOUT_MS),
       new Layout(prefix),
     )) {
-      const cluster = clusterIn(record);
+      const cluster = getRecordCluster(record);
       if (cluster !== undefined && isSealed(cluster)) return cluster;
     }
     throw new EnvironmentError("benchmark_failed", `no cluster below ${prefix} is complete`);

@@ -5,16 +5,16 @@
 import { randomBytes } from "node:crypto";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { FORMAT, type TokenRecord } from "#discovery/registry/etcd/token-record.ts";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { assert } from "#lib/assert.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import type { Keyspace, Operation } from "#wire/etcd/keyspace.ts";
-import { cpuSeconds } from "../processes.ts";
+import type { Keyspace, TxnOperation } from "#wire/etcd/keyspace.ts";
+import { readCpuSeconds } from "../processes.ts";
 import type { Table } from "../report.ts";
-import { alternate, medianOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
-import { leaderOf, type NodeKind, startCluster } from "../servers/nodes.ts";
+import { alternate, computeMedian } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
+import { findLeader, type NodeKind, startCluster } from "../servers/nodes.ts";
 import { MEMBERS } from "../zone.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -58,7 +58,7 @@ export interface LeaderCosts {
 export async function measureStoreLimit(
   run: Run,
   kind: NodeKind,
-  sample: Cluster,
+  sample: TokenCluster,
 ): Promise<{ readonly table: Table; readonly leader: LeaderCosts }> {
   const costs = [
     ...(await measureCluster(run, kind, sample, 1, [FULL_BATCHES, NO_BATCHES])),
@@ -91,32 +91,33 @@ function separateCosts(costs: readonly StoreCost[]): LeaderCosts {
 async function measureCluster(
   run: Run,
   kind: NodeKind,
-  sample: Cluster,
+  sample: TokenCluster,
   size: number,
   setups: readonly Setup[],
 ): Promise<StoreCost[]> {
   const members = await startCluster(run, kind, `store-limit${size}`, size);
-  const leader = await leaderOf(members);
+  const leader = await findLeader(members);
   const followerPids = members.flatMap(({ pid }) => (pid === leader.pid ? [] : [pid]));
   const rounds = await alternate(setups, run.rounds, async (setup, round) => {
     const layout = new Layout(`/${setups.indexOf(setup)}-${round}/`);
-    const leaderBefore = cpuSeconds([leader.pid]);
-    const followersBefore = cpuSeconds(followerPids);
+    const leaderBefore = readCpuSeconds([leader.pid]);
+    const followersBefore = readCpuSeconds(followerPids);
     const count = setup.bootstrapsPerSecond * run.seconds;
     await replay(leader.url, layout, setup, count, sample);
     const measured = {
-      leaderMicros: ((cpuSeconds([leader.pid]) - leaderBefore) / count) * 1e6,
-      followerMicros: ((cpuSeconds(followerPids) - followersBefore) / count / Math.max(1, size - 1)) * 1e6,
+      leaderMicros: ((readCpuSeconds([leader.pid]) - leaderBefore) / count) * 1e6,
+      followerMicros:
+        ((readCpuSeconds(followerPids) - followersBefore) / count / Math.max(1, size - 1)) * 1e6,
     };
-    progress(`  etcd alone: ${JSON.stringify({ size, ...setup, ...measured })}`);
+    printProgress(`  etcd alone: ${JSON.stringify({ size, ...setup, ...measured })}`);
     return measured;
   });
   await Promise.all(members.map(({ stop }) => stop()));
   return setups.map((setup, at) => ({
     size,
     setup,
-    leaderMicros: medianOf((rounds[at] ?? []).map(({ leaderMicros }) => leaderMicros)),
-    followerMicros: medianOf((rounds[at] ?? []).map(({ followerMicros }) => followerMicros)),
+    leaderMicros: computeMedian((rounds[at] ?? []).map(({ leaderMicros }) => leaderMicros)),
+    followerMicros: computeMedian((rounds[at] ?? []).map(({ followerMicros }) => followerMicros)),
   }));
 }
 
@@ -126,7 +127,7 @@ async function replay(
   layout: Layout,
   setup: Setup,
   count: number,
-  sample: Cluster,
+  sample: TokenCluster,
 ): Promise<void> {
   const keyspaces = Array.from(
     { length: setup.frontEnds },
@@ -150,7 +151,7 @@ async function replay(
 }
 
 /** Returns the states that a token passes through: empty, and then two for each member. */
-function listVersions(sample: Cluster): readonly Cluster[] {
+function listVersions(sample: TokenCluster): readonly TokenCluster[] {
   return Array.from({ length: WRITES_PER_BOOTSTRAP }, (_, at) => ({
     ...sample,
     members: sample.members.slice(0, Math.ceil(at / 2)),
@@ -162,19 +163,19 @@ async function bootstrapBatch(
   keyspace: Keyspace,
   layout: Layout,
   batch: number,
-  versions: readonly Cluster[],
+  versions: readonly TokenCluster[],
 ): Promise<void> {
   const tokens = Array.from({ length: batch }, () => randomBytes(16).toString("hex") as Token);
-  const reads = tokens.map((token): Operation => ({ type: "range", key: layout.token(token) }));
+  const reads = tokens.map((token): TxnOperation => ({ type: "range", key: layout.tokenKey(token) }));
   let modRevision = 0;
   for (const [at, version] of versions.entries()) {
-    const swaps = tokens.map((token): Operation => {
-      const key = layout.token(token);
+    const swaps = tokens.map((token): TxnOperation => {
+      const key = layout.tokenKey(token);
       const record = toRecord(token, version);
-      const success = layout.operations(token, at === 0 ? undefined : record, record);
+      const success = layout.buildOperations(token, at === 0 ? undefined : record, record);
       return { type: "txn", compare: [{ key, modRevision }], success, failure: [{ type: "range", key }] };
     });
-    const success: Operation[] = [...swaps, { type: "put", key: layout.updated, value: "" }];
+    const success: TxnOperation[] = [...swaps, { type: "put", key: layout.updated, value: "" }];
     const { revision, nested } = await keyspace.txn({ compare: [], success }, TIMEOUT_MS);
     const swapped = nested.filter(({ succeeded }) => succeeded).length;
     assert(swapped === batch, () => `only ${swapped} of ${batch} swaps have succeeded`);
@@ -185,7 +186,7 @@ async function bootstrapBatch(
   }
 }
 
-function toRecord(token: Token, version: Cluster): TokenRecord {
+function toRecord(token: Token, version: TokenCluster): TokenRecord {
   return {
     isHashed: true,
     format: FORMAT,

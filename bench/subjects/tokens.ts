@@ -3,11 +3,11 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { withBothStores } from "../both-stores.ts";
 import { getRepeatedly } from "../h2load.ts";
-import { inParallel, via } from "../keep-alive-client.ts";
+import { runInParallel, toFrontEndUrl } from "../keep-alive-client.ts";
 import type { Report, Row } from "../report.ts";
-import { folderFor, type Run } from "../run.ts";
+import { createServerFolder, type Run } from "../run.ts";
 import type { Etcd } from "../servers/etcd.ts";
-import { residentMebibytes } from "../servers/nodes.ts";
+import { readResidentMebibytes } from "../servers/nodes.ts";
 import { startQuorate } from "../servers/quorate.ts";
 import { timeRegistrations } from "../time-registrations.ts";
 import { MEMBERS } from "../zone.ts";
@@ -20,20 +20,20 @@ export function measureTokens(run: Run): Promise<Report> {
 }
 
 async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
-  const database = join(folderFor(run, name), etcd === undefined ? "registry.db" : "member/snap/db");
+  const database = join(createServerFolder(run, name), etcd === undefined ? "registry.db" : "member/snap/db");
   let service = await startQuorate(run, name, etcd);
   for (let stored = 0, tokens = 1000; tokens <= run.tokens; stored = tokens, tokens *= 10) {
     const { url, pids } = service;
-    const samples = await inParallel(SAMPLES, (client) => client.newToken(url));
+    const samples = await runInParallel(SAMPLES, (client) => client.createToken(url));
     const rate = await getRepeatedly(run.processes, `${url}/new?size=${MEMBERS}`, tokens - stored - SAMPLES);
-    const memory = Math.max(...pids.map((pid) => residentMebibytes(pid)));
+    const memory = Math.max(...pids.map((pid) => readResidentMebibytes(pid)));
 
     // The restart also empties the caches, so the samples must come from the store.
     await service.stop();
     const start = performance.now();
     service = await startQuorate(run, name, etcd);
     const startMs = performance.now() - start;
-    const moved = samples.map((sample) => via(service.url, sample));
+    const moved = samples.map((sample) => toFrontEndUrl(service.url, sample));
     const { put } = await timeRegistrations(SAMPLES, () => Promise.resolve(moved.pop() ?? ""));
     yield {
       tokens,
@@ -42,7 +42,7 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
       "start, ms": startMs,
       "memory, MiB": memory,
       "database, MiB": statSync(database).size / 2 ** 20,
-      ...(etcd === undefined ? {} : { "etcd's memory, MiB": residentMebibytes(etcd.pid) }),
+      ...(etcd === undefined ? {} : { "etcd's memory, MiB": readResidentMebibytes(etcd.pid) }),
     };
   }
 }

@@ -5,17 +5,17 @@ import { compare } from "../compare.ts";
 import type { Work } from "../load/main.ts";
 import { runLoad } from "../load/run-load.ts";
 import type { Load, Result } from "../load/work.ts";
-import { cpuSeconds } from "../processes.ts";
+import { readCpuSeconds } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
+import { printProgress, type Run } from "../run.ts";
 import {
-  leaderOf,
+  findLeader,
+  listV3Kinds,
   type Node,
   type NodeKind,
-  residentMebibytes,
+  readResidentMebibytes,
   startCluster,
-  v3Kinds,
 } from "../servers/nodes.ts";
 
 const KEYS = 10_000;
@@ -52,7 +52,7 @@ interface Contender {
 }
 
 export async function measureV3(run: Run): Promise<Report> {
-  const { kinds, missing } = v3Kinds("v3");
+  const { kinds, missing } = listV3Kinds("v3");
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
     const contenders = await startContenders(run, kinds, "v3", size);
@@ -74,10 +74,10 @@ async function startContenders(
   const contenders: Contender[] = [];
   for (const [at, kind] of kinds.entries()) {
     const nodes = await startCluster(run, kind, `${name}-${at}-of-${size}`, size, QUOTA);
-    contenders.push({ kind, nodes, leader: await leaderOf(nodes) });
+    contenders.push({ kind, nodes, leader: await findLeader(nodes) });
   }
   // Filling first gives reads something to find and keeps the number of keys constant.
-  for (const { leader } of contenders) await load(run, leader, { work: "fill", keys: KEYS });
+  for (const { leader } of contenders) await applyLoad(run, leader, { work: "fill", keys: KEYS });
   for (const { leader } of contenders) await warmUp(run, leader);
   return contenders;
 }
@@ -92,10 +92,12 @@ async function measureStep(
   const title = `v3 ${what}, ${plural(size, "node")}, ${plural(clients, "client")}`;
   const rounds = await alternate(contenders, run.rounds, async ({ kind, nodes, leader }) => {
     const pids = nodes.map(({ pid }) => pid);
-    const before = cpuSeconds(pids);
-    const result = await load(run, leader, { work, clients });
-    const cpuMicros = ((cpuSeconds(pids) - before) / result.answers) * 1e6;
-    progress(`  ${title}: ${kind.name} ${Math.round(result.perSecond)}/s, p99 ${result.p99.toFixed(1)} ms`);
+    const before = readCpuSeconds(pids);
+    const result = await applyLoad(run, leader, { work, clients });
+    const cpuMicros = ((readCpuSeconds(pids) - before) / result.answers) * 1e6;
+    printProgress(
+      `  ${title}: ${kind.name} ${Math.round(result.perSecond)}/s, p99 ${result.p99.toFixed(1)} ms`,
+    );
     return { value: result.perSecond, cpuMicros, p50Ms: result.p50, p99Ms: result.p99 };
   });
   const kinds = contenders.map(({ kind }) => kind);
@@ -104,7 +106,7 @@ async function measureStep(
 
 /** Reports the compaction's duration beside the rate of puts, because a server could keep that rate by compacting slowly. */
 export async function measureCompaction(run: Run): Promise<Report> {
-  const { kinds, missing } = v3Kinds("v3/compaction");
+  const { kinds, missing } = listV3Kinds("v3/compaction");
   const history = run.seconds * HISTORY_PER_SECOND;
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
@@ -116,7 +118,9 @@ export async function measureCompaction(run: Run): Promise<Report> {
         history,
       });
       const { perSecond, compactionSeconds } = result;
-      progress(`  ${what}: ${kind.name} ${compactionSeconds.toFixed(2)} s, ${Math.round(perSecond)} puts/s`);
+      printProgress(
+        `  ${what}: ${kind.name} ${compactionSeconds.toFixed(2)} s, ${Math.round(perSecond)} puts/s`,
+      );
       return result;
     });
     const rates = rounds.map((results) =>
@@ -136,7 +140,7 @@ export async function measureCompaction(run: Run): Promise<Report> {
 
 /** The kinds run one after another, so that only one large keyspace is in memory. */
 export async function measureManyKeys(run: Run): Promise<Report> {
-  const { kinds, missing } = v3Kinds("v3");
+  const { kinds, missing } = listV3Kinds("v3");
   const filled: Measured[][] = [];
   const memory: Measured[][] = [];
   const starts: Measured[][] = [];
@@ -144,10 +148,10 @@ export async function measureManyKeys(run: Run): Promise<Report> {
   for (const [at, kind] of kinds.entries()) {
     let [node] = await startCluster(run, kind, `v3-many-${at}`, 1, QUOTA);
     node = must(node, () => "a cluster of one has a node");
-    const before = cpuSeconds([node.pid]);
-    const { perSecond } = await load(run, node, { work: "fill", keys: run.keys });
-    filled.push([{ value: perSecond, cpuMicros: ((cpuSeconds([node.pid]) - before) / run.keys) * 1e6 }]);
-    memory.push([{ value: residentMebibytes(node.pid) }]);
+    const before = readCpuSeconds([node.pid]);
+    const { perSecond } = await applyLoad(run, node, { work: "fill", keys: run.keys });
+    filled.push([{ value: perSecond, cpuMicros: ((readCpuSeconds([node.pid]) - before) / run.keys) * 1e6 }]);
+    memory.push([{ value: readResidentMebibytes(node.pid) }]);
     const times: number[] = [];
     const resident: number[] = [];
     for (let round = 0; round < run.rounds; round++) {
@@ -155,8 +159,8 @@ export async function measureManyKeys(run: Run): Promise<Report> {
       const start = performance.now();
       node = await node.restart();
       times.push((performance.now() - start) / 1000);
-      resident.push(residentMebibytes(node.pid));
-      progress(`  restart: ${kind.name} ${times.at(-1)?.toFixed(2)} s`);
+      resident.push(readResidentMebibytes(node.pid));
+      printProgress(`  restart: ${kind.name} ${times.at(-1)?.toFixed(2)} s`);
     }
     starts.push(times.map((value) => ({ value })));
     sizes.push(resident.map((value) => ({ value })));
@@ -174,10 +178,10 @@ export async function measureManyKeys(run: Run): Promise<Report> {
 
 /** The JIT compiler needs thousands of calls of each function. Many clients alone would leave the code of a batch cold. */
 export async function warmUp(run: Run, leader: Node): Promise<void> {
-  for (const clients of [WARM_UP_CLIENTS, 1]) await load(run, leader, { work: "put", clients });
+  for (const clients of [WARM_UP_CLIENTS, 1]) await applyLoad(run, leader, { work: "put", clients });
 }
 
-export function load(
+export function applyLoad(
   run: Run,
   node: Node,
   { work, clients = 1, keys = KEYS }: { work: Work; clients?: number; keys?: number },

@@ -10,15 +10,15 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { withBothStores } from "../both-stores.ts";
-import { inParallel } from "../keep-alive-client.ts";
+import { runInParallel } from "../keep-alive-client.ts";
 import { GrpcConnection } from "../load/grpc-connection.ts";
-import { cpuSeconds } from "../processes.ts";
+import { readCpuSeconds } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import type { Run } from "../run.ts";
 import type { Etcd } from "../servers/etcd.ts";
-import { residentMebibytes } from "../servers/nodes.ts";
+import { readResidentMebibytes } from "../servers/nodes.ts";
 import { startQuorate } from "../servers/quorate.ts";
-import { timeRegistrations, viaNew } from "../time-registrations.ts";
+import { makeTokenCreator, timeRegistrations } from "../time-registrations.ts";
 
 const WAITERS_PER_TOKEN = 20;
 /** The service accepts 20,000 long polls. Larger measurements use v3 watches, with one connection per token. */
@@ -39,15 +39,15 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
   const writer = etcd === undefined ? holder : await startQuorate(run, name, etcd);
   for (let waiters = 100; waiters <= run.waiters; waiters *= 10) {
     const wait = waiters > LONG_POLLS_MAX ? openWatches : openPolls;
-    const tokens = await inParallel(waiters / WAITERS_PER_TOKEN, async (client) => {
-      const url = await client.newToken(holder.url);
+    const tokens = await runInParallel(waiters / WAITERS_PER_TOKEN, async (client) => {
+      const url = await client.createToken(holder.url);
       return { url, woken: await wait(url) };
     });
-    const memory = Math.max(...holder.pids.map((pid) => residentMebibytes(pid)));
-    const { woken } = await timeRegistrations(SAMPLES, viaNew(writer.url), holder.url);
+    const memory = Math.max(...holder.pids.map((pid) => readResidentMebibytes(pid)));
+    const { woken } = await timeRegistrations(SAMPLES, makeTokenCreator(writer.url), holder.url);
     const start = performance.now();
-    const cpuBefore = cpuSeconds(holder.pids);
-    await inParallel(tokens.length, (client, at) => {
+    const cpuBefore = readCpuSeconds(holder.pids);
+    await runInParallel(tokens.length, (client, at) => {
       const token = must(tokens[at], () => `there is no token ${at}`);
       return Promise.all([client.register(token.url, 0, writer.url), token.woken()]);
     });
@@ -56,7 +56,7 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
       "memory, MiB": memory,
       "one woken, ms": woken,
       "all woken, ms": performance.now() - start,
-      "µs CPU each": ((cpuSeconds(holder.pids) - cpuBefore) / waiters) * 1e6,
+      "µs CPU each": ((readCpuSeconds(holder.pids) - cpuBefore) / waiters) * 1e6,
     };
   }
 }

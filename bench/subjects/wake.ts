@@ -1,12 +1,16 @@
 /** Measures the latency of a registration and of the long poll that it wakes, serially over keep-alive connections. */
 import { KeepAliveClient } from "../keep-alive-client.ts";
 import type { Report } from "../report.ts";
-import { alternate, sampleOf } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
-import { etcdVersion, startEtcd } from "../servers/etcd.ts";
-import { etcdDiscoveryMissing, etcdDiscoveryName, startEtcdDiscovery } from "../servers/etcd-discovery.ts";
+import { alternate, summarizeRounds } from "../rounds.ts";
+import { printProgress, type Run } from "../run.ts";
+import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
+import {
+  explainMissingEtcdDiscovery,
+  getEtcdDiscoveryName,
+  startEtcdDiscovery,
+} from "../servers/etcd-discovery.ts";
 import { startQuorate } from "../servers/quorate.ts";
-import { type Times, timeRegistrations, viaNew } from "../time-registrations.ts";
+import { makeTokenCreator, type Times, timeRegistrations } from "../time-registrations.ts";
 import { MEMBERS } from "../zone.ts";
 
 /** Clusters to register per second of `--seconds`. This is about the rate of the slowest contender. */
@@ -21,9 +25,9 @@ interface Contender {
 export async function measureWake(run: Run): Promise<Report> {
   const missing: string[] = [];
   const quorate = await startQuorate(run, "wake-quorate");
-  const contenders: Contender[] = [{ name: "quorate", create: viaNew(quorate.url) }];
+  const contenders: Contender[] = [{ name: "quorate", create: makeTokenCreator(quorate.url) }];
 
-  const version = etcdVersion();
+  const version = findEtcdVersion();
   if (version === undefined) {
     missing.push("registration against etcd: etcd is not installed (Debian package etcd-server)");
   } else {
@@ -37,17 +41,19 @@ export async function measureWake(run: Run): Promise<Report> {
     };
     contenders.push({ name: `etcd ${version}, v2 keys`, create });
   }
-  const reason = etcdDiscoveryMissing();
+  const reason = explainMissingEtcdDiscovery();
   if (reason === undefined) {
     const peer = await startEtcdDiscovery(run, "wake-etcd-discovery");
-    contenders.push({ name: etcdDiscoveryName(), create: viaNew(peer.url) });
+    contenders.push({ name: getEtcdDiscoveryName(), create: makeTokenCreator(peer.url) });
   } else {
     missing.push(`registration against ${reason}`);
   }
 
   const measure = async ({ name, create }: Contender, seconds: number): Promise<Times> => {
     const result = await timeRegistrations(seconds * CLUSTERS_PER_SECOND, create);
-    progress(`  registration: ${name} ${result.put.toFixed(2)} ms, waiter ${result.woken.toFixed(2)} ms`);
+    printProgress(
+      `  registration: ${name} ${result.put.toFixed(2)} ms, waiter ${result.woken.toFixed(2)} ms`,
+    );
     return result;
   };
   for (const contender of contenders) await measure(contender, 1);
@@ -58,7 +64,7 @@ export async function measureWake(run: Run): Promise<Report> {
     better: "less" as const,
     lines: contenders.map(({ name }, at) => ({
       server: name,
-      sample: sampleOf((rounds[at] ?? []).map((times) => ({ value: pick(times) }))),
+      sample: summarizeRounds((rounds[at] ?? []).map((times) => ({ value: pick(times) }))),
     })),
   });
   return {

@@ -4,8 +4,8 @@ import { compare } from "../compare.ts";
 import { runLoad } from "../load/run-load.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate } from "../rounds.ts";
-import { progress, type Run } from "../run.ts";
-import { type Node, post, startCluster, v3Kinds } from "../servers/nodes.ts";
+import { printProgress, type Run } from "../run.ts";
+import { listV3Kinds, type Node, post, startCluster } from "../servers/nodes.ts";
 
 const READERS = 10;
 const BYTES = 5_000_000;
@@ -18,7 +18,7 @@ const PROTOCOLS = [
 ] as const;
 
 export async function measureWatchDelay(run: Run): Promise<Report> {
-  const { kinds, missing } = v3Kinds("watch delay");
+  const { kinds, missing } = listV3Kinds("watch delay");
   const comparisons: Comparison[] = [];
   for (const keys of KEY_COUNTS) {
     const contenders: { readonly name: string; readonly node: Node }[] = [];
@@ -32,7 +32,9 @@ export async function measureWatchDelay(run: Run): Promise<Report> {
       const reads = `${READERS} clients that read 5 MB in ${keys.toLocaleString("en-US")} keys as ${protocol}`;
       const rounds = await alternate(contenders, run.rounds, async ({ name, node: { url } }) => {
         const result = await runLoad(run, work, { url, clients: READERS, seconds: run.seconds });
-        progress(`  ${reads}: ${name} ${result.max.toFixed(0)} ms, ${result.perSecond.toFixed(1)} reads/s`);
+        printProgress(
+          `  ${reads}: ${name} ${result.max.toFixed(0)} ms, ${result.perSecond.toFixed(1)} reads/s`,
+        );
         return result;
       });
       const delays = rounds.map((each) =>

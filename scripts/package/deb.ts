@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { must } from "#lib/assert.ts";
 import { ARCHITECTURE, copy, link, run, write } from "./files.ts";
-import { binariesOf, CURRENT, describeNode, installTree, type Tree } from "./tree.ts";
+import { CURRENT, describeNode, installTree, listBinaries, type Tree } from "./tree.ts";
 
 const TEMPLATES = join(import.meta.dirname, "debian");
 
@@ -42,7 +42,7 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
     NODE: describeNode(tree.version),
     ARCHITECTURE,
     KIB: String(Number.parseInt(run("du", "-sk", stage), 10)),
-    GLIBC: requiredGlibc(tree),
+    GLIBC: findRequiredGlibc(tree),
   };
   for (const name of readdirSync(TEMPLATES)) {
     const text = readFileSync(join(TEMPLATES, name), "utf8").replaceAll(/@([A-Z]+)@/g, (_, key: string) =>
@@ -54,8 +54,8 @@ export function writeDeb(tree: Tree, stage: string, file: string, level: number)
 }
 
 /** Returns the newest version of the C library's symbols that a binary uses. */
-function requiredGlibc(tree: Tree): string {
-  const minors = binariesOf(tree).flatMap((binary) => {
+function findRequiredGlibc(tree: Tree): string {
+  const minors = listBinaries(tree).flatMap((binary) => {
     // The binary's own requirements come first, and those of its libraries follow.
     const [, own = ""] = run("ldd", "--verbose", binary).split(/^\t\/.*:$/m);
     return [...own.matchAll(/GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));

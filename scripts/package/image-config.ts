@@ -15,31 +15,31 @@ export interface ImageConfig extends Readonly<Record<string, unknown>> {
   readonly WorkingDir: string;
 }
 
-export function imageConfig(): ImageConfig {
+export function readImageConfig(): ImageConfig {
   return {
-    User: after("USER "),
-    WorkingDir: after("WORKDIR "),
-    Env: after("ENV ").split(" "),
-    Volumes: setOf(after("VOLUME ")),
-    ExposedPorts: setOf(after("EXPOSE ")),
-    Entrypoint: listOf(after("ENTRYPOINT ")),
-    Cmd: listOf(after("CMD ")),
+    User: readTextAfter("USER "),
+    WorkingDir: readTextAfter("WORKDIR "),
+    Env: readTextAfter("ENV ").split(" "),
+    Volumes: parseSet(readTextAfter("VOLUME ")),
+    ExposedPorts: parseSet(readTextAfter("EXPOSE ")),
+    Entrypoint: parseList(readTextAfter("ENTRYPOINT ")),
+    Cmd: parseList(readTextAfter("CMD ")),
     Healthcheck: {
-      Test: ["CMD", ...listOf(after("HEALTHCHECK .* CMD "))],
-      Interval: nanosOf("interval"),
-      Timeout: nanosOf("timeout"),
-      StartPeriod: nanosOf("start-period"),
+      Test: ["CMD", ...parseList(readTextAfter("HEALTHCHECK .* CMD "))],
+      Interval: readHealthcheckNanos("interval"),
+      Timeout: readHealthcheckNanos("timeout"),
+      StartPeriod: readHealthcheckNanos("start-period"),
     },
   };
 }
 
 /** Returns the rest of the last line that begins with the pattern. */
-function after(pattern: string): string {
+function readTextAfter(pattern: string): string {
   const rest = new RegExp(`[^]*^${pattern}(.+)`, "m").exec(DOCKERFILE)?.[1];
   return must(rest, () => `the Dockerfile has no line that matches ${pattern}`);
 }
 
-const listOf = (json: string): string[] => JSON.parse(json) as string[];
-const setOf = (words: string): object => Object.fromEntries(words.split(" ").map((word) => [word, {}]));
-const nanosOf = (flag: string): number =>
-  Number.parseInt(after(`HEALTHCHECK .*--${flag}=(?=\\d+s)`), 10) * 1e9;
+const parseList = (json: string): string[] => JSON.parse(json) as string[];
+const parseSet = (words: string): object => Object.fromEntries(words.split(" ").map((word) => [word, {}]));
+const readHealthcheckNanos = (flag: string): number =>
+  Number.parseInt(readTextAfter(`HEALTHCHECK .*--${flag}=(?=\\d+s)`), 10) * 1e9;

@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { copy, link, run, write } from "./files.ts";
-import { binariesOf, CURRENT, installTree, RUNTIME, type Tree } from "./tree.ts";
+import { CURRENT, installTree, listBinaries, RUNTIME, type Tree } from "./tree.ts";
 
 /** `bin/quorate` needs these programs. */
 const PROGRAMS = ["/bin/dash", "/bin/readlink"];
@@ -19,7 +19,7 @@ export function assembleImageRoot(tree: Tree, target: string): void {
   mkdirSync(join(target, "tmp"));
   run("chmod", "1777", join(target, "tmp"));
 
-  const libraries = run("ldd", ...PROGRAMS, ...binariesOf(tree)).match(/\/\S+(?= \(0x)/g) ?? [];
+  const libraries = run("ldd", ...PROGRAMS, ...listBinaries(tree)).match(/\/\S+(?= \(0x)/g) ?? [];
   const files = [...new Set([...PROGRAMS, ...libraries])];
   for (const file of [...files, ...LICENSES]) copy(file, join(target, file));
   // The pattern matches whether dpkg knows a file under /lib or under /usr/lib.

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { ARCHITECTURE, appendToTar, write } from "./files.ts";
-import { imageConfig } from "./image-config.ts";
+import { readImageConfig } from "./image-config.ts";
 import { assembleImageRoot } from "./image-root.ts";
 import type { Tree } from "./tree.ts";
 
@@ -15,8 +15,8 @@ interface Descriptor {
 }
 
 const OCI = "application/vnd.oci.image";
-const digestOf = (content: string | Buffer): string => `sha256:${hash("sha256", content)}`;
-const pathOf = ({ digest }: Descriptor): string => `blobs/${digest.replace(":", "/")}`;
+const computeDigest = (content: string | Buffer): string => `sha256:${hash("sha256", content)}`;
+const getBlobPath = ({ digest }: Descriptor): string => `blobs/${digest.replace(":", "/")}`;
 
 /**
  * Writes the image to `file`.
@@ -26,18 +26,22 @@ const pathOf = ({ digest }: Descriptor): string => `blobs/${digest.replace(":", 
 export function writeImage(tree: Tree, stage: string, file: string, level: number): void {
   const layout = join(stage, "layout");
   const store = (type: string, content: string | Buffer): Descriptor => {
-    const blob = { mediaType: `${OCI}.${type}`, digest: digestOf(content), size: Buffer.byteLength(content) };
-    write(join(layout, pathOf(blob)), content);
+    const blob = {
+      mediaType: `${OCI}.${type}`,
+      digest: computeDigest(content),
+      size: Buffer.byteLength(content),
+    };
+    write(join(layout, getBlobPath(blob)), content);
     return blob;
   };
-  const tar = layerOf(tree, stage);
+  const tar = buildLayer(tree, stage);
   const layer = store("layer.v1.tar+gzip", gzipSync(tar, { level }));
-  const rootfs = { type: "layers", diff_ids: [digestOf(tar)] };
+  const rootfs = { type: "layers", diff_ids: [computeDigest(tar)] };
   const image = {
     created: new Date(),
     architecture: ARCHITECTURE,
     os: "linux",
-    config: imageConfig(),
+    config: readImageConfig(),
     rootfs,
   };
   const config = store("config.v1+json", JSON.stringify(image));
@@ -49,15 +53,15 @@ export function writeImage(tree: Tree, stage: string, file: string, level: numbe
   for (const [path, content] of Object.entries({
     "oci-layout": { imageLayoutVersion: "1.0.0" },
     "index.json": { schemaVersion: 2, manifests: [{ ...manifest, annotations }] },
-    "manifest.json": [{ Config: pathOf(config), RepoTags: [name], Layers: [pathOf(layer)] }],
+    "manifest.json": [{ Config: getBlobPath(config), RepoTags: [name], Layers: [getBlobPath(layer)] }],
   }))
     write(join(layout, path), JSON.stringify(content));
   appendToTar(file, layout, ".");
 }
 
 /** Builds the image's layer. Root owns every file in it, except for the working directory. */
-function layerOf(tree: Tree, stage: string): Buffer {
-  const { User, WorkingDir } = imageConfig();
+function buildLayer(tree: Tree, stage: string): Buffer {
+  const { User, WorkingDir } = readImageConfig();
   const folder = join(stage, "files");
   const file = join(stage, "layer.tar");
   assembleImageRoot(tree, folder);

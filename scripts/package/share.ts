@@ -2,16 +2,16 @@
 import { basename } from "node:path";
 import { SCRIPTS } from "#cli/commands/completion.ts";
 import { MORE_HELP, QUORATE } from "#cli/run.ts";
-import { helpBlocks } from "../reference/command-page.ts";
-import { manPage } from "../reference/man-page.ts";
+import { buildHelpBlocks } from "../reference/command-page.ts";
+import { toManPage } from "../reference/man-page.ts";
 import { prose } from "../reference/markdown.ts";
-import { referencePages } from "../write-flags.ts";
+import { generateReferencePages } from "../write-flags.ts";
 
 /** Returns the content of each file by its path below a `share` folder, such as /usr/local/share. */
-export async function shareFiles(version: string): Promise<ReadonlyMap<string, string>> {
-  const pages = new Map([["quorate", [...helpBlocks(QUORATE, "#"), prose(MORE_HELP)].join("\n\n")]]);
+export async function generateShareFiles(version: string): Promise<ReadonlyMap<string, string>> {
+  const pages = new Map([["quorate", [...buildHelpBlocks(QUORATE, "#"), prose(MORE_HELP)].join("\n\n")]]);
   // The reference also has files about the HTTP API, which describe no command.
-  for (const [path, page] of await referencePages())
+  for (const [path, page] of await generateReferencePages())
     if (page.startsWith("# quorate ")) pages.set(`quorate-${basename(path, ".md")}`, page);
   // SOURCE_DATE_EPOCH is the usual way to fix the date in a reproducible build.
   const seconds = Number(process.env["SOURCE_DATE_EPOCH"] || Date.now() / 1000);
@@ -22,7 +22,7 @@ export async function shareFiles(version: string): Promise<ReadonlyMap<string, s
       ([name, page]) =>
         [
           `man/man1/${name}.1`,
-          manPage(page, name === "quorate" ? commands : ["quorate"], version, date),
+          toManPage(page, name === "quorate" ? commands : ["quorate"], version, date),
         ] as const,
     ),
     ["bash-completion/completions/quorate", SCRIPTS.bash],

@@ -1,11 +1,11 @@
 /** The self-contained installation that the archive, the .deb and the image share. */
 import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { licenseOf } from "../license-of.ts";
+import { readLicense } from "../licenses.ts";
 import { root } from "../tools.ts";
 import { copy, link, linkFolder, run, write } from "./files.ts";
-import { shareFiles } from "./share.ts";
-import { unbundledFolders } from "./unbundled.ts";
+import { generateShareFiles } from "./share.ts";
+import { listUnbundledFolders } from "./unbundled.ts";
 
 export interface Tree {
   readonly folder: string;
@@ -31,17 +31,17 @@ const UNUSED = new RegExp(
  */
 export async function assembleTree(folder: string, version: string, nodeFolder: string): Promise<Tree> {
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
-  const libraries = unbundledFolders();
-  const code = filesIn(libraries).filter((file) => LOADABLE.test(file) && !UNUSED.test(file));
-  for (const file of [...filesIn(manifest.files), ...code]) copy(join(root, file), join(folder, file));
+  const libraries = listUnbundledFolders();
+  const code = listFiles(libraries).filter((file) => LOADABLE.test(file) && !UNUSED.test(file));
+  for (const file of [...listFiles(manifest.files), ...code]) copy(join(root, file), join(folder, file));
   copy(join(nodeFolder, "bin/node"), join(folder, RUNTIME));
   write(join(folder, "package.json"), JSON.stringify({ ...manifest, version }, undefined, 2));
   // `man` finds share/man next to any bin folder on the PATH.
-  for (const [file, text] of await shareFiles(version)) write(join(folder, "share", file), text);
+  for (const [file, text] of await generateShareFiles(version)) write(join(folder, "share", file), text);
 
   const bundled = readFileSync(join(root, "dist/licenses.txt"), "utf8");
   const copied = libraries
-    .map((path) => licenseOf(join(root, path)))
+    .map((path) => readLicense(join(root, path)))
     .filter((text) => !bundled.includes(text));
   const nodeVersion = run(join(folder, RUNTIME), "--version");
   const node = `== Node ${nodeVersion} (${describeNode(version)})\n\n${readFileSync(join(nodeFolder, "LICENSE"), "utf8")}`;
@@ -64,11 +64,11 @@ export function installTree({ folder, version }: Tree, target: string): void {
 }
 
 /** Returns the paths of the runtime and the native addons. */
-export function binariesOf({ folder }: Tree): string[] {
+export function listBinaries({ folder }: Tree): string[] {
   return [RUNTIME, ...globSync("**/*.node", { cwd: folder })].map((file) => join(folder, file));
 }
 
-function filesIn(patterns: readonly string[]): string[] {
+function listFiles(patterns: readonly string[]): string[] {
   // As in npm's `files`, a pattern that starts with "!" excludes.
   const all = patterns.flatMap((pattern) => (pattern.startsWith("!") ? [] : [pattern, `${pattern}/**`]));
   const exclude = patterns.flatMap((pattern) => (pattern.startsWith("!") ? pattern.slice(1) : []));

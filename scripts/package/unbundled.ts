@@ -16,7 +16,7 @@ export const UNBUNDLED: readonly string[] = [
 type Manifest = Partial<Record<"dependencies" | "optionalDependencies", Record<string, string>>>;
 
 /** Returns the folders of these libraries and of their installed dependencies, as paths from the root. */
-export function unbundledFolders(): string[] {
+export function listUnbundledFolders(): string[] {
   const folders = new Set(UNBUNDLED.map((name) => `node_modules/${name}`));
   for (const folder of folders) {
     const manifest = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8")) as Manifest;

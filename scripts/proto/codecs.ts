@@ -1,7 +1,14 @@
 /** Generates the type, default value, constructor and codec of each message, using `src/wire/proto/wire.ts`. */
 import protobuf from "protobufjs";
-import { camel, enumName, generatedName, isCount, type ProtoFile, upper } from "./files.ts";
-import { serviceText } from "./methods.ts";
+import {
+  getEnumName,
+  getGeneratedFileName,
+  isCount,
+  type ProtoFile,
+  toCamelCase,
+  toUpperSnakeCase,
+} from "./files.ts";
+import { generateService } from "./methods.ts";
 
 /** Other messages may hold this message in encoded form, so that stored values are sent without decoding. */
 const ENCODED = ".mvccpb.KeyValue";
@@ -48,25 +55,25 @@ const WRITES: Readonly<Record<string, string>> = {
  * Returns the TypeScript type, the default value and the Reader method of a scalar or enum field.
  * @throws Error for types that etcd's messages do not use: maps, groups, fixed-size and floating-point numbers.
  */
-function scalarOf(field: protobuf.Field): Pick<Field, "type" | "absent" | "method"> {
+function describeScalar(field: protobuf.Field): Pick<Field, "type" | "absent" | "method"> {
   const type = field.resolvedType;
-  if (type instanceof protobuf.Enum) return { type: enumName(type), absent: "0", method: "int32" };
+  if (type instanceof protobuf.Enum) return { type: getEnumName(type), absent: "0", method: "int32" };
   const scalar = (isCount(field) ? NUMBERS : SCALARS)[field.type];
   if (scalar === undefined || field.map)
     throw new Error(`no rule for ${field.fullName} of type ${field.type}`);
   return scalar;
 }
 
-function fieldOf(field: protobuf.Field): Field {
+function describeField(field: protobuf.Field): Field {
   field.resolve();
   const message = field.resolvedType instanceof protobuf.Type ? field.resolvedType : undefined;
   const isOneof = field.partOf !== null && field.partOf !== undefined;
   const rivals = (field.partOf?.fieldsArray ?? [])
     .filter((other) => other !== field)
-    .map(({ name }) => camel(name));
+    .map(({ name }) => toCamelCase(name));
   const base = {
     number: field.id,
-    name: camel(field.name),
+    name: toCamelCase(field.name),
     isOneof,
     rivals,
     message,
@@ -82,7 +89,7 @@ function fieldOf(field: protobuf.Field): Field {
       isSet: (value) => `${value} !== undefined`,
     };
   }
-  const { type, absent, method } = scalarOf(field);
+  const { type, absent, method } = describeScalar(field);
   if (field.repeated)
     return { ...base, type: `readonly ${type}[]`, absent: "[]", method, isSet: () => "true" };
   if (isOneof)
@@ -100,27 +107,33 @@ function fieldOf(field: protobuf.Field): Field {
   return { ...base, type, absent, method, isSet };
 }
 
-const comment = (text: string | null, indent: string): string =>
+const formatComment = (text: string | null, indent: string): string =>
   text === null ? "" : `${indent}/** ${text.replaceAll(/\s*\n\s*/g, " ").trim()} */\n`;
 
-function enumText(type: protobuf.Enum): string {
-  const name = enumName(type);
-  const values = Object.entries(type.values).map(([key, value]) => `  ${camel(key)}: ${value},\n`);
-  return `${comment(type.comment, "")}export const ${name} = {\n${values.join("")}} as const;\n/** A value of ${name}, or an unknown value from a later version. */\nexport type ${name} = number;\n`;
+function generateEnum(type: protobuf.Enum): string {
+  const name = getEnumName(type);
+  const values = Object.entries(type.values).map(([key, value]) => `  ${toCamelCase(key)}: ${value},\n`);
+  return `${formatComment(type.comment, "")}export const ${name} = {\n${values.join("")}} as const;\n/** A value of ${name}, or an unknown value from a later version. */\nexport type ${name} = number;\n`;
 }
 
 /** Generates one `case` of a decoder. */
-function readText({ number, name, repeated, rivals, method, message, isOneof }: Field): string {
+function generateReadCase({ number, name, repeated, rivals, method, message, isOneof }: Field): string {
   const lines = [`      case ${number}:`];
   const forget = rivals.map((rival) => `        ${rival} = undefined;`);
   if (message !== undefined) {
     const inner = `reader.message("${message.name}")`;
-    if (repeated) lines.push(`        ${name}.push(read${message.name}(${inner}, ${upper(message.name)}));`);
+    if (repeated)
+      lines.push(`        ${name}.push(read${message.name}(${inner}, ${toUpperSnakeCase(message.name)}));`);
     else if (isOneof)
-      lines.push(...forget, `        ${name} = read${message.name}(${inner}, ${upper(message.name)});`);
+      lines.push(
+        ...forget,
+        `        ${name} = read${message.name}(${inner}, ${toUpperSnakeCase(message.name)});`,
+      );
     else {
       const before = message.fullName === ENCODED ? `decoded(${name})` : name;
-      lines.push(`        ${name} = read${message.name}(${inner}, ${before} ?? ${upper(message.name)});`);
+      lines.push(
+        `        ${name} = read${message.name}(${inner}, ${before} ?? ${toUpperSnakeCase(message.name)});`,
+      );
     }
   } else if (repeated) {
     lines.push(
@@ -131,8 +144,8 @@ function readText({ number, name, repeated, rivals, method, message, isOneof }: 
 }
 
 /** Generates one statement of an encoder. */
-function writeText({ number, name, repeated, method, message, isSet }: Field): string {
-  const of = (value: string, indent: string): string => {
+function generateWriteStatement({ number, name, repeated, method, message, isSet }: Field): string {
+  const generateWrite = (value: string, indent: string): string => {
     if (message === undefined) return `${indent}writer.${WRITES[method] ?? method}(${number}, ${value});\n`;
     const body = [
       `${indent}const body = writer.begin(${number});`,
@@ -146,24 +159,24 @@ function writeText({ number, name, repeated, method, message, isSet }: Field): s
   };
   if (repeated && method === "int32") return `  writer.int32s(${number}, message.${name});\n`;
   if (repeated) {
-    const item = of("item", "    ");
+    const item = generateWrite("item", "    ");
     const isOne = message === undefined;
     return isOne
       ? `  for (const item of message.${name}) ${item.trimStart()}`
       : `  for (const item of message.${name}) {\n${item}  }\n`;
   }
   if (message === undefined)
-    return `  if (${isSet(`message.${name}`)}) ${of(`message.${name}`, "").trimStart()}`;
-  return `  if (message.${name} !== undefined) {\n${of(`message.${name}`, "    ")}  }\n`;
+    return `  if (${isSet(`message.${name}`)}) ${generateWrite(`message.${name}`, "").trimStart()}`;
+  return `  if (message.${name} !== undefined) {\n${generateWrite(`message.${name}`, "    ")}  }\n`;
 }
 
-function messageText(type: protobuf.Type): string {
+function generateMessage(type: protobuf.Type): string {
   const { name } = type;
-  const fields = type.fieldsArray.map(fieldOf).toSorted((a, b) => a.number - b.number);
+  const fields = type.fieldsArray.map(describeField).toSorted((a, b) => a.number - b.number);
   const comments = new Map(type.fieldsArray.map((field) => [field.id, field.comment]));
   const members = fields.map(
     (field) =>
-      `${comment(comments.get(field.number) ?? null, "  ")}  readonly ${field.name}: ${field.type};\n`,
+      `${formatComment(comments.get(field.number) ?? null, "  ")}  readonly ${field.name}: ${field.type};\n`,
   );
   const all = fields.map((field) => field.name).join(", ");
   const locals = fields.map((field) => {
@@ -177,21 +190,21 @@ function messageText(type: protobuf.Type): string {
         `function read${name}(reader: Reader, base: ${name}): ${name} {\n`,
         ...locals,
         "  while (reader.next()) {\n    switch (reader.field) {\n",
-        ...fields.map(readText),
+        ...fields.map(generateReadCase),
         "      default:\n        reader.skip();\n    }\n  }\n",
         `  return { ${all} };\n}\n`,
       ].join("");
   return [
     ...type.nestedArray
       .filter((inner) => inner instanceof protobuf.Enum)
-      .map((inner) => `${enumText(inner)}\n`),
-    comment(type.comment, ""),
+      .map((inner) => `${generateEnum(inner)}\n`),
+    formatComment(type.comment, ""),
     isEmpty
       ? `export type ${name} = Readonly<Record<string, never>>;\n`
       : `export interface ${name} {\n${members.join("")}}\n`,
-    `\nexport const ${upper(name)}: ${name} = {${fields.map((field) => `\n  ${field.name}: ${field.absent},`).join("")}${isEmpty ? "" : "\n"}};\n`,
+    `\nexport const ${toUpperSnakeCase(name)}: ${name} = {${fields.map((field) => `\n  ${field.name}: ${field.absent},`).join("")}${isEmpty ? "" : "\n"}};\n`,
     isEmpty
-      ? `\nexport function new${name}(_fields?: Partial<${name}>): ${name} {\n  return ${upper(name)};\n}\n`
+      ? `\nexport function new${name}(_fields?: Partial<${name}>): ${name} {\n  return ${toUpperSnakeCase(name)};\n}\n`
       : `\nexport function new${name}(fields: Partial<${name}> = {}): ${name} {\n  return {\n${fields
           .map((field) =>
             field.absent === "undefined"
@@ -199,17 +212,17 @@ function messageText(type: protobuf.Type): string {
               : `    ${field.name}: fields.${field.name} ?? ${field.absent},\n`,
           )
           .join("")}  };\n}\n`,
-    `\n/** @throws RefusedError malformed_message */\nexport function decode${name}(bytes: Uint8Array): ${name} {\n  return read${name}(new Reader(bytes, "${name}"), ${upper(name)});\n}\n`,
+    `\n/** @throws RefusedError malformed_message */\nexport function decode${name}(bytes: Uint8Array): ${name} {\n  return read${name}(new Reader(bytes, "${name}"), ${toUpperSnakeCase(name)});\n}\n`,
     `\n/** Merges the fields into a copy of \`base\`, as protobuf requires for a message field that occurs twice. */\nexport ${read}`,
     `\nexport function encode${name}(message: ${name}): Uint8Array {\n  const writer = emptyWriter();\n  write${name}(writer, message);\n  return slab.copy(writer.view());\n}\n`,
-    `\nexport function write${name}(${isEmpty ? "_writer: Writer, _message" : "writer: Writer, message"}: ${name}): void {${isEmpty ? "" : "\n"}${fields.map(writeText).join("")}}\n`,
+    `\nexport function write${name}(${isEmpty ? "_writer: Writer, _message" : "writer: Writer, message"}: ${name}): void {${isEmpty ? "" : "\n"}${fields.map(generateWriteStatement).join("")}}\n`,
   ].join("");
 }
 
 /** Generates the imports of one file. */
-function importsText(
+function generateImports(
   types: readonly protobuf.Type[],
-  protoOf: ReadonlyMap<string, string>,
+  protoFileByType: ReadonlyMap<string, string>,
   own: string,
   body: string,
 ): string {
@@ -218,7 +231,7 @@ function importsText(
     for (const field of type.fieldsArray) {
       const other = field.resolvedType;
       if (!(other instanceof protobuf.Type)) continue;
-      const from = protoOf.get(other.fullName) ?? "";
+      const from = protoFileByType.get(other.fullName) ?? "";
       if (from === own) continue;
       const list = needed.get(from) ?? [];
       if (!list.includes(other)) needed.set(from, [...list, other]);
@@ -226,12 +239,12 @@ function importsText(
   }
   const uses = (name: string): boolean => new RegExp(`\\b${name}\\b`).test(body);
   const lines = [...needed]
-    .toSorted(([a], [b]) => (generatedName(a) < generatedName(b) ? -1 : 1))
+    .toSorted(([a], [b]) => (getGeneratedFileName(a) < getGeneratedFileName(b) ? -1 : 1))
     .map(([from, list]) => {
       const names = list
-        .flatMap(({ name }) => [`type ${name}`, upper(name), `read${name}`, `write${name}`])
+        .flatMap(({ name }) => [`type ${name}`, toUpperSnakeCase(name), `read${name}`, `write${name}`])
         .toSorted((a, b) => a.replace("type ", "").localeCompare(b.replace("type ", ""), "en"));
-      return `import {\n${names.map((name) => `  ${name},\n`).join("")}} from "./${generatedName(from)}";\n`;
+      return `import {\n${names.map((name) => `  ${name},\n`).join("")}} from "./${getGeneratedFileName(from)}";\n`;
     });
   const wire = ["decoded", "EMPTY_BYTES", "type Encoded", "emptyWriter", "Reader", "type Writer"].filter(
     (name) => uses(name.replace("type ", "")),
@@ -243,15 +256,15 @@ function importsText(
  * Generates the code for one .proto file.
  * @param protoFileByType Maps the full name of each type to the file that declares it.
  */
-export function codecsText(file: ProtoFile, protoOf: ReadonlyMap<string, string>): string {
+export function generateCodecs(file: ProtoFile, protoFileByType: ReadonlyMap<string, string>): string {
   const types = file.types.filter((member) => member instanceof protobuf.Type);
   const body = file.types
-    .map((member) => (member instanceof protobuf.Enum ? enumText(member) : messageText(member)))
+    .map((member) => (member instanceof protobuf.Enum ? generateEnum(member) : generateMessage(member)))
     .join("\n");
   const head = `/** Messages of \`${file.name}.proto\`, written by \`scripts/generate-proto.ts\`: do not edit. Pure. */\n`;
   const slab =
     "\n// Each file has its own slab, because its messages have similar lifetimes.\nconst slab = new Slab();\n";
-  const services = file.services.map(serviceText).join("");
+  const services = file.services.map(generateService).join("");
   const methodImport = services === "" ? "" : 'import type { RpcMethod } from "../rpc-method.ts";\n';
-  return `${head}${methodImport}${importsText(types, protoOf, file.name, body)}${slab}\n${body}${services}`;
+  return `${head}${methodImport}${generateImports(types, protoFileByType, file.name, body)}${slab}\n${body}${services}`;
 }

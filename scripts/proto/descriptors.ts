@@ -1,33 +1,41 @@
 /** Generates the message descriptors, for code that handles any message, such as the JSON gateway. */
 import protobuf from "protobufjs";
-import { camel, ETCD_API_FILES, fullName, generatedName, isCount, type ProtoFile } from "./files.ts";
+import {
+  ETCD_API_FILES,
+  getFullName,
+  getGeneratedFileName,
+  isCount,
+  type ProtoFile,
+  toCamelCase,
+} from "./files.ts";
 
 /** Like protoc, removes each underscore and capitalizes the next letter. */
-const jsonName = (name: string): string =>
+const toJsonName = (name: string): string =>
   name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase());
 
-function fieldText(field: protobuf.Field): string {
-  const of = field.resolvedType;
+function generateField(field: protobuf.Field): string {
+  const fieldType = field.resolvedType;
   const shape =
-    of instanceof protobuf.Type
-      ? [`kind: "message"`, `type: "${fullName(of)}"`]
-      : of instanceof protobuf.Enum
-        ? [`kind: "enum"`, `type: "${fullName(of)}"`]
+    fieldType instanceof protobuf.Type
+      ? [`kind: "message"`, `type: "${getFullName(fieldType)}"`]
+      : fieldType instanceof protobuf.Enum
+        ? [`kind: "enum"`, `type: "${getFullName(fieldType)}"`]
         : [`kind: "${field.type}"`];
   if (isCount(field)) shape.push("isCount: true");
   const names = [
     `number: ${field.id}`,
     `name: "${field.name}"`,
-    `jsonName: "${jsonName(field.name)}"`,
-    `property: "${camel(field.name)}"`,
+    `jsonName: "${toJsonName(field.name)}"`,
+    `property: "${toCamelCase(field.name)}"`,
   ];
   if (field.repeated) shape.push("isRepeated: true");
-  if (field.partOf !== null && field.partOf !== undefined) shape.push(`oneof: "${fullName(field.partOf)}"`);
+  if (field.partOf !== null && field.partOf !== undefined)
+    shape.push(`oneof: "${getFullName(field.partOf)}"`);
   return `      { ${[...names, ...shape].join(", ")} },\n`;
 }
 
 /** Returns all messages and enums that the services use, directly or indirectly. */
-function reached(files: readonly ProtoFile[]): { types: protobuf.Type[]; enums: protobuf.Enum[] } {
+function findReachableTypes(files: readonly ProtoFile[]): { types: protobuf.Type[]; enums: protobuf.Enum[] } {
   const types = new Set<protobuf.Type>();
   const enums = new Set<protobuf.Enum>();
   const visit = (type: protobuf.Type | null): void => {
@@ -47,22 +55,25 @@ function reached(files: readonly ProtoFile[]): { types: protobuf.Type[]; enums: 
   return { types: [...types], enums: [...enums] };
 }
 
-export function descriptorsText(all: readonly ProtoFile[], protoOf: ReadonlyMap<string, string>): string {
+export function generateDescriptors(
+  all: readonly ProtoFile[],
+  protoFileByType: ReadonlyMap<string, string>,
+): string {
   const files = all.filter(({ name }) => ETCD_API_FILES.has(name));
-  const { types, enums } = reached(files);
-  const modules = [...new Set(types.map(({ fullName: name }) => protoOf.get(name) ?? ""))].toSorted();
+  const { types, enums } = findReachableTypes(files);
+  const modules = [...new Set(types.map(({ fullName: name }) => protoFileByType.get(name) ?? ""))].toSorted();
   const imports = modules
-    .map((name) => `import * as ${camel(name)} from "./${generatedName(name)}";\n`)
+    .map((name) => `import * as ${toCamelCase(name)} from "./${getGeneratedFileName(name)}";\n`)
     .join("");
   const messages = types.map((type) => {
-    const of = `${camel(protoOf.get(type.fullName) ?? "")}.`;
-    const codec = `${of}decode${type.name}, ${of}encode${type.name}, ${of}new${type.name}`;
-    const fields = type.fieldsArray.map(fieldText).join("");
-    return `  "${fullName(type)}": message(\n    "${fullName(type)}",\n    ${codec},\n    [${fields === "" ? "" : `\n${fields}    `}],\n  ),\n`;
+    const fieldType = `${toCamelCase(protoFileByType.get(type.fullName) ?? "")}.`;
+    const codec = `${fieldType}decode${type.name}, ${fieldType}encode${type.name}, ${fieldType}new${type.name}`;
+    const fields = type.fieldsArray.map(generateField).join("");
+    return `  "${getFullName(type)}": message(\n    "${getFullName(type)}",\n    ${codec},\n    [${fields === "" ? "" : `\n${fields}    `}],\n  ),\n`;
   });
   const values = enums.map((type) => {
     const pairs = Object.entries(type.values).map(([name, number]) => `${name}: ${number}`);
-    return `  "${fullName(type)}": { ${pairs.join(", ")} },\n`;
+    return `  "${getFullName(type)}": { ${pairs.join(", ")} },\n`;
   });
   return [
     "/** Descriptors of the services' messages, written by `scripts/generate-proto.ts`: do not edit. Pure. */\n",

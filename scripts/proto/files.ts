@@ -22,26 +22,26 @@ export const PROTO_FILES: readonly string[] = [
 export const ETCD_API_FILES: ReadonlySet<string> = new Set(["rpc", "lock", "election"]);
 
 /** Returns the full name without protobufjs's leading dot. */
-export const fullName = (object: protobuf.ReflectionObject): string => object.fullName.slice(1);
+export const getFullName = (object: protobuf.ReflectionObject): string => object.fullName.slice(1);
 
 /** An enum with this name is prefixed with the name of its message. */
 const BARE_ENUM = "Type";
 
-const words = (name: string): string[] => name.match(/[A-Z]+s?(?![a-z])|[A-Z]?[a-z0-9]+/g) ?? [name];
+const splitWords = (name: string): string[] => name.match(/[A-Z]+s?(?![a-z])|[A-Z]?[a-z0-9]+/g) ?? [name];
 
 /** `peerURLs` -> `peerUrls`, `NOT_EQUAL` -> `notEqual`. */
-export const camel = (name: string): string =>
-  words(name)
+export const toCamelCase = (name: string): string =>
+  splitWords(name)
     .map((word, at) => (at === 0 ? word.toLowerCase() : word[0]?.toUpperCase() + word.slice(1).toLowerCase()))
     .join("");
 
 /** `RangeRequest` -> `RANGE_REQUEST`. */
-export const upper = (name: string): string => words(name).join("_").toUpperCase();
+export const toUpperSnakeCase = (name: string): string => splitWords(name).join("_").toUpperCase();
 
 /** Returns the name of the file that is generated for a .proto file. */
-export const generatedName = (proto: string): string => `${proto.replaceAll("_", "-")}.ts`;
+export const getGeneratedFileName = (proto: string): string => `${proto.replaceAll("_", "-")}.ts`;
 
-export const enumName = (type: protobuf.Enum): string =>
+export const getEnumName = (type: protobuf.Enum): string =>
   type.name === BARE_ENUM ? `${type.parent?.name}${type.name}` : type.name;
 
 /** Whether a 64-bit field is represented as a number instead of a bigint. */

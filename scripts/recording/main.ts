@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "#lib/errors.ts";
 import { HERE, Lab } from "#test/support/lab/lab.ts";
 import { Shell } from "#test/support/lab/shell.ts";
-import { screenOf } from "#test/support/screen.ts";
+import { renderScreen } from "#test/support/screen.ts";
 import { runMain } from "../run-main.ts";
 import { COLUMNS, drawRecording, type Frame, type Recording } from "./draw.ts";
 
@@ -36,7 +36,7 @@ async function record(lab: Lab): Promise<Recording> {
   const transcript: string[] = [];
   const addFrame = (): void => {
     // Inside the clone, `up` would print this path as `bin/quorate`.
-    const output = screenOf(up.output).map((line) => line.replaceAll(`${ROOT}/`, ""));
+    const output = renderScreen(up.output).map((line) => line.replaceAll(`${ROOT}/`, ""));
     const atMs = frames.length === 0 ? 0 : performance.now() - began;
     frames.push({ atMs, screens: [["$ npm run up", ...output], [...transcript]] });
   };
@@ -54,8 +54,8 @@ async function record(lab: Lab): Promise<Recording> {
   up.follow(addFrame);
 
   // `up` skips ports that are in use, so take the endpoints from its own hint.
-  const [exportEndpoints] = await up.says(/export ETCDCTL_ENDPOINTS=\S+(?=\s)/);
-  await up.says(/Press Ctrl-C/);
+  const [exportEndpoints] = await up.waitForOutput(/export ETCDCTL_ENDPOINTS=\S+(?=\s)/);
+  await up.waitForOutput(/Press Ctrl-C/);
   await sleep(READ_MS);
   await type(exportEndpoints);
   await type("bin/quorate ctl put greeting hello");
@@ -63,7 +63,7 @@ async function record(lab: Lab): Promise<Recording> {
 
   const beforeKill = up.mark();
   const [killed] = (await type("bin/quorate up --kill leader")).split(" ");
-  await up.says(new RegExp(`Leader: (?!${killed})`), beforeKill);
+  await up.waitForOutput(new RegExp(`Leader: (?!${killed})`), beforeKill);
   await sleep(READ_MS);
   await type("bin/quorate ctl get greeting");
   const stillFrame = frames.length - 1;
@@ -71,12 +71,12 @@ async function record(lab: Lab): Promise<Recording> {
 
   const beforeStart = up.mark();
   await type(`bin/quorate up --start ${killed}`);
-  await up.says(new RegExp(`${killed} +follower`), beforeStart);
+  await up.waitForOutput(new RegExp(`${killed} +follower`), beforeStart);
   await sleep(READ_MS);
 
   writeFileSync(join(lab.dir, "keys"), "\u0003");
-  await up.says(/stopped; restart this cluster/);
-  await up.ends();
+  await up.waitForOutput(/stopped; restart this cluster/);
+  await up.waitForExit();
   const title = "npm run up: a cluster forms, loses its leader and elects a new one";
   return { title, terminals: TERMINALS, frames, stillFrame, durationMs: performance.now() - began + READ_MS };
 }

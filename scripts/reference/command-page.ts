@@ -1,15 +1,18 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
-import { commandLists, type Manual } from "#cli/support/manual.ts";
-import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
-import { codeBlock, flagTable, prose, sentence, unindent } from "./markdown.ts";
+import { formatCommandLists, type Manual } from "#cli/support/manual.ts";
+import { listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
+import { codeBlock, flagTable, prose, toSentence, unindent } from "./markdown.ts";
 
-export async function commandPage(command: Manual): Promise<string[]> {
+export async function buildCommandPage(command: Manual): Promise<string[]> {
   const subcommands = await Promise.all(Object.values(command.subcommands ?? {}).map(({ load }) => load()));
   return [
-    ...helpBlocks(command, "#"),
-    ...variablesBlock([command, ...subcommands]),
+    ...buildHelpBlocks(command, "#"),
+    ...buildVariablesBlock([command, ...subcommands]),
     ...Object.entries(command.flags).flatMap(([title, group]) => [`## ${title}`, flagTable(group)]),
-    ...subcommands.flatMap((each) => [...helpBlocks(each, "##"), flagTable(flagsOf(each.flags))]),
+    ...subcommands.flatMap((each) => [
+      ...buildHelpBlocks(each, "##"),
+      flagTable(mergeFlagGroups(each.flags)),
+    ]),
   ];
 }
 
@@ -17,25 +20,25 @@ export async function commandPage(command: Manual): Promise<string[]> {
  * Converts a help text, which begins with `NAME: SUMMARY`, to Markdown. Its usage and its indented paragraphs become
  * code blocks.
  */
-export function helpBlocks(command: Manual, heading: string): string[] {
+export function buildHelpBlocks(command: Manual, heading: string): string[] {
   const [first = "", ...paragraphs] = command.help.trim().split("\n\n");
   const [name, summary = ""] = first.split(/: (.*)/);
   return [
     `${heading} ${name}`,
-    sentence(summary),
+    toSentence(summary),
     ...paragraphs.map((text) =>
       /^(?:Usage:| )/.test(text) ? codeBlock(unindent(text.replace("Usage:", ""))) : prose(text),
     ),
-    ...commandLists(command).flatMap(([title, text]) => [`${title}:`, codeBlock(unindent(text))]),
+    ...formatCommandLists(command).flatMap(([title, text]) => [`${title}:`, codeBlock(unindent(text))]),
     "Examples:",
     codeBlock(command.examples.join("\n")),
   ];
 }
 
-function variablesBlock(commands: readonly Manual[]): string[] {
+function buildVariablesBlock(commands: readonly Manual[]): string[] {
   return commands
-    .flatMap(({ flags }) => Object.entries(flagsOf(flags)))
-    .flatMap(([name, flag]) => variablesOf(name, flag).map((variable) => `${variable} for --${name}`))
+    .flatMap(({ flags }) => Object.entries(mergeFlagGroups(flags)))
+    .flatMap(([name, flag]) => listFlagVariables(name, flag).map((variable) => `${variable} for --${name}`))
     .slice(0, 1)
     .map((example) =>
       prose(

@@ -1,39 +1,41 @@
 /** Builds the reference page of `quorate ctl`, as a list of Markdown blocks. */
-import { type Commands, examplesOf } from "#tools/ctl/command.ts";
-import { COMMANDS, ROOT } from "#tools/ctl/commands.ts";
+import { type Commands, listExamples } from "#tools/ctl/command.ts";
+import { CTL_COMMANDS, CTL_ROOT } from "#tools/ctl/commands.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import { code, codeBlock, flagTable, prose, sentence, unindent } from "./markdown.ts";
+import { code, codeBlock, flagTable, prose, toSentence, unindent } from "./markdown.ts";
 
 const GLOBAL_FLAGS_INTRODUCTION = `## Global flags
 
 You can also set a global flag with an environment variable, such as \`ETCDCTL_ENDPOINTS\` for \`--endpoints\`. The flag takes precedence.`;
 
-export async function ctlPage(): Promise<string[]> {
+export async function buildCtlPage(): Promise<string[]> {
   return [
     "# quorate ctl",
-    sentence(ROOT.summary),
+    toSentence(CTL_ROOT.summary),
     codeBlock("quorate ctl COMMAND [FLAGS]"),
     "The commands use the v3 API. See also the [introduction](../develop/clients.md#quorate-ctl).",
     "Examples:",
-    codeBlock(examplesOf("quorate ctl", ROOT).join("\n")),
+    codeBlock(listExamples("quorate ctl", CTL_ROOT).join("\n")),
     GLOBAL_FLAGS_INTRODUCTION,
     flagTable(GLOBAL_FLAGS),
-    ...(await commandBlocks(COMMANDS)),
+    ...(await buildCommandBlocks(CTL_COMMANDS)),
   ];
 }
 
-async function commandBlocks(commands: Commands, group = ""): Promise<string[]> {
+async function buildCommandBlocks(commands: Commands, group = ""): Promise<string[]> {
   const blocks: string[] = [];
   for (const [name, entry] of Object.entries(commands)) {
     if (group === "") blocks.push(`## ${name}`);
     if ("commands" in entry) {
-      blocks.push(...(await commandBlocks(entry.commands, `${group}${name} `)));
+      blocks.push(...(await buildCommandBlocks(entry.commands, `${group}${name} `)));
       continue;
     }
     const { usage, more = "", flags } = await entry.load();
-    blocks.push(`**${code(group + usage)}**: ${sentence(entry.summary)}\n${prose(unindent(more))}`.trimEnd());
+    blocks.push(
+      `**${code(group + usage)}**: ${toSentence(entry.summary)}\n${prose(unindent(more))}`.trimEnd(),
+    );
     if (entry.examples.length > 0)
-      blocks.push(codeBlock(examplesOf(`quorate ctl ${group}${name}`, entry).join("\n")));
+      blocks.push(codeBlock(listExamples(`quorate ctl ${group}${name}`, entry).join("\n")));
     if (Object.keys(flags).length > 0) blocks.push(flagTable(flags));
   }
   return blocks;

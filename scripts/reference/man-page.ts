@@ -6,7 +6,12 @@ import { lexer, type MarkedToken, type Token } from "marked";
  * @param others The names of the pages for "See also".
  * @param date Such as 2026-01-31.
  */
-export function manPage(markdown: string, others: readonly string[], version: string, date: string): string {
+export function toManPage(
+  markdown: string,
+  others: readonly string[],
+  version: string,
+  date: string,
+): string {
   const [title, summary, usage, ...rest] = (lexer(markdown) as MarkedToken[]).filter(
     ({ type }) => type !== "space" && type !== "html",
   );
@@ -19,13 +24,13 @@ export function manPage(markdown: string, others: readonly string[], version: st
     ".nh",
     ".ad l",
     ".SH NAME",
-    `${name} \\- ${inline(summary.tokens)
+    `${name} \\- ${formatInline(summary.tokens)
       .replace(/\.$/, "")
       .replace(/^./, (letter) => letter.toLowerCase())}`,
     ".SH SYNOPSIS",
-    block(usage),
+    formatBlock(usage),
     ".SH DESCRIPTION",
-    ...[summary, ...rest].map(block),
+    ...[summary, ...rest].map(formatBlock),
     ".SH SEE ALSO",
     others.map((other) => `.BR ${other} (1)`).join(",\n"),
   ];
@@ -33,28 +38,28 @@ export function manPage(markdown: string, others: readonly string[], version: st
   return `${lines.join("\n").replaceAll(/^(\.SH .*)\n\.PP$/gm, "$1")}\n`;
 }
 
-function block(token: MarkedToken): string {
+function formatBlock(token: MarkedToken): string {
   if (token.type === "heading") return `.SH ${escape(token.text.toUpperCase())}`;
-  if (token.type === "paragraph") return `.PP\n${filled(inline(token.tokens))}`;
-  if (token.type === "code") return `.PP\n.RS 4\n.nf\n${asText(escape(token.text))}\n.fi\n.RE`;
+  if (token.type === "paragraph") return `.PP\n${wrapParagraph(formatInline(token.tokens))}`;
+  if (token.type === "code") return `.PP\n.RS 4\n.nf\n${escapeLeadingDots(escape(token.text))}\n.fi\n.RE`;
   if (token.type === "list")
-    return token.items.map(({ tokens }) => `.IP \\(bu 2\n${filled(inline(tokens))}`).join("\n");
+    return token.items.map(({ tokens }) => `.IP \\(bu 2\n${wrapParagraph(formatInline(tokens))}`).join("\n");
   if (token.type !== "table") throw new Error(`a man page cannot show this ${token.type}: ${token.raw}`);
   const labels = token.header.slice(1, -1).map(({ text }) => text.toLowerCase());
   const rows = token.rows.map((row) => {
-    const [term = "", ...cells] = row.map(({ tokens }) => inline(tokens));
+    const [term = "", ...cells] = row.map(({ tokens }) => formatInline(tokens));
     const remarks = labels.map((label, at) => `${label} ${cells[at]}`).join("; ");
-    return `.TP\n${asText(term)}\n${filled(`${cells.at(-1)}${remarks && ` (${remarks})`}`)}`;
+    return `.TP\n${escapeLeadingDots(term)}\n${wrapParagraph(`${cells.at(-1)}${remarks && ` (${remarks})`}`)}`;
   });
   return rows.join("\n");
 }
 
-function inline(tokens: readonly Token[]): string {
+function formatInline(tokens: readonly Token[]): string {
   const texts = (tokens as MarkedToken[]).map((token) => {
     if (token.type === "codespan") return `\\fB${escape(token.text)}\\fR`;
     if (token.type === "link" && token.href.startsWith("../"))
-      return `${inline(token.tokens)} (\\fBquorate docs ${escape(token.href.slice(3).replace(".md", ""))}\\fR)`;
-    return "tokens" in token && token.tokens !== undefined ? inline(token.tokens) : escape(token.raw);
+      return `${formatInline(token.tokens)} (\\fBquorate docs ${escape(token.href.slice(3).replace(".md", ""))}\\fR)`;
+    return "tokens" in token && token.tokens !== undefined ? formatInline(token.tokens) : escape(token.raw);
   });
   return texts.join("");
 }
@@ -78,11 +83,11 @@ function escape(text: string): string {
 }
 
 /** Breaks the lines of a paragraph at 80 bytes, as mandoc asks. The formatter joins them again. */
-function filled(text: string): string {
-  return asText(text.replaceAll(/(?=.{78})(.{1,77}) /g, "$1\n"));
+function wrapParagraph(text: string): string {
+  return escapeLeadingDots(text.replaceAll(/(?=.{78})(.{1,77}) /g, "$1\n"));
 }
 
 /** Escapes a dot at the start of a line, which would otherwise be read as a macro. */
-function asText(lines: string): string {
+function escapeLeadingDots(lines: string): string {
   return lines.replaceAll(/^\./gm, "\\&.");
 }

@@ -14,7 +14,7 @@ export function prose(text: string): string {
   return text.replaceAll(CODE, (whole, span?: string, quoted?: string) => code(span ?? quoted ?? whole));
 }
 
-export function sentence(phrase: string): string {
+export function toSentence(phrase: string): string {
   return `${prose(phrase.charAt(0).toUpperCase() + phrase.slice(1))}.`;
 }
 
@@ -32,10 +32,10 @@ export function table(headings: readonly string[], rows: readonly (readonly stri
 }
 
 export function flagTable(flags: FlagTable): string {
-  return table(["Flag", "Description"], Object.entries(flags).map(flagRow));
+  return table(["Flag", "Description"], Object.entries(flags).map(toFlagRow));
 }
 
-function flagRow([name, flag]: [string, Flag<unknown>]): string[] {
+function toFlagRow([name, flag]: [string, Flag<unknown>]): string[] {
   const { short, placeholder, help, shown, fallback, hasNoVariable } = flag;
   const remarks = [
     ...(shown === "" || fallback === false ? [] : [`default ${code(shown)}`]),

@@ -4,8 +4,8 @@ import { node } from "#cli/commands/node.ts";
 import { FEATURE_GATES } from "#etcd/config/feature-gates.ts";
 import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
-import { nodeHelpGroups } from "#etcd/config/node-help.ts";
-import { helpBlocks } from "./command-page.ts";
+import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
+import { buildHelpBlocks } from "./command-page.ts";
 import { code, flagTable, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `- Each flag has an environment variable: --data-dir is ETCD_DATA_DIR. As in etcd, setting both is an error.
@@ -22,11 +22,11 @@ Use arrays for 'log-outputs', 'cipher-suites' and allowed certificate names.
 
 A key has the name of its flag, except for these. A dot marks a nested key.`;
 
-export function nodePage(): string[] {
+export function buildNodePage(): string[] {
   const isObsolete = new Map(
     Object.entries(NODE_FLAGS).map(([name, { support }]) => [name, support === "obsolete"]),
   );
-  const groups = Object.entries(nodeHelpGroups()).flatMap(([title, flags]) => {
+  const groups = Object.entries(buildNodeHelpGroups()).flatMap(([title, flags]) => {
     const obsolete = Object.keys(flags).filter((name) => isObsolete.get(name));
     const described = Object.entries(flags).filter(([name]) => !isObsolete.get(name));
     const list =
@@ -48,7 +48,7 @@ export function nodePage(): string[] {
     noEffect === undefined ? help : `${help}. No effect: ${noEffect}`,
   ]);
   return [
-    ...helpBlocks(node, "#"),
+    ...buildHelpBlocks(node, "#"),
     prose(INTRODUCTION),
     ...groups,
     "## Feature gates",

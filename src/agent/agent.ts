@@ -1,6 +1,6 @@
 /** Assembles `quorate join`: connects the supervisor to a real disk, network, token and child process. */
 import { setMaxListeners } from "node:events";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
@@ -14,7 +14,7 @@ import type { JoinCommand } from "./member/read-join-command.ts";
 import type { StatusPort } from "./monitoring/status-port.ts";
 import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
-import { type Outcome, Supervisor } from "./supervisor.ts";
+import { type AgentOutcome, Supervisor } from "./supervisor.ts";
 import { openToken } from "./token/open-token.ts";
 import { createUpkeep } from "./upkeep/create-upkeep.ts";
 
@@ -39,7 +39,7 @@ export class Agent {
   }
 
   /** Runs until the member exits, the cluster turns out to be full, or `stopping` aborts. @throws RefusedError, EnvironmentError */
-  async run(stopping: AbortSignal): Promise<Outcome> {
+  async run(stopping: AbortSignal): Promise<AgentOutcome> {
     const { etcd, config, settings, hasJoinUrl } = this.#command;
     const logger = this.#logger;
     const ended = new AbortController();
@@ -74,7 +74,7 @@ export class Agent {
       openToken(settings.token, signal);
       return lines;
     } catch (error) {
-      return [...lines, `this member cannot report: ${messageOf(error)}`];
+      return [...lines, `this member cannot report: ${getErrorMessage(error)}`];
     }
   }
 
@@ -91,7 +91,7 @@ export class Agent {
     return new loaded.StatusPort(address, () => this.#supervisor, this.#logger);
   }
 
-  async #runWithJoinUrl(signal: AbortSignal): Promise<Outcome> {
+  async #runWithJoinUrl(signal: AbortSignal): Promise<AgentOutcome> {
     const logger = this.#logger;
     const { command, chosen, issue } = await prepareMachine(this.#command, { logger, signal, isDry: false });
     this.#command = command;
@@ -103,7 +103,7 @@ export class Agent {
     });
   }
 
-  async #supervise(signal: AbortSignal): Promise<Outcome> {
+  async #supervise(signal: AbortSignal): Promise<AgentOutcome> {
     const { settings } = this.#command;
     if (settings.member.forceNewCluster) {
       this.#logger.warn(

@@ -4,25 +4,28 @@
  */
 import { addAbortListener } from "node:events";
 import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
-import { forgetProxy, inaccessible } from "#etcd/data-dir/data-dir.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { dataDirAccessError, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { hasData } from "./member/has-data.ts";
 import type { ChildProgram } from "./member/process/child-program.ts";
-import { srvSettings } from "./member/srv-settings.ts";
-import type { Start } from "./membership/join-cluster.ts";
+import { resolveSrvSettings } from "./member/srv-settings.ts";
+import { checkTokenInUse } from "./membership/check-token-in-use.ts";
+import type { MemberStart } from "./membership/join-cluster.ts";
 import { type BootstrapOptions, OpenJoiner } from "./membership/open-joiner.ts";
-import { rejectUnusedToken } from "./membership/reject-unused-token.ts";
 import type { MemberProcess } from "./ports/member-program.ts";
-import type { Outcome } from "./supervisor.ts";
+import type { AgentOutcome } from "./supervisor.ts";
 
 /** Runs the member once, until it exits or the signal aborts. @throws RefusedError, EnvironmentError, or the signal's reason. */
-export async function runBootstrapOnly(options: BootstrapOptions, program: ChildProgram): Promise<Outcome> {
+export async function runBootstrapOnly(
+  options: BootstrapOptions,
+  program: ChildProgram,
+): Promise<AgentOutcome> {
   const { config, signal } = options;
   if (config.discoverySrv !== "")
     return waitForExit(await program.startWith(await prepareBySrv(options)), signal);
   if (hasData(config)) {
-    await rejectUnusedToken(config);
+    await checkTokenInUse(config);
     return waitForExit(await program.start({}), signal);
   }
   const start = await prepareByToken(options);
@@ -34,11 +37,11 @@ export async function explainBootstrapOnly(options: BootstrapOptions): Promise<r
   const { config, logger, signal } = options;
   if (hasData(config)) return [`start with the data in ${config.dataDir}`];
   if (config.discoverySrv === "") return [await new OpenJoiner(options).explain()];
-  const flags = await srvSettings(config, logger, signal);
+  const flags = await resolveSrvSettings(config, logger, signal);
   return [`start with the members in DNS: ${flags["initial-cluster"]}`];
 }
 
-async function waitForExit(member: MemberProcess, signal: AbortSignal): Promise<Outcome> {
+async function waitForExit(member: MemberProcess, signal: AbortSignal): Promise<AgentOutcome> {
   addAbortListener(signal, () => void member.shutDown());
   const { code } = await member.exited;
   return { type: "exit", code };
@@ -52,17 +55,17 @@ async function prepareBySrv({
 }: BootstrapOptions): Promise<Readonly<Record<string, string>> | undefined> {
   const wasProxy = config.proxy !== "off" && existsSync(`${config.dataDir}/proxy/cluster`);
   if (hasData(config) || wasProxy) return undefined;
-  const flags = await srvSettings(config, logger, signal);
+  const flags = await resolveSrvSettings(config, logger, signal);
   checkWritable(config.dataDir);
   return flags;
 }
 
-async function prepareByToken(options: BootstrapOptions): Promise<Start> {
+async function prepareByToken(options: BootstrapOptions): Promise<MemberStart> {
   const joiner = new OpenJoiner(options);
-  const folder = dataPaths(options.config).member;
+  const folder = getDataPaths(options.config).member;
   // Check this before registering, so that a machine that cannot store data does not take one of the token's slots.
   checkWritable(folder);
-  forgetProxy(options.config.dataDir);
+  removeProxyFolder(options.config.dataDir);
   try {
     return await joiner.prepare();
   } finally {
@@ -77,6 +80,6 @@ function checkWritable(folder: string): void {
     makeDirectory(folder);
     accessSync(folder, constants.W_OK);
   } catch (error) {
-    throw inaccessible(error);
+    throw dataDirAccessError(error);
   }
 }

@@ -7,7 +7,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { type PreparedMachine, prepareMachine } from "./defaults/prepare-machine.ts";
 import { type Explanation, explainStart, type ReadVersion } from "./explain-start.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
-import { askVersion } from "./member/process/try-etcd.ts";
+import { readProgramVersion } from "./member/process/try-etcd.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
 import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
@@ -33,7 +33,8 @@ export async function explainJoin(
       { logger, signal, isDry: true },
     );
     await issue();
-    const readVersion = () => askVersion(command.etcd, mkdtempSync(join(tmpdir(), "quorate-")), signal);
+    const readVersion = () =>
+      readProgramVersion(command.etcd, mkdtempSync(join(tmpdir(), "quorate-")), signal);
     return { ...(await explain(command, logger, signal, asksVersion ? readVersion : undefined)), chosen };
   } finally {
     ended.abort();

@@ -8,15 +8,15 @@ import { formatProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { checkRestart } from "./membership/check-restart.ts";
 import { NewcomerChecks } from "./membership/checks/newcomer-checks.ts";
-import { AS_PROXY, listMembers, openTarget, toNewcomer } from "./membership/join-cluster.ts";
+import { AS_PROXY, listTargetMembers, openTarget, toNewcomer } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
 import { POLL_MS, Replacement } from "./membership/replacement.ts";
 import type { Machine } from "./ports/machine.ts";
-import { decideJoin, describeMember, type JoinDecision, labelOf } from "./rules/decide-join.ts";
+import { decideJoin, describeLiveness, formatMemberLabel, type JoinDecision } from "./rules/decide-join.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
 import { checkVersion, type ProgramVersion } from "./rules/turnover/check-version.ts";
 import { LocalMachine } from "./state/local-machine.ts";
-import { closing } from "./support/closing.ts";
+import { withConnection } from "./support/with-connection.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
 export interface Explanation {
@@ -70,7 +70,7 @@ async function explain(
       return explain(local, await checkRestart(local, check, signal), signal, readVersion);
     }
     case "bootstrap": {
-      const next = await openFounding(local, machine.logger, signal).look();
+      const next = await openFounding(local, machine.logger, signal).previewStep();
       if (next.type === "join") return explain(local, { type: "founded" }, signal, readVersion);
       if (next.type === "wait") return { type: "wait", lines: [`wait: ${next.reason}`] };
       const reason =
@@ -98,18 +98,18 @@ async function explainJoin(
   const network = machine.openMembers(askAgent, signal);
   const checks = new NewcomerChecks(local, network, signal);
   if (machine.policy.isProxy) {
-    await checks.checkProxy(listMembers(target));
+    await checks.checkProxy(listTargetMembers(target));
     return { type: "full", lines: [`do not join: ${AS_PROXY}`] };
   }
   const clock = machine.clock(signal);
   const cluster = openTarget(network, () => target);
-  const seen = await closing(cluster, signal, async () => {
+  const seen = await withConnection(cluster, signal, async () => {
     const replacement = new Replacement(cluster, clock, machine.logger);
     await replacement.observe();
     await clock.sleep(POLL_MS);
     return replacement.observe();
   }).catch(async (error: unknown) => {
-    await checks.diagnose(listMembers(target));
+    await checks.diagnose(listTargetMembers(target));
     throw error;
   });
   await checks.checkSettings(seen);
@@ -119,10 +119,10 @@ async function explainJoin(
   const verbs = { wait: "wait", promote: "wait", full: "do not join", add: "join as an additional member" };
   const headline =
     decision.type === "remove"
-      ? `replace ${labelOf(decision.member)}, if it stays silent for ${formatDuration(newcomer.replaceAfterMs)}`
+      ? `replace ${formatMemberLabel(decision.member)}, if it stays silent for ${formatDuration(newcomer.replaceAfterMs)}`
       : `${verbs[decision.type]}: ${decision.reason}`;
   return {
     type: decision.type,
-    lines: [headline, ...seen.members.map((member) => describeMember(member, seen))],
+    lines: [headline, ...seen.members.map((member) => describeLiveness(member, seen))],
   };
 }

@@ -3,21 +3,21 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { AgentPort } from "./api/agent-port.ts";
 import { MachineDisk } from "./jobs/machine-disk.ts";
-import { agentFolder } from "./member/agent-folder.ts";
+import { getAgentFolder } from "./member/agent-folder.ts";
 import type { AgentSettings } from "./member/agent-settings.ts";
 import { readProtection } from "./membership/checks/read-protection.ts";
 import { openMemberNetwork } from "./membership/member-network.ts";
 import type { Machine } from "./ports/machine.ts";
 import type { MemberProgram } from "./ports/member-program.ts";
-import { clockUntil } from "./support/clock-until.ts";
+import { createAbortableClock } from "./support/abortable-clock.ts";
 import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.ts";
-import { reportMemory } from "./token/report-memory.ts";
+import { openReportMemory } from "./token/report-memory.ts";
 import { TokenReader } from "./token/token-reader.ts";
 
 /**
@@ -25,7 +25,7 @@ import { TokenReader } from "./token/token-reader.ts";
  * not checked, because it must start even with a damaged URL.
  */
 export function checkFirstStart({ member, token }: AgentSettings, signal: AbortSignal): void {
-  if (existsSync(dataPaths(member).member) || existsSync(agentFolder(member.dataDir))) return;
+  if (existsSync(getDataPaths(member).member) || existsSync(getAgentFolder(member.dataDir))) return;
   checkMemberName(member.name);
   openToken(token, signal);
 }
@@ -54,7 +54,7 @@ export function createMachine(
     member,
     agents: port.network,
     openMembers: (askAgent, signal) => openMemberNetwork(settings, askAgent, signal),
-    clock: (signal) => ({ ...clockUntil(signal), date: Date.now }),
+    clock: (signal) => ({ ...createAbortableClock(signal), date: Date.now }),
   };
   return { machine, port };
 }
@@ -62,10 +62,10 @@ export function createMachine(
 export function createTokenReader(
   { token, member }: Pick<AgentSettings, "token" | "member">,
   signal: AbortSignal,
-  options?: Parameters<typeof reportMemory>[2],
+  options?: Parameters<typeof openReportMemory>[2],
 ): TokenReader {
   const name = token.name ?? "";
-  const memory = reportMemory(name, agentFolder(member.dataDir), options);
+  const memory = openReportMemory(name, getAgentFolder(member.dataDir), options);
   const previous = toPreviousSettings(token);
   return new TokenReader(
     name,

@@ -6,13 +6,13 @@
 import { setMaxListeners } from "node:events";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
-import { isExpected, RefusedError } from "#lib/errors.ts";
+import { isExpectedError, RefusedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { checkRestart } from "./membership/check-restart.ts";
 import { callBack } from "./membership/checks/call-back.ts";
 import { checkStop } from "./membership/checks/check-stop.ts";
 import { findMovedPeers } from "./membership/find-moved-peers.ts";
-import { joinCluster, type Start } from "./membership/join-cluster.ts";
+import { joinCluster, type MemberStart } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
 import type {
   AgentApi,
@@ -41,14 +41,14 @@ import {
   isSameStep,
   type JoinTarget,
   type PeersVerdict,
-  type Step,
+  type SupervisorStep,
 } from "./rules/next-step.ts";
-import type { Readiness } from "./rules/readiness/judge-serving.ts";
+import type { Readiness } from "./rules/readiness/assess-serving.ts";
 import type { RecoveryOrder } from "./rules/recovery-request.ts";
 import type { AgentContext, Upkeep } from "./state/agent-context.ts";
 import { LocalMachine } from "./state/local-machine.ts";
-import { untilAborted } from "./support/until-aborted.ts";
-import { type JoinLogger, type WaitLog, waitLog } from "./support/wait-log.ts";
+import { raceWithAbort } from "./support/race-with-abort.ts";
+import { createWaitLog, type JoinLogger, type WaitLog } from "./support/wait-log.ts";
 import { withScope } from "./support/with-scope.ts";
 import { Announcer } from "./token/announcer.ts";
 import type { TokenReader } from "./token/token-reader.ts";
@@ -63,10 +63,12 @@ const FREEZE_POLL_MS = 25;
 const SIGNAL_CODES = 128;
 
 /** How the agent ends: with its member's exit code, or because the cluster does not need it. */
-export type Outcome = { readonly type: "exit"; readonly code: number } | Extract<Start, { type: "full" }>;
+export type AgentOutcome =
+  | { readonly type: "exit"; readonly code: number }
+  | Extract<MemberStart, { type: "full" }>;
 
 /** A peers' verdict is the input for choosing the next step. Undefined means to choose without one. */
-type StepResult = Outcome | PeersVerdict | undefined;
+type StepResult = AgentOutcome | PeersVerdict | undefined;
 
 export class Supervisor implements AgentApi {
   readonly setFault: AgentContext["setFault"];
@@ -74,19 +76,19 @@ export class Supervisor implements AgentApi {
   readonly #local: LocalMachine;
   readonly #greeter: Greeter;
   readonly #upkeep: Upkeep;
-  readonly #life = new AbortController();
+  readonly #lifetime = new AbortController();
   /** Shows each reason to wait in the machine's status. */
   readonly #joinLogger: JoinLogger;
   readonly #wait: WaitLog;
   #peers: PeersVerdict | undefined;
-  #current: { readonly step: Step; readonly interrupt: () => void } | undefined;
+  #current: { readonly step: SupervisorStep; readonly interrupt: () => void } | undefined;
   #driver: AttemptDriver | undefined;
   #driving: Promise<void> = Promise.resolve();
   readonly #stopping = new AbortController();
 
   /** No other agent or member may be using the disk. @throws the errors of `Disk`. */
   constructor(machine: Machine, token: TokenReader, upkeep: Upkeep) {
-    const { signal } = this.#life;
+    const { signal } = this.#lifetime;
     setMaxListeners(0, signal);
     const local = new LocalMachine(machine, token, signal);
     this.#machine = machine;
@@ -98,16 +100,16 @@ export class Supervisor implements AgentApi {
       info: (msg, fields) => machine.logger.info(msg, fields),
       onWait: (reason) => (local.activity = { type: "waiting", reason }),
     };
-    this.#wait = waitLog(this.#joinLogger, machine.clock(signal).now);
+    this.#wait = createWaitLog(this.#joinLogger, machine.clock(signal).now);
     this.#resume();
-    local.store.onChange = () => this.#review();
-    token.onChange = () => this.#review();
+    local.store.onChange = () => this.#reviewStep();
+    token.onChange = () => this.#reviewStep();
   }
 
   /** Runs until the member ends, or until the signal has shut it down. @throws RefusedError, EnvironmentError */
-  async run(stop: AbortSignal): Promise<Outcome> {
+  async run(stop: AbortSignal): Promise<AgentOutcome> {
     void watchMachine(this.#local, this.#greeter, () => this.#checkIntroduction(), {
-      signal: this.#life.signal,
+      signal: this.#lifetime.signal,
       stop,
     });
     try {
@@ -127,8 +129,8 @@ export class Supervisor implements AgentApi {
       const wasDriving = this.#local.driving !== undefined;
       await this.#driving;
       // Tell the others how the attempt ended, or they would stay frozen until this machine is back.
-      if (wasDriving) await this.#greetPeers(this.#life.signal);
-      this.#life.abort(this.#stopping.signal.reason);
+      if (wasDriving) await this.#greetPeers(this.#lifetime.signal);
+      this.#lifetime.abort(this.#stopping.signal.reason);
     }
   }
 
@@ -138,7 +140,7 @@ export class Supervisor implements AgentApi {
 
   /** Asks the other agents whether one more machine may stop. @throws once the agent has stopped. */
   checkStop(): Promise<Readiness> {
-    return checkStop(this.#local, this.#life.signal);
+    return checkStop(this.#local, this.#lifetime.signal);
   }
 
   inspect(query: InspectionQuery): Promise<MachineStatus> {
@@ -146,11 +148,11 @@ export class Supervisor implements AgentApi {
   }
 
   greet(greeting: Greeting): Promise<Greeting> {
-    return Promise.resolve(this.#greeter.answer(greeting));
+    return Promise.resolve(this.#greeter.handleGreeting(greeting));
   }
 
   callBack(caller: CallBackRequest): Promise<CallBackResult> {
-    return callBack(this.#machine, caller, this.#life.signal);
+    return callBack(this.#machine, caller, this.#lifetime.signal);
   }
 
   backUp(request: BackupRequest): Promise<ListedBackup> {
@@ -163,7 +165,7 @@ export class Supervisor implements AgentApi {
     signal.throwIfAborted();
     const now = this.#machine.clock(signal).date();
     store.update((state) => holdBackup(recordAttempt(state, { ...attempt, isOwn: false }), attempt, now));
-    this.#review();
+    this.#reviewStep();
     // If the attempt ends meanwhile, its driver notices that when it asks again.
     const isOpen = (): boolean => store.current.attempts.some(({ id }) => id === attempt.id);
     while (this.#current?.step.type !== "freeze" && isOpen())
@@ -197,7 +199,7 @@ export class Supervisor implements AgentApi {
     const reason =
       code === "incompatible" ? `it has exited: ${problem}` : "it has exited with an error; see its log";
     local.activity = { type: "waiting", reason };
-    const clock = this.#machine.clock(this.#life.signal);
+    const clock = this.#machine.clock(this.#lifetime.signal);
     const announcer = new Announcer(local.token, clock);
     const announcing = announcer.update(this.#machine.contact, { kind: "waiting", reason });
     await Promise.race([announcing.catch(() => undefined), clock.sleep(GREETING_MS)]);
@@ -210,17 +212,17 @@ export class Supervisor implements AgentApi {
     if (store.current.founding === "install") return;
     // A machine without data that now has another join URL can forget its former cluster.
     const isReused =
-      data === undefined && store.current.token !== undefined && !token.continues(store.current);
+      data === undefined && store.current.token !== undefined && !token.matchesLastStart(store.current);
     store.remember((state) => (isReused ? EMPTY_STATE : abortAfterRestart(state, contact)));
     try {
       disk.discard();
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       logger.warn("cannot remove the data that a recovery has staged", { error });
     }
   }
 
-  #chooseStep(): Step {
+  #chooseStep(): SupervisorStep {
     const { store, data, token } = this.#local;
     const sparedId = this.#driver?.sparesOwnMember ? this.#driver.attempt.id : undefined;
     const state = { ...store.current, attempts: store.current.attempts.filter(({ id }) => id !== sparedId) };
@@ -228,7 +230,7 @@ export class Supervisor implements AgentApi {
   }
 
   /** Interrupts the current step if another one is due. Runs after each change of the state or the token. */
-  #review(): void {
+  #reviewStep(): void {
     if (this.#driver?.isOpen === false) this.#driver.cancel();
     if (this.#current !== undefined && !isSameStep(this.#current.step, this.#chooseStep()))
       this.#current.interrupt();
@@ -256,7 +258,7 @@ export class Supervisor implements AgentApi {
     });
   }
 
-  async #perform(step: Step, signal: AbortSignal, stop: AbortSignal): Promise<StepResult> {
+  async #perform(step: SupervisorStep, signal: AbortSignal, stop: AbortSignal): Promise<StepResult> {
     const local = this.#local;
     const { disk, logger } = this.#machine;
     switch (step.type) {
@@ -268,7 +270,7 @@ export class Supervisor implements AgentApi {
       case "freeze":
         logger.warn("this machine is frozen for a recovery", { reason: step.reason });
         local.activity = { type: "frozen", reason: step.reason };
-        return untilAborted(new Promise<never>(() => {}), signal).finally(
+        return raceWithAbort(new Promise<never>(() => {}), signal).finally(
           () => (local.activity = { type: "starting" }),
         );
       case "check": {
@@ -332,18 +334,18 @@ export class Supervisor implements AgentApi {
     const own = introduction.members.find(({ id }) => id === this.#local.data?.memberId);
     // Stop a moved learner, which has no vote. The check would mistake it for its own copy while it runs.
     if (isMovedLearner(own, this.#machine.contact)) return current.interrupt();
-    const decision = await this.#check(true, this.#life.signal);
+    const decision = await this.#check(true, this.#lifetime.signal);
     // `id_taken` is harmless here, because the "copy" that the check has found is the running member itself.
     const mayRun = decision.type === "start" || (decision.type === "reject" && decision.code === "id_taken");
     if (mayRun) {
       this.#greeter.introduction = undefined;
-      const urls = await findMovedPeers(this.#local, introduction, this.#life.signal);
+      const urls = await findMovedPeers(this.#local, introduction, this.#lifetime.signal);
       if (this.#current === current) this.#local.introducedUrls = urls;
       return;
     }
     if (this.#current !== current || this.#local.serving !== undefined) return;
     this.#peers = decision;
-    this.#review();
+    this.#reviewStep();
   }
 
   async #bootstrap(signal: AbortSignal): Promise<PeersVerdict> {
@@ -369,13 +371,13 @@ export class Supervisor implements AgentApi {
       return start.type === "full" ? start : { ...start, clusterId: target.clusterId };
     } catch (error) {
       // In a recovery, keep trying: the operator's command shows the error, and the next recovery may need us.
-      if (!isRecovering || !isExpected(error)) throw error;
+      if (!isRecovering || !isExpectedError(error)) throw error;
       return this.#pause(error.message, signal);
     }
   }
 
   async #runMember(
-    { initial }: Extract<Step, { type: "run" }>,
+    { initial }: Extract<SupervisorStep, { type: "run" }>,
     signal: AbortSignal,
     stop: AbortSignal,
   ): Promise<StepResult> {
@@ -391,7 +393,7 @@ export class Supervisor implements AgentApi {
       token: local.token.name || undefined,
       previousToken: local.token.previous?.name,
       lastWrite: local.data?.lastWrite ?? state.lastWrite,
-      member: initial === undefined && local.token.continues(state) ? state.member : undefined,
+      member: initial === undefined && local.token.matchesLastStart(state) ? state.member : undefined,
     }));
     if (initial === undefined) disk.mark.remove();
     this.#greeter.introduction = undefined;
@@ -400,7 +402,7 @@ export class Supervisor implements AgentApi {
     local.activity = { type: "running" };
     const exit = await withScope(signal, (scope) => {
       void this.#upkeep(local, scope);
-      return untilAborted(process.exited, scope).catch(() => undefined);
+      return raceWithAbort(process.exited, scope).catch(() => undefined);
     });
     if (stop.aborted) {
       local.activity = { type: "stopping" };
@@ -443,7 +445,7 @@ export class Supervisor implements AgentApi {
         this.#machine.logger.info("the member has stopped", { reason: decision.problem });
       return decision.type === "rejoin" ? decision : outcome;
     } catch (error) {
-      if (!stop.aborted && !isExpected(error)) throw error;
+      if (!stop.aborted && !isExpectedError(error)) throw error;
       return outcome;
     }
   }

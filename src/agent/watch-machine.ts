@@ -2,14 +2,14 @@
  * The background loop that runs during every step of the supervisor. It polls the member, reads the token, greets the
  * other agents and posts announcements.
  */
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Greeter } from "./recovery/greeter.ts";
 import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "./rules/choose-announcement.ts";
 import { hasLeader, type MachineStatus } from "./rules/machine-status.ts";
 import { listData } from "./rules/silent-members.ts";
 import type { LocalMachine } from "./state/local-machine.ts";
-import { waitLog } from "./support/wait-log.ts";
+import { createWaitLog } from "./support/wait-log.ts";
 import { Announcer } from "./token/announcer.ts";
 
 /** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */
@@ -28,14 +28,14 @@ const LEADERLESS =
 export async function watchMachine(
   local: LocalMachine,
   greeter: Greeter,
-  checkPlace: () => Promise<void>,
+  checkMembership: () => Promise<void>,
   { signal, stop }: { readonly signal: AbortSignal; readonly stop: AbortSignal },
 ): Promise<void> {
   const { machine, token } = local;
   const { logger } = machine;
   const clock = machine.clock(signal);
   const announcer = new Announcer(token, clock);
-  const logLeaderless = waitLog(logger, clock.now, "this member has no leader");
+  const logLeaderless = createWaitLog(logger, clock.now, "this member has no leader");
   const loggedPaths = new Set<string>();
   let loggedExpiry: string | undefined;
   let phase = { name: "", sinceMs: 0 };
@@ -48,20 +48,20 @@ export async function watchMachine(
     try {
       await task();
     } catch (error) {
-      if (isExpected(error)) logger.debug(`cannot ${name}`, { error });
+      if (isExpectedError(error)) logger.debug(`cannot ${name}`, { error });
       // `stop` cancels the requests to the service at once, but this loop runs until the member has shut down. That
       // cancellation is not a bug.
       else if (!signal.aborted && error !== stop.reason) logBug(logger, name, error);
     }
     running.delete(name);
   };
-  const stretch = ({ min, max }: typeof ROUND_MS): number =>
+  const scalePause = ({ min, max }: typeof ROUND_MS): number =>
     local.serving === undefined
       ? Math.min(max, Math.max(min, (clock.now() - phase.sinceMs) / SLOWDOWN))
       : max;
 
-  const round = async (): Promise<void> => {
-    void launch("read the token", () => token.refresh(stretch(TOKEN_AGE_MS)));
+  const runRound = async (): Promise<void> => {
+    void launch("read the token", () => token.refresh(scalePause(TOKEN_AGE_MS)));
     void launch("read the old data", () => local.inspectOldData());
     const status = await local.readStatus();
     const { member } = status;
@@ -75,7 +75,7 @@ export async function watchMachine(
     );
     const isLeaderless = name === "leaderless" && member?.role !== "unknown";
     if (isLeaderless || isAtNewAddress(status))
-      void launch("check this member's place in its cluster", checkPlace);
+      void launch("check this member's place in its cluster", checkMembership);
     if (isLeaderless && leaderlessMs >= 2 * ELECTION_MS) logLeaderless(describeExpiry(status) ?? LEADERLESS);
     // Warn of an expired certificate now. Open connections keep working, so nothing else may fail for a long time.
     const expiry = describeExpiry(status);
@@ -93,8 +93,8 @@ export async function watchMachine(
   };
 
   while (!signal.aborted) {
-    await launch("watch this machine", round);
-    await clock.sleep(stretch(ROUND_MS)).catch(() => undefined);
+    await launch("watch this machine", runRound);
+    await clock.sleep(scalePause(ROUND_MS)).catch(() => undefined);
   }
 }
 

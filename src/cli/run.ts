@@ -3,16 +3,16 @@
  */
 
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
+import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import { refuseRemoved } from "#tools/removed-commands.ts";
+import { checkCommandNotRemoved } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
-import { helpText, type Manual, type ManualEntry } from "./support/manual.ts";
+import { formatManual, type Manual, type ManualEntry } from "./support/manual.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type CommandLoaders = Readonly<Record<string, ManualEntry<Command>>>;
 
-export const COMMANDS: CommandLoaders = {
+export const CLI_COMMANDS: CommandLoaders = {
   up: {
     group: "Start here",
     summary: "run a local cluster for development",
@@ -124,9 +124,9 @@ export const QUORATE: Manual = {
   ],
   flags: {},
   subcommands: {
-    ...COMMANDS,
-    help: builtIn("print a command's flags and examples", "quorate help serve"),
-    version: builtIn("print the version", "quorate version"),
+    ...CLI_COMMANDS,
+    help: describeBuiltIn("print a command's flags and examples", "quorate help serve"),
+    version: describeBuiltIn("print the version", "quorate version"),
   },
 };
 
@@ -141,7 +141,7 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Describes a command that `runCli` handles itself. */
-function builtIn(summary: string, example: string): ManualEntry {
+function describeBuiltIn(summary: string, example: string): ManualEntry {
   const manual = { help: summary, examples: [example], flags: {}, argumentWords: [] };
   return { group: "Get help", summary, load: () => Promise.resolve(manual) };
 }
@@ -150,24 +150,29 @@ function builtIn(summary: string, example: string): ManualEntry {
  * Returns warnings about `QUORATE_` variables that no command knows. It only loads the other commands if `command` does
  * not know one of the variables.
  */
-async function warningsFor(command: Command, commands: CommandLoaders): Promise<readonly string[]> {
-  if (unknownVariables(process.env, []).length === 0) return [];
-  const flagsOf = (each: Command): Manual["flags"] => each.variableFlags ?? each.flags;
-  if (unknownVariables(process.env, [flagsOf(command)]).length === 0) return [];
-  const all = await Promise.all(Object.values(commands).map(async ({ load }) => flagsOf(await load())));
-  return unknownVariables(process.env, all).map((name) => unknownVariableWarning(name, all));
+async function listVariableWarnings(command: Command, commands: CommandLoaders): Promise<readonly string[]> {
+  if (findUnknownVariables(process.env, []).length === 0) return [];
+  const getVariableFlags = (each: Command): Manual["flags"] => each.variableFlags ?? each.flags;
+  if (findUnknownVariables(process.env, [getVariableFlags(command)]).length === 0) return [];
+  const all = await Promise.all(
+    Object.values(commands).map(async ({ load }) => getVariableFlags(await load())),
+  );
+  return findUnknownVariables(process.env, all).map((name) => describeUnknownVariable(name, all));
 }
 
 /**
  * Runs a command line, and returns the exit code: 0 for success, 1 for failure and 2 for bad usage. A command may add
  * its own.
  */
-export async function runCli(argv: readonly string[], commands: CommandLoaders = COMMANDS): Promise<number> {
+export async function runCli(
+  argv: readonly string[],
+  commands: CommandLoaders = CLI_COMMANDS,
+): Promise<number> {
   const words = expandHelp(argv);
   const synonym = SYNONYMS.get(words.slice(0, 2).join(" "));
   const [name, ...rest] = synonym === undefined ? words : [synonym, ...words.slice(2)];
   try {
-    if (needsHelp(name)) return printHelp(helpText(QUORATE, MORE_HELP), name === undefined);
+    if (needsHelp(name)) return printHelp(formatManual(QUORATE, MORE_HELP), name === undefined);
     if (["version", "--version", "-version", "-v", "-V"].includes(name)) {
       const { VERSION } = await import("#lib/version.ts");
       process.stdout.write(`quorate ${VERSION}\n`);
@@ -178,12 +183,15 @@ export async function runCli(argv: readonly string[], commands: CommandLoaders =
       process.stdout.write(found?.map((line) => `${line}\n`).join("") ?? "");
       return found === undefined ? 1 : 0;
     }
-    refuseRemoved(`quorate ${name}`);
+    checkCommandNotRemoved(`quorate ${name}`);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
-      throw (await import("./support/unknown-command.ts")).unknownCommand(name, Object.keys(commands));
+      throw (await import("./support/unknown-command.ts")).createUnknownCommandError(
+        name,
+        Object.keys(commands),
+      );
     const loaded = await command.load();
-    return await loaded.run(rest, await warningsFor(loaded, commands));
+    return await loaded.run(rest, await listVariableWarnings(loaded, commands));
   } catch (error) {
     if (error instanceof RefusedError || error instanceof EnvironmentError) {
       printNote(hideSecrets(error.message));

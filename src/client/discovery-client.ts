@@ -3,10 +3,10 @@
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { settingName } from "#lib/flags/setting-name.ts";
+import { getSettingName } from "#lib/flags/setting-name.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { sorted } from "#lib/sorted.ts";
+import { sortCopy } from "#lib/sort-copy.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import {
@@ -46,20 +46,26 @@ import {
   isTokenList,
   isTokenStatus,
 } from "./http/response-shapes.ts";
-import { type Query, refusalOf, type ServiceRequest, send, type TokenService } from "./http/token-service.ts";
-import { noStatus, requestStatus } from "./http/token-status.ts";
-import { parseTokenUrl, tokenIn } from "./http/token-url.ts";
-import { withPatience } from "./http/with-patience.ts";
-import { memberValue, readMemberValue } from "./registration/initial-cluster.ts";
-import { formatJoinUrl, isJoinUrl, readJoinUrl, refuseSigned, toPageUrl } from "./signed/join-url.ts";
 import {
-  createToken,
-  deleteToken,
+  type ServiceQuery,
+  type ServiceRequest,
+  send,
+  type TokenService,
+  toServiceError,
+} from "./http/token-service.ts";
+import { createNoStatusError, requestStatus } from "./http/token-status.ts";
+import { extractToken, parseTokenUrl } from "./http/token-url.ts";
+import { withRateLimitRetry } from "./http/with-rate-limit-retry.ts";
+import { formatMemberValue, readMemberValue } from "./registration/initial-cluster.ts";
+import { assertOpenToken, formatJoinUrl, isJoinUrl, readJoinUrl, toPageUrl } from "./signed/join-url.ts";
+import {
+  createSignedToken,
+  deleteSignedToken,
   FOUNDING_WINDOW_MS,
   OPEN_TOKEN_SIZE,
   resizeToken,
 } from "./signed/manage-token.ts";
-import { votersIn } from "./signed/next-report.ts";
+import { countReportedVoters } from "./signed/next-report.ts";
 import { SignedToken } from "./signed/signed-token.ts";
 import { registerV2 } from "./v2/protocol.ts";
 import type { RegistrationRequest } from "./v2/registration.ts";
@@ -113,7 +119,7 @@ export class DiscoveryClient {
   async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
     const { url } = this.#service;
     const { size, members: member, label, domain, clientPort, srvName, idempotencyKey } = token;
-    const keyHeader = idempotencyHeaderOf(token);
+    const keyHeader = buildIdempotencyHeader(token);
     if (token.signed) return this.#createSigned(token, signal);
     const query = { size, member, label, domain, "client-port": clientPort, "srv-name": srvName };
     const response = await send(
@@ -129,10 +135,10 @@ export class DiscoveryClient {
         ownerKey: headers["x-quorate-owner-key"],
         warning: isKeyIgnored ? KEY_IGNORED : headers["x-quorate-warning"],
       };
-    if (status >= 400 && status !== 404) throw refusalOf(response);
+    if (status >= 400 && status !== 404) throw toServiceError(response);
     throw new RefusedError(
       "not_a_service",
-      `${url.origin} is not a discovery service, or the path in ${serverSetting()} is wrong: ` +
+      `${url.origin} is not a discovery service, or the path in ${getServerSettingName()} is wrong: ` +
         `${url.pathname.replace(/\/+$/, "")}/new answered ${status}${excerpt(body)}`,
     );
   }
@@ -142,7 +148,7 @@ export class DiscoveryClient {
    * you display them.
    */
   async status(url: string, options: CallOptions = {}): Promise<TokenStatus> {
-    return statusOf(this.#withoutKey(url, options));
+    return fetchTokenStatus(this.#withoutKey(url, options));
   }
 
   /**
@@ -155,8 +161,8 @@ export class DiscoveryClient {
     const domain = response.body.trim();
     if (response.status === 200 && /^[\w.-]{1,253}$/.test(domain)) return domain;
     // Request the status, which throws a more precise error for an unknown token or for another kind of service.
-    await statusOf(service);
-    throw refusalOf(response, undefined, "no_domain");
+    await fetchTokenStatus(service);
+    throw toServiceError(response, undefined, "no_domain");
   }
 
   /**
@@ -192,18 +198,25 @@ export class DiscoveryClient {
   list(filters: TokenFilters = {}, options: CallOptions = {}): Promise<TokenSummary[]> {
     // Pass unknown filters on, so that the service rejects a misspelt one. Dropping it would select every token.
     const { createdBy, olderThanMs, newerThanMs, limit = 1000, ...others } = filters;
-    const ages = { "older-than": durationOf(olderThanMs), "newer-than": durationOf(newerThanMs) };
+    const ages = {
+      "older-than": toDurationParameter(olderThanMs),
+      "newer-than": toDurationParameter(newerThanMs),
+    };
     return this.#list({ ...others, "created-by": createdBy, ...ages }, limit, options);
   }
 
   /** Returns a token's status, with its URL and its creator. It needs an admin key. */
   show(name: string, options: CallOptions = {}): Promise<TokenDetails> {
-    return this.#token(name, { method: "GET" }, options);
+    return this.#requestToken(name, { method: "GET" }, options);
   }
 
   /** Postpones a token's expiry by `byMs` milliseconds, at least 1,000. It needs an admin key. */
   extend(name: string, byMs: number, options: CallOptions = {}): Promise<TokenDetails> {
-    return this.#token(name, { method: "PATCH", query: { extend: durationOf(byMs) } }, options);
+    return this.#requestToken(
+      name,
+      { method: "PATCH", query: { extend: toDurationParameter(byMs) } },
+      options,
+    );
   }
 
   /**
@@ -216,7 +229,10 @@ export class DiscoveryClient {
     size: number,
     options: CallOptions = {},
   ): Promise<{ size: number; missing: number }> {
-    return { size, missing: size - votersIn(await resizeToken(this.#signed(joinUrl, options), size)) };
+    return {
+      size,
+      missing: size - countReportedVoters(await resizeToken(this.#openSigned(joinUrl, options), size)),
+    };
   }
 
   /**
@@ -224,8 +240,8 @@ export class DiscoveryClient {
    * and returns the token's last state.
    */
   async delete(name: string, options: CallOptions = {}): Promise<TokenDetails | undefined> {
-    if (!isJoinUrl(name)) return this.#token(name, { method: "DELETE" }, options);
-    await deleteToken(this.#signed(name, options));
+    if (!isJoinUrl(name)) return this.#requestToken(name, { method: "DELETE" }, options);
+    await deleteSignedToken(this.#openSigned(name, options));
     return undefined;
   }
 
@@ -235,13 +251,16 @@ export class DiscoveryClient {
       { ...this.#service, signal },
       { method: "GET", path: "admin/storage", query: { limit }, redirect: "manual" },
     );
-    return this.#adminResult(response, isStorageUse);
+    return this.#parseAdminResponse(response, isStorageUse);
   }
 
   /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
   async purge(request: PurgeRequest, { signal }: CallOptions = {}): Promise<PurgeCount[]> {
     const { networks, olderThanMs, newerThanMs, includeProtected, ...others } = request;
-    const ages = { "older-than": durationOf(olderThanMs), "newer-than": durationOf(newerThanMs) };
+    const ages = {
+      "older-than": toDurationParameter(olderThanMs),
+      "newer-than": toDurationParameter(newerThanMs),
+    };
     const counts = new Map<string, PurgeCount>();
     for (let start = 0; start < (networks?.length ?? 1); start += PURGE_NETWORKS_MAX) {
       const network = networks?.slice(start, start + PURGE_NETWORKS_MAX).join(",");
@@ -252,25 +271,25 @@ export class DiscoveryClient {
           { ...this.#service, signal },
           { method: "POST", path: "admin/storage/purge", query, redirect: "manual" },
         );
-        const step = this.#adminResult(response, isPurgeResult);
+        const step = this.#parseAdminResponse(response, isPurgeResult);
         addPurgeCounts(counts, step.networks);
         cursor = this.#advance(cursor, step.next);
       } while (cursor !== undefined);
     }
-    return sorted([...counts.values()], (a, b) => b.bytes - a.bytes);
+    return sortCopy([...counts.values()], (a, b) => b.bytes - a.bytes);
   }
 
   #advance(cursor: string | undefined, next: string | undefined): string | undefined {
     if (next === undefined || next !== cursor) return next;
     throw new RefusedError("not_a_service", `${this.#server} repeated the cursor of its list`, {
-      advice: `check ${serverSetting()}`,
+      advice: `check ${getServerSettingName()}`,
     });
   }
 
-  #signed(joinUrl: string, options: CallOptions): SignedToken {
+  #openSigned(joinUrl: string, options: CallOptions): SignedToken {
     const service = this.#withoutKey(joinUrl, options);
     const { key } = readJoinUrl(joinUrl);
-    if (key !== undefined) return new SignedToken(withPatience(service), key);
+    if (key !== undefined) return new SignedToken(withRateLimitRetry(service), key);
     throw new UsageError(OPEN_TOKEN_SIZE);
   }
 
@@ -291,8 +310,11 @@ export class DiscoveryClient {
       );
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
-    const signed = new SignedToken(withPatience({ ...this.#service, url: parseTokenUrl(url), signal }), key);
-    await createToken(signed, { size, label, domain, clientPort, srvName }, foundingWindowMs);
+    const signed = new SignedToken(
+      withRateLimitRetry({ ...this.#service, url: parseTokenUrl(url), signal }),
+      key,
+    );
+    await createSignedToken(signed, { size, label, domain, clientPort, srvName }, foundingWindowMs);
     // The token exists now, so a failure here must not lose its secret.
     const status = await this.status(url, { signal }).catch(() => undefined);
     const lifetimeMs = Date.parse(status?.expires_at ?? "") - Date.parse(status?.created_at ?? "");
@@ -308,7 +330,7 @@ export class DiscoveryClient {
   }
 
   async #complete(request: RegistrationRequest, options: WaitOptions): Promise<Registration> {
-    refuseSigned(request.tokenUrl);
+    assertOpenToken(request.tokenUrl);
     const { signal = new AbortController().signal, onProgress = () => {}, onRetry = () => {} } = options;
     const watcher = { progress: onProgress, retry: onRetry };
     const { cluster, before } = await registerV2({ ...request, tls: this.#tls }, watcher, signal);
@@ -322,7 +344,7 @@ export class DiscoveryClient {
   }
 
   /** Follows the cursor until it has `count` tokens or the registry ends. */
-  async #list(filters: Query, count: number, { signal }: CallOptions): Promise<TokenSummary[]> {
+  async #list(filters: ServiceQuery, count: number, { signal }: CallOptions): Promise<TokenSummary[]> {
     const tokens: TokenSummary[] = [];
     let cursor: string | undefined;
     do {
@@ -331,24 +353,28 @@ export class DiscoveryClient {
         { ...this.#service, signal },
         { method: "GET", path: "admin/tokens", query, redirect: "manual" },
       );
-      const page = this.#adminResult(response, isTokenList);
+      const page = this.#parseAdminResponse(response, isTokenList);
       cursor = this.#advance(cursor, page.next);
       tokens.push(...page.tokens);
     } while (cursor !== undefined && tokens.length < count);
     return tokens;
   }
 
-  async #token(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
+  async #requestToken(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
     const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name, options))}`;
     const response = await send(
       { ...this.#service, signal: options.signal },
       { ...request, path, redirect: "manual" },
     );
-    return this.#adminResult(response, isTokenDetails, response.status === 404 ? "token_unknown" : undefined);
+    return this.#parseAdminResponse(
+      response,
+      isTokenDetails,
+      response.status === 404 ? "token_unknown" : undefined,
+    );
   }
 
   async #resolve(name: string, options: CallOptions): Promise<string> {
-    const token = tokenIn(toPageUrl(name));
+    const token = extractToken(toPageUrl(name));
     if (token === "")
       throw new UsageError("missing token", {
         advice: "give its hash, its discovery URL or the token itself",
@@ -367,7 +393,7 @@ export class DiscoveryClient {
     });
   }
 
-  #adminResult<T>(response: HttpResponse, isValid: (json: unknown) => json is T, code?: ErrorCode): T {
+  #parseAdminResponse<T>(response: HttpResponse, isValid: (json: unknown) => json is T, code?: ErrorCode): T {
     const { status, headers, body } = response;
     const result = parseJsonObject(body);
     if (status === 200 && isValid(result)) return result;
@@ -375,19 +401,19 @@ export class DiscoveryClient {
       throw new RefusedError(
         "not_a_service",
         `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}`,
-        { advice: `a key is never sent on, so set ${serverSetting()} to the service's own URL` },
+        { advice: `a key is never sent on, so set ${getServerSettingName()} to the service's own URL` },
       );
     if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
-      throw refusalOf(response, undefined, code);
+      throw toServiceError(response, undefined, code);
     throw new RefusedError("not_a_service", `${this.#server} has no admin API (status ${status})`, {
-      advice: `check ${serverSetting()} and the service's version`,
+      advice: `check ${getServerSettingName()} and the service's version`,
     });
   }
 }
 
 const KEY_IGNORED = "the service ignored the idempotency key, so each request creates another token";
 
-function idempotencyHeaderOf({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
+function buildIdempotencyHeader({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
   if (key === undefined) return {};
   if (signed)
     throw new UsageError(
@@ -401,22 +427,22 @@ function idempotencyHeaderOf({ idempotencyKey: key, signed }: NewToken): Record<
   return { [IDEMPOTENCY_HEADER]: key };
 }
 
-const serverSetting = (): string => settingName("--server", "the server's URL");
+const getServerSettingName = (): string => getSettingName("--server", "the server's URL");
 
-async function statusOf(service: TokenService): Promise<TokenStatus> {
+async function fetchTokenStatus(service: TokenService): Promise<TokenStatus> {
   const status = await requestStatus(service);
   if (isTokenStatus(status)) return status;
-  throw noStatus(service.url);
+  throw createNoStatusError(service.url);
 }
 
 function isMember({ name, peerUrls }: DiscoveryMember): boolean {
   try {
-    return readMemberValue(memberValue(name, peerUrls)).every((pair) => pair.name === name);
+    return readMemberValue(formatMemberValue(name, peerUrls)).every((pair) => pair.name === name);
   } catch {
     return false;
   }
 }
 
-function durationOf(ms: number | undefined): string | undefined {
+function toDurationParameter(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : `${ms}ms`;
 }

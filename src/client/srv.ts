@@ -8,16 +8,16 @@
  */
 
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { type AdviceOptions, messageOf, RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import {
   type AddressResolver,
-  lookupFailure,
+  describeLookupFailure,
+  getNameServerAdvice,
   type NameResolver,
-  nameServerAdvice,
   type ServiceRecord,
 } from "#lib/resolver.ts";
 import type { InitialCluster } from "./registration/initial-cluster.ts";
@@ -53,14 +53,14 @@ const OWN_ADVICE =
   "publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record";
 
 /** Builds the initial cluster from the SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
-export async function srvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {
-  const own = await urlsByAddress(request.advertisePeerUrls, tools.addresses);
-  const names = numbers(request.name);
+export async function resolveSrvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {
+  const own = await mapAddressesToUrls(request.advertisePeerUrls, tools.addresses);
+  const names = generateNames(request.name);
   const entries: Entry[] = [];
   const failures: string[] = [];
   for (const [scheme, base] of SERVICES) {
     const service = request.suffix === "" ? base : `${base}-${request.suffix}`;
-    const result = await entriesOf(scheme, service, request, own, names, tools);
+    const result = await lookUpEntries(scheme, service, request, own, names, tools);
     if (result.failure !== undefined) failures.push(result.failure);
     entries.push(...result.entries);
     tools.logger.info(scheme === "https" ? MSG.srvLookupTls : MSG.srvLookup, {
@@ -73,18 +73,19 @@ export async function srvCluster(request: SrvRequest, tools: SrvTools): Promise<
       ...(result.failure === undefined ? {} : { error: result.failure }),
     });
   }
-  return clusterOf(entries, failures, request);
+  return toInitialCluster(entries, failures, request);
 }
 
-function clusterOf(
+function toInitialCluster(
   entries: readonly Entry[],
   failures: readonly string[],
   request: SrvRequest,
 ): InitialCluster {
-  if (entries.length === 0) throw refusal("srv_lookup", [...failures, nameServerAdvice()].join("; "));
+  if (entries.length === 0)
+    throw createSrvError("srv_lookup", [...failures, getNameServerAdvice()].join("; "));
   const schemes = new Set(entries.map(({ url }) => parseUrl(url).scheme));
   if (schemes.size > 1) {
-    throw refusal(
+    throw createSrvError(
       "srv_mixed",
       `both _etcd-server-ssl and _etcd-server have records for ${request.domain} (${entries.map(({ url }) => url).join(", ")})`,
       { advice: "remove one of the two record sets, or the members will compute different IDs" },
@@ -93,7 +94,7 @@ function clusterOf(
   const members = new Map<string, readonly string[]>();
   for (const { name, url } of entries) members.set(name, [...(members.get(name) ?? []), url].toSorted());
   if (request.role === "member" && !members.has(request.name)) {
-    throw refusal(
+    throw createSrvError(
       "srv_without_self",
       `cannot find local etcd member ${JSON.stringify(request.name)} in SRV records; they have ` +
         `${entries.map(({ url }) => url).join(", ")}, and none of these has the address of ` +
@@ -104,7 +105,7 @@ function clusterOf(
 }
 
 /** Looks up the members of one SRV name. If entries are missing, `failure` says why. */
-async function entriesOf(
+async function lookUpEntries(
   scheme: "http" | "https",
   service: string,
   request: SrvRequest,
@@ -113,12 +114,12 @@ async function entriesOf(
   { names: resolver, addresses }: SrvTools,
 ): Promise<{ readonly entries: readonly Entry[]; readonly failure: string | undefined }> {
   const owner = `_${service}._tcp.${request.domain}`;
-  const failed = (why: string): string => `error querying DNS SRV records for _${service} ${why}`;
+  const describeFailure = (why: string): string => `error querying DNS SRV records for _${service} ${why}`;
   let records: readonly ServiceRecord[];
   try {
-    records = unique(await resolver.services(owner));
+    records = sortUnique(await resolver.services(owner));
   } catch (error) {
-    return { entries: [], failure: failed(lookupFailure(owner, error)) };
+    return { entries: [], failure: describeFailure(describeLookupFailure(owner, error)) };
   }
   const entries: Entry[] = [];
   let mismatch: string | undefined;
@@ -126,13 +127,13 @@ async function entriesOf(
     const host = target.replace(/\.$/, "");
     // DNS allows any bytes in a name, but a URL and a member list do not.
     if (/[^\w.:-]/.test(host))
-      throw refusal("srv_lookup", `${owner}: the target ${JSON.stringify(host)} is not a host name`, {
+      throw createSrvError("srv_lookup", `${owner}: the target ${JSON.stringify(host)} is not a host name`, {
         advice: "remove its record",
       });
-    const resolved = await resolve(host, addresses, TARGET_ADVICE, failed);
+    const resolved = await resolve(host, addresses, TARGET_ADVICE, describeFailure);
     const url = `${scheme}://${joinHostPort(host, port)}`;
     const ownUrl = resolved
-      .map((address) => own.get(addressKey(address, port)))
+      .map((address) => own.get(toAddressKey(address, port)))
       .find((found) => found !== undefined);
     if (ownUrl === undefined) entries.push({ name: names.next().value, url });
     else if (parseUrl(ownUrl).scheme === scheme) entries.push({ name: request.name, url });
@@ -140,11 +141,11 @@ async function entriesOf(
       mismatch = `bootstrap at ${url} from DNS for ${service} has scheme mismatch with expected peer ${ownUrl}`;
     }
   }
-  return { entries, failure: mismatch && failed(mismatch) };
+  return { entries, failure: mismatch && describeFailure(mismatch) };
 }
 
 /** Removes duplicates and sorts, so that all members see the same order. */
-function unique(records: readonly ServiceRecord[]): readonly ServiceRecord[] {
+function sortUnique(records: readonly ServiceRecord[]): readonly ServiceRecord[] {
   const byTarget = new Map(records.map((record) => [`${record.target}:${record.port}`, record]));
   return [...byTarget]
     .toSorted(([a, { priority: first }], [b, { priority: second }]) => first - second || (a < b ? -1 : 1))
@@ -152,7 +153,7 @@ function unique(records: readonly ServiceRecord[]): readonly ServiceRecord[] {
 }
 
 /** Maps each resolved address of this node to its advertised URL. */
-async function urlsByAddress(
+async function mapAddressesToUrls(
   urls: readonly string[],
   resolver: AddressResolver,
 ): Promise<ReadonlyMap<string, string>> {
@@ -161,7 +162,7 @@ async function urlsByAddress(
     const { host, port, scheme } = parseUrl(text);
     if (scheme === "unix" || scheme === "unixs") continue;
     for (const address of await resolve(host, resolver, OWN_ADVICE))
-      resolved.set(addressKey(address, port), text);
+      resolved.set(toAddressKey(address, port), text);
   }
   return resolved;
 }
@@ -176,19 +177,19 @@ async function resolve(
     return await resolver.addresses(host);
   } catch (cause) {
     if (cause instanceof Error && cause.name === "AbortError") throw cause;
-    throw refusal("srv_lookup", explain(messageOf(cause)), { advice, cause });
+    throw createSrvError("srv_lookup", explain(getErrorMessage(cause)), { advice, cause });
   }
 }
 
-function refusal(code: ErrorCode, problem: string, options?: AdviceOptions): RefusedError {
+function createSrvError(code: ErrorCode, problem: string, options?: AdviceOptions): RefusedError {
   return new RefusedError(code, `error setting up initial cluster: ${problem}`, options);
 }
 
-function addressKey(address: string, port: number): string {
+function toAddressKey(address: string, port: number): string {
   return `${address}|${port}`;
 }
 
 /** Yields placeholder names for the other members. Any names will do, because IDs depend only on URLs. */
-function* numbers(except: string): Generator<string, never> {
+function* generateNames(except: string): Generator<string, never> {
   for (let number = 0; ; number++) if (String(number) !== except) yield String(number);
 }

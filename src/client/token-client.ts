@@ -2,13 +2,19 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { type TokenService, tokenService } from "./http/token-service.ts";
+import { createTokenService, type TokenService } from "./http/token-service.ts";
 import type { TokenProtocol } from "./registration/token-protocol.ts";
-import { v2Protocol } from "./v2/protocol.ts";
+import { createV2Protocol } from "./v2/protocol.ts";
 import { readV2 } from "./v2/requests.ts";
-import { badEndpoint, EMPTY_RESPONSE, type Failure, type Listing, V2_ERROR } from "./v2/response.ts";
+import {
+  createBadEndpointError,
+  EMPTY_RESPONSE,
+  V2_ERROR,
+  type V2Failure,
+  type V2Listing,
+} from "./v2/response.ts";
 import type { DiscoveryV3Config } from "./v3/config.ts";
-import { v3Protocol } from "./v3/protocol.ts";
+import { createV3Protocol } from "./v3/protocol.ts";
 import { readV3 } from "./v3/registry.ts";
 
 /** The values of etcd's `--discovery…` flags. */
@@ -18,7 +24,7 @@ export interface DiscoveryFlags {
   readonly discoveryV3: DiscoveryV3Config | undefined;
 }
 
-export interface Founders {
+export interface TokenFounders {
   /** The number of voting members that complete the cluster. */
   readonly size: number;
   /** The first `size` registrations: `NAME=URL[,NAME=URL…]`. */
@@ -36,15 +42,16 @@ export class TokenClient {
     tls: TlsFiles,
     signal: AbortSignal,
   ) {
-    this.protocol = v3 === undefined ? v2Protocol(discovery, discoveryProxy, undefined, tls) : v3Protocol(v3);
-    this.#source = v3 ?? { ...tokenService(discovery, tls, discoveryProxy), signal };
+    this.protocol =
+      v3 === undefined ? createV2Protocol(discovery, discoveryProxy, undefined, tls) : createV3Protocol(v3);
+    this.#source = v3 ?? { ...createTokenService(discovery, tls, discoveryProxy), signal };
   }
 
-  async read(): Promise<Founders> {
+  async read(): Promise<TokenFounders> {
     const found = await ("http" in this.#source
-      ? readV2(this.#source).then(listingIn)
+      ? readV2(this.#source).then(unwrapListing)
       : readV3(this.#source).catch((error: unknown) => {
-          throw error instanceof RpcError ? unavailable(error.message) : error;
+          throw error instanceof RpcError ? createUnavailableError(error.message) : error;
         }));
     const size = Number(found?.size);
     if (found !== undefined && Number.isInteger(size) && size > 0)
@@ -58,15 +65,15 @@ export class TokenClient {
 }
 
 /** Returns the listing, or undefined for an unknown token. It throws for any other failure. */
-function listingIn(response: Listing | Failure): Listing | undefined {
+function unwrapListing(response: V2Listing | V2Failure): V2Listing | undefined {
   if (response.type === "listing") return response;
-  if (response.type === "foreign") throw badEndpoint(response.reason);
+  if (response.type === "foreign") throw createBadEndpointError(response.reason);
   if (response.type !== "rejected")
-    throw unavailable(response.type === "quiet" ? EMPTY_RESPONSE : response.reason);
+    throw createUnavailableError(response.type === "quiet" ? EMPTY_RESPONSE : response.reason);
   if (response.errorCode === V2_ERROR.keyNotFound) return undefined;
   throw new RefusedError("refused_by_service", response.message);
 }
 
-function unavailable(reason: string): EnvironmentError {
+function createUnavailableError(reason: string): EnvironmentError {
   return new EnvironmentError("service_unavailable", `the discovery service is unavailable: ${reason}`);
 }

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 
 const WILDCARD = /\/\/(?:0\.0\.0\.0|\[::\]):/;
@@ -22,7 +22,7 @@ export interface FirstCommand {
  * Builds the command.
  * @param listening The first bound address, as a URL.
  */
-export function firstCommand(
+export function buildFirstCommand(
   { publicUrl, tls, access, maxSize }: Pick<ServeOptions, "publicUrl" | "tls" | "access" | "maxSize">,
   listening: string,
 ): FirstCommand {
@@ -38,17 +38,17 @@ export function firstCommand(
         return issuer !== undefined && certificate.verify(issuer.publicKey);
       },
     );
-    if (caFile !== undefined) words.push("--cacert", shellQuoted(caFile));
+    if (caFile !== undefined) words.push("--cacert", quoteForShell(caFile));
     if (tls.trustedCaFile !== undefined) words.push("--cert CLIENT.pem --key CLIENT.key");
     const [, address = "", port] = /^https:\/\/(.*):(\d+)$/.exec(url) ?? [];
-    const name = publicUrl === undefined ? otherName(certificate, address) : undefined;
+    const name = publicUrl === undefined ? findAlternativeName(certificate, address) : undefined;
     if (name !== undefined) {
-      words.push("--connect-to", shellQuoted(`::${address}:`));
+      words.push("--connect-to", quoteForShell(`::${address}:`));
       url = `https://${name}:${port}`;
     }
   }
   if (access.newKeyFile !== undefined) words.push('-H "Authorization: Bearer $KEY"');
-  words.push(shellQuoted(`${url}/new?size=${Math.min(3, maxSize)}`));
+  words.push(quoteForShell(`${url}/new?size=${Math.min(3, maxSize)}`));
   return {
     url,
     command: words.join(" "),
@@ -57,7 +57,7 @@ export function firstCommand(
 }
 
 /** Returns a host name that the certificate is valid for, or undefined if it is already valid for the address. */
-function otherName(certificate: X509Certificate, address: string): string | undefined {
+function findAlternativeName(certificate: X509Certificate, address: string): string | undefined {
   if (certificate.checkIP(address.replaceAll(/^\[|%.*|\]$/g, "")) !== undefined) return undefined;
   const names = /(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?:,|$)/.exec(certificate.subjectAltName ?? "");
   return names?.[1]?.replace("*", "discovery");

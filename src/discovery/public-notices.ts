@@ -1,9 +1,9 @@
 /** Logs, at each start, what the operator of a public service still has to set up. */
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { delegationRecords } from "#wire/discovery/about.ts";
+import { formatDelegationRecords } from "#wire/discovery/about.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
-import { servedZones } from "./config/served-zones.ts";
+import { listServedZones } from "./config/served-zones.ts";
 import { isWithin } from "./rules/domain-name.ts";
 
 export function logPublicNotices(host: string, options: ServeOptions, logger: Logger): void {
@@ -26,5 +26,5 @@ export function logPublicNotices(host: string, options: ServeOptions, logger: Lo
     zone &&
     `If ${domain} has websites, first set --dns-zone to a zone in another domain.\n` +
       `Strangers choose where the names in ${zone} point, and could read and set the cookies of ${domain} in browsers that HSTS does not cover.`;
-  logger.info(MSG.delegateDns, { records: servedZones(options).flatMap(delegationRecords), note });
+  logger.info(MSG.delegateDns, { records: listServedZones(options).flatMap(formatDelegationRecords), note });
 }

@@ -5,7 +5,7 @@ import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { VERSION } from "#lib/version.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
@@ -17,9 +17,9 @@ import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
-import { dnsMetrics } from "./dns/metrics.ts";
+import { createDnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
-import { firstCommand } from "./first-command.ts";
+import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
 import { HttpServer } from "./http/server.ts";
@@ -30,7 +30,7 @@ import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
 import type { ProtocolServices } from "./service/protocol-services.ts";
 import { createDiscovery } from "./service/service.ts";
-import { v3Methods } from "./v3/service.ts";
+import { createV3Methods } from "./v3/service.ts";
 
 /** The time that requests in flight get to finish at shutdown. */
 export const SHUTDOWN_DEADLINE_MS = 10_000;
@@ -104,7 +104,7 @@ export async function startServing(
       "listen-dns": dnsAddresses,
       "dns-zones": dns === undefined ? [] : options.dnsZones,
       registry: store.location,
-      try: firstCommand(options, http.addresses[0] ?? "").command,
+      try: buildFirstCommand(options, http.addresses[0] ?? "").command,
     });
     for (const name of options.ignoredFlags)
       logger.warn(`--${name} has no effect any more; remove it, and bound the registry with --storage-limit`);
@@ -146,7 +146,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     budget,
     logger: logger.named("discovery/dns"),
   });
-  metrics.include(dnsMetrics(dns));
+  metrics.include(createDnsMetrics(dns));
   discovery.activity.include(() => ({ queries: dns.stats.udpQueries + dns.stats.tcpQueries }));
   return dns;
 }
@@ -163,16 +163,16 @@ function startHttpAndGrpc(
   const clients = new ClientAddresses(options.trustProxy);
   const rateLimit = new RateLimit(options.rateLimit);
   rateLimit.onRejected = (ip) => discovery.countRejection(ip);
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
   let overClientLimit = 0;
   const onClientLimit = (of: "connections" | "polls", ip: string, level: ClientLevel): void => {
     overClientLimit++;
     discovery.countRejection(ip);
-    metrics.clientLimitRefusals.inc({ of });
+    metrics.clientLimitRejections.inc({ of });
     const fields = { "remote-addr": ip, of, [level]: identifyClient(ip)[level], "client-limit": clientLimit };
     warn("a client reached --client-limit; rejecting its new connections or requests", fields);
   };
-  discovery.activity.include(() => ({ refused: rateLimit.refused + overClientLimit }));
+  discovery.activity.include(() => ({ refused: rateLimit.rejectedCount + overClientLimit }));
   const polls = new OpenPolls(clientLimit, (ip, level) => onClientLimit("polls", ip, level));
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
@@ -183,7 +183,7 @@ function startHttpAndGrpc(
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
       : undefined,
     hsts: chooseHsts(options),
-    grpcMethods: v3Methods({ ...services, logger: core.logger.named("discovery/v3") }),
+    grpcMethods: createV3Methods({ ...services, logger: core.logger.named("discovery/v3") }),
     listen: listenHttp,
     tls,
     budget,

@@ -1,11 +1,11 @@
 /** Rewords the service's log for a terminal, and turns its ready line into a banner. */
 import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
-import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.ts";
+import { formatFieldValue, type Phrase, quoteIfNeeded, type Wording } from "#lib/log/pretty-line.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { SignInLink } from "./access/sign-in-link.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
-import { firstCommand } from "./first-command.ts";
+import { buildFirstCommand } from "./first-command.ts";
 import type { RefusalEvent, TokenEvent } from "./service/event-log.ts";
 
 /**
@@ -13,13 +13,13 @@ import type { RefusalEvent, TokenEvent } from "./service/event-log.ts";
  * @param link The sign-in link. It is passed here instead of being logged, so that its code never appears in a log
  * field.
  */
-export function serviceWording(options: ServeOptions, link?: SignInLink): Wording {
+export function createServiceWording(options: ServeOptions, link?: SignInLink): Wording {
   let listening = "";
   return (msg, { token, ...others }) => {
     // The log's `token` field holds only a hash. Rename it, because a newcomer would mistake it for the token.
     const fields: LogFields = { "token-hash": token, ...others };
     const { name, id: _id, protocol: _protocol, role, registered, size, ...rest } = fields;
-    const count = `${textOf(registered)} of ${textOf(size)}`;
+    const count = `${formatFieldValue(registered)} of ${formatFieldValue(size)}`;
     switch (msg) {
       case MSG.servingDns:
         return "hidden";
@@ -27,8 +27,8 @@ export function serviceWording(options: ServeOptions, link?: SignInLink): Wordin
         // Members that start together report at the same moment, and the slower ones simply repeat their reports.
         return fields["code"] === "report_stale" ? "hidden" : { text: msg, fields };
       case MSG.serviceReady:
-        listening = textOf(fields["listen-http"]).split(",")[0] ?? "";
-        return banner(options, fields, listening, link);
+        listening = formatFieldValue(fields["listen-http"]).split(",")[0] ?? "";
+        return buildBanner(options, fields, listening, link);
       case MSG.signedIn:
         if (link === undefined) return { text: msg, fields };
         return {
@@ -36,16 +36,19 @@ export function serviceWording(options: ServeOptions, link?: SignInLink): Wordin
           isBanner: true,
         };
       case MSG.delegateDns: {
-        const records = textOf(fields["records"]).replaceAll(",", "\n  ");
-        const note = fields["note"] === undefined ? "" : `\n${textOf(fields["note"])}\n`;
+        const records = formatFieldValue(fields["records"]).replaceAll(",", "\n  ");
+        const note = fields["note"] === undefined ? "" : `\n${formatFieldValue(fields["note"])}\n`;
         return {
           text: `Delegate DNS with these records in the parent zone:\n\n  ${records}\n${note}`,
           isBanner: true,
         };
       }
       case "member registered" satisfies TokenEvent: {
-        const how = role === "member" ? "" : ` as a ${textOf(role)}`;
-        return { text: `member ${quoted(textOf(name))} registered${how} (${count})`, fields: rest };
+        const how = role === "member" ? "" : ` as a ${formatFieldValue(role)}`;
+        return {
+          text: `member ${quoteIfNeeded(formatFieldValue(name))} registered${how} (${count})`,
+          fields: rest,
+        };
       }
       case "token complete" satisfies TokenEvent:
         return {
@@ -58,9 +61,9 @@ export function serviceWording(options: ServeOptions, link?: SignInLink): Wordin
   };
 }
 
-function banner(options: ServeOptions, fields: LogFields, listening: string, link?: SignInLink): Phrase {
-  const list = (name: string): string => textOf(fields[name]).replaceAll(",", ", ");
-  const { url, command, isWildcard } = firstCommand(options, listening);
+function buildBanner(options: ServeOptions, fields: LogFields, listening: string, link?: SignInLink): Phrase {
+  const list = (name: string): string => formatFieldValue(fields[name]).replaceAll(",", ", ");
+  const { url, command, isWildcard } = buildFirstCommand(options, listening);
   const { publicUrl, listenDns, etcd, data, access } = options;
   const rows = [
     [
@@ -68,7 +71,7 @@ function banner(options: ServeOptions, fields: LogFields, listening: string, lin
       publicUrl === undefined ? list("listen-http") : `${publicUrl} (listening on ${list("listen-http")})`,
     ],
     ["DNS", listenDns.length === 0 ? "off" : `${list("listen-dns")}, zone ${list("dns-zones")}`],
-    ["Data", etcd === undefined ? data : textOf(fields["registry"])],
+    ["Data", etcd === undefined ? data : formatFieldValue(fields["registry"])],
     ...(access.generatesAdminKey
       ? [["Console", `${url}/admin, with the key in ${access.adminKeyFile}`]]
       : []),
@@ -76,7 +79,7 @@ function banner(options: ServeOptions, fields: LogFields, listening: string, lin
     ["Docs", `${url}/docs/`],
   ];
   const lines = [
-    `quorate ${textOf(fields["version"])} is ready to serve discovery requests. Press Ctrl-C to stop.`,
+    `quorate ${formatFieldValue(fields["version"])} is ready to serve discovery requests. Press Ctrl-C to stop.`,
     "",
     ...alignColumns(rows).map((row) => `  ${row}`),
     "",

@@ -2,10 +2,17 @@
  * The codes of `RefusedError` and `EnvironmentError`. They are listed here so that a misspelt code does not compile.
  * They are grouped by module, but a module may also use another module's codes. Pure.
  */
-export type ErrorCode = RefusalCode | ServiceCode | NodeCode | ClientCode | RaftCode | ToolCode | SharedCode;
+export type ErrorCode =
+  | RejectionCode
+  | ServiceCode
+  | NodeCode
+  | ClientCode
+  | RaftCode
+  | ToolCode
+  | SharedCode;
 
 /** The reasons for which the discovery service's rules reject a request. Each protocol maps them to its statuses. */
-export type RefusalCode =
+export type RejectionCode =
   // creating a token
   /** The client has reached `--rate-limit`, which also applies to signed messages. */
   | "too_many_requests"
@@ -24,7 +31,7 @@ export type RefusalCode =
   | "token_unknown"
   | "token_expired"
   /** A client deleted the token. */
-  | "token_retired"
+  | "token_deleted"
   /** The registry has reached `--storage-limit`. */
   | "storage_full"
   /** The client's network has used its share of `--storage-limit`. */

@@ -25,7 +25,7 @@ export function formatProblem({ problem, advice }: Problem): string {
 /** Returns the problem and the advice of a caught value as plain data. Only quorate's own errors have advice. */
 export function toProblem(error: unknown): Problem {
   if (error instanceof QuorateError) return { problem: error.problem, advice: error.advice };
-  return { problem: messageOf(error) };
+  return { problem: getErrorMessage(error) };
 }
 
 abstract class QuorateError extends Error implements Problem {
@@ -73,22 +73,22 @@ export class EnvironmentError extends QuorateError {
 }
 
 /** Whether a caught value is invalid input or a problem with the machine, and not a bug or an abort. */
-export function isExpected(error: unknown): error is RefusedError | EnvironmentError {
+export function isExpectedError(error: unknown): error is RefusedError | EnvironmentError {
   return error instanceof RefusedError || error instanceof EnvironmentError;
 }
 
 /** Returns the message of a caught value, which need not be an Error. */
-export function messageOf(error: unknown): string {
+export function getErrorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
 /** Whether a caught value is one of quorate's errors, with this code. */
 export function hasCode(error: unknown, code: ErrorCode): boolean {
-  return codeOf(error) === code;
+  return getErrorCode(error) === code;
 }
 
 /** Returns the `code` of a system's or library's error, such as `ENOENT`, or "" if it has no textual code. */
-export function codeOf(error: unknown): string {
+export function getErrorCode(error: unknown): string {
   return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
 }
 
@@ -98,7 +98,7 @@ export function toError(error: unknown): Error {
 }
 
 /** Returns the result of `work`, or the RefusedError that it throws. Any other error is a bug and passes through. */
-export function orRefusal<T>(work: () => T): T | RefusedError {
+export function catchRejection<T>(work: () => T): T | RefusedError {
   try {
     return work();
   } catch (error) {

@@ -47,7 +47,7 @@ export class ExpiryClock {
     const offset = system - monotonic;
     if (
       Math.abs(offset - this.#offset) <= this.#options.toleranceMs ||
-      this.#ageOfJump(offset, monotonic) >= this.#options.settlesMs
+      this.#trackJump(offset, monotonic) >= this.#options.settlesMs
     ) {
       this.#offset = offset;
       this.#jump = undefined;
@@ -57,7 +57,7 @@ export class ExpiryClock {
     return { earliest: Math.min(system, trusted), latest: Math.max(system, trusted), trusted };
   }
 
-  #ageOfJump(offset: number, monotonic: number): number {
+  #trackJump(offset: number, monotonic: number): number {
     if (this.#jump === undefined || Math.abs(offset - this.#jump.offset) > this.#options.toleranceMs) {
       this.#jump = { offset, since: monotonic };
       this.#options.onJump(Math.round(offset - this.#offset), !this.#hasRead && offset > this.#offset);

@@ -33,7 +33,7 @@ export class Heap<T extends HeapItem> {
     this.clear();
     this.#items = items;
     for (const [index, item] of items.entries()) item.heapIndex = index;
-    for (let at = (items.length >> 1) - 1; at >= 0; at -= 1) this.#siftDown(at, this.#at(at));
+    for (let at = (items.length >> 1) - 1; at >= 0; at -= 1) this.#siftDown(at, this.#getAt(at));
   }
 
   clear(): void {
@@ -66,7 +66,7 @@ export class Heap<T extends HeapItem> {
     let at = from;
     while (at > 0) {
       const parent = (at - 1) >> 1;
-      const other = this.#at(parent);
+      const other = this.#getAt(parent);
       if (!this.#isBefore(item, other)) break;
       this.#put(at, other);
       at = parent;
@@ -78,9 +78,9 @@ export class Heap<T extends HeapItem> {
     const { length } = this.#items;
     let at = from;
     for (let child = 2 * at + 1; child < length; child = 2 * at + 1) {
-      let other = this.#at(child);
+      let other = this.#getAt(child);
       if (child + 1 < length) {
-        const right = this.#at(child + 1);
+        const right = this.#getAt(child + 1);
         if (this.#isBefore(right, other)) {
           other = right;
           child += 1;
@@ -93,7 +93,7 @@ export class Heap<T extends HeapItem> {
     this.#put(at, item);
   }
 
-  #at(index: number): T {
+  #getAt(index: number): T {
     return must(this.#items[index], () => `index ${index} of ${this.#items.length} is empty`);
   }
 

@@ -6,7 +6,7 @@ export function joinHostPort(host: string, port: number | string): string {
 }
 
 /** Returns a socket's remote `host:port`. It is empty for a Unix socket, and may be empty once the socket has closed. */
-export function remoteOf(socket: {
+export function formatRemoteAddress(socket: {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }): string {

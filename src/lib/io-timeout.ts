@@ -2,7 +2,7 @@
  * A timeout for waiting on another machine, which does not expire just because this process was paused. A plain timer
  * would, because after a pause Node runs overdue timers before it reads the input that has arrived in the meantime.
  */
-import { timerMs } from "./timer-ms.ts";
+import { clampTimerMs } from "./timer-ms.ts";
 
 /** The time is counted in this many steps. A pause of any length uses up only one of them. */
 const STEPS = 4;
@@ -15,7 +15,7 @@ export class IoTimeout {
   #expiry: NodeJS.Immediate | undefined;
 
   constructor(ms: number, onTimeout: () => void) {
-    this.#ms = Math.ceil(timerMs(ms));
+    this.#ms = Math.ceil(clampTimerMs(ms));
     this.#onTimeout = onTimeout;
     this.#wait(0);
   }

@@ -70,7 +70,7 @@ export class JsonReader {
 
   /** Returns the next key, or undefined at the end of the object. */
   key(): string | undefined {
-    if (!this.#next(0x7d)) return undefined;
+    if (!this.#moveToNextItem(0x7d)) return undefined;
     const key = this.string();
     this.#expect(COLON, "a colon");
     return key;
@@ -81,7 +81,7 @@ export class JsonReader {
     this.#expect(0x5b, "an array");
     this.#isFirst = true;
     const elements: T[] = [];
-    while (this.#next(0x5d)) elements.push(read());
+    while (this.#moveToNextItem(0x5d)) elements.push(read());
     return elements;
   }
 
@@ -91,11 +91,11 @@ export class JsonReader {
     let start = this.#at;
     for (;;) {
       const byte = this.#bytes[this.#at];
-      if (byte === undefined || byte < 0x20) throw this.#unexpected("the end of the string");
+      if (byte === undefined || byte < 0x20) throw this.#createSyntaxError("the end of the string");
       if (byte === QUOTE) break;
       this.#at += 1;
       if (byte === BACKSLASH) {
-        text += utf8Decode(this.#bytes, start, this.#at - 1) + this.#escape();
+        text += utf8Decode(this.#bytes, start, this.#at - 1) + this.#readEscape();
         start = this.#at;
       }
     }
@@ -109,28 +109,28 @@ export class JsonReader {
    * its length.
    */
   integer(): bigint {
-    const text = this.#word();
-    if (!/^-?\d{1,100}$/.test(text)) throw this.#unexpected("a whole number");
+    const text = this.#readWord();
+    if (!/^-?\d{1,100}$/.test(text)) throw this.#createSyntaxError("a whole number");
     return BigInt(text);
   }
 
   /** Reads an integer whose magnitude is below 2^53. */
   safeInteger(): number {
     const value = Number(this.integer());
-    if (!Number.isSafeInteger(value)) throw this.#unexpected("a number below 2^53");
+    if (!Number.isSafeInteger(value)) throw this.#createSyntaxError("a number below 2^53");
     return value;
   }
 
   boolean(): boolean {
-    const text = this.#word();
-    if (text !== "true" && text !== "false") throw this.#unexpected("true or false");
+    const text = this.#readWord();
+    if (text !== "true" && text !== "false") throw this.#createSyntaxError("true or false");
     return text === "true";
   }
 
   /** Skips a null. Returns false, and consumes nothing, for any other value. */
   skipNull(): boolean {
     if (this.kind !== "null") return false;
-    if (this.#word() !== "null") throw this.#unexpected("null");
+    if (this.#readWord() !== "null") throw this.#createSyntaxError("null");
     return true;
   }
 
@@ -143,7 +143,7 @@ export class JsonReader {
       depth += nesting ?? 0;
       if (byte === QUOTE) this.#skipString();
       else if (nesting !== undefined || byte === COMMA || byte === COLON) this.#at += 1;
-      else this.#word();
+      else this.#readWord();
     } while (depth > 0);
     this.#isFirst = false;
   }
@@ -151,30 +151,30 @@ export class JsonReader {
   /** Checks that only white space remains. */
   end(): void {
     this.#skipSpace();
-    if (this.#at < this.#bytes.length) throw this.#unexpected("the end");
+    if (this.#at < this.#bytes.length) throw this.#createSyntaxError("the end");
   }
 
   #skipString(): void {
     for (this.#at += 1; this.#bytes[this.#at] !== QUOTE; this.#at += 1) {
       if (this.#bytes[this.#at] === BACKSLASH) this.#at += 1;
-      if (this.#at >= this.#bytes.length) throw this.#unexpected("the end of the string");
+      if (this.#at >= this.#bytes.length) throw this.#createSyntaxError("the end of the string");
     }
     this.#at += 1;
   }
 
-  #escape(): string {
+  #readEscape(): string {
     const letter = String.fromCharCode(this.#bytes[this.#at] ?? 0);
     this.#at += 1;
     const simple = ESCAPES[letter];
     if (simple !== undefined) return simple;
     const digits = utf8Decode(this.#bytes, this.#at, Math.min(this.#at + 4, this.#bytes.length));
-    if (letter !== "u" || !/^[0-9a-fA-F]{4}$/.test(digits)) throw this.#unexpected("an escape");
+    if (letter !== "u" || !/^[0-9a-fA-F]{4}$/.test(digits)) throw this.#createSyntaxError("an escape");
     this.#at += 4;
     return String.fromCharCode(Number.parseInt(digits, 16));
   }
 
   /** Reads a number, true, false or null. */
-  #word(): string {
+  #readWord(): string {
     this.#skipSpace();
     const start = this.#at;
     for (
@@ -184,13 +184,13 @@ export class JsonReader {
     ) {
       this.#at += 1;
     }
-    if (this.#at === start) throw this.#unexpected("a value");
+    if (this.#at === start) throw this.#createSyntaxError("a value");
     this.#isFirst = false;
     return utf8Decode(this.#bytes, start, this.#at);
   }
 
   /** Consumes a comma or the closing bracket. Returns true if another item follows. */
-  #next(end: number): boolean {
+  #moveToNextItem(end: number): boolean {
     const byte = this.#peek();
     const wasFirst = this.#isFirst;
     this.#isFirst = false;
@@ -203,7 +203,7 @@ export class JsonReader {
   }
 
   #expect(byte: number, what: string): void {
-    if (this.#peek() !== byte) throw this.#unexpected(what);
+    if (this.#peek() !== byte) throw this.#createSyntaxError(what);
     this.#at += 1;
     this.#isFirst = false;
   }
@@ -223,7 +223,7 @@ export class JsonReader {
     }
   }
 
-  #unexpected(what: string): RefusedError {
+  #createSyntaxError(what: string): RefusedError {
     return new RefusedError(
       "json",
       `invalid JSON: expected ${what} at byte ${this.#at} of ${this.#bytes.length}`,

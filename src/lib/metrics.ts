@@ -14,7 +14,7 @@ import { Lane } from "./limits/scheduler.ts";
 import type { PlainHistogram } from "./plain-histogram.ts";
 
 /** One time series: the values of its labels, in the order of their names, and its value. */
-export type Sample = readonly [...labels: string[], value: number];
+export type MetricSample = readonly [...labels: string[], value: number];
 
 export interface LabelledHistogram {
   readonly labels: Readonly<Record<string, string>>;
@@ -29,7 +29,7 @@ interface Options {
 }
 
 type Value = MetricValueWithName<string>;
-type Read = () => number | Iterable<Sample> | Promise<Iterable<Sample>>;
+type Read = () => number | Iterable<MetricSample> | Promise<Iterable<MetricSample>>;
 
 /** A metric with more values than this is rendered in its own scheduler turn, after all metrics have been read. */
 const SHORT_METRIC_VALUES = 20;
@@ -45,11 +45,11 @@ export class Metrics {
   }
 
   counter(name: string, help: string, labelNames: readonly string[] = []): Counter<string> {
-    return new Counter(this.#options(name, help, labelNames));
+    return new Counter(this.#buildOptions(name, help, labelNames));
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): Gauge<string> {
-    return new Gauge(this.#options(name, help, labelNames));
+    return new Gauge(this.#buildOptions(name, help, labelNames));
   }
 
   /** @param buckets Upper bounds. The default is the library's, from 5 ms to 10 s. */
@@ -59,25 +59,30 @@ export class Metrics {
     labelNames: readonly string[],
     buckets?: number[],
   ): Histogram<string> {
-    return new Histogram({ ...this.#options(name, help, labelNames), ...(buckets && { buckets }) });
+    return new Histogram({ ...this.#buildOptions(name, help, labelNames), ...(buckets && { buckets }) });
   }
 
   computedCounter(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    this.#computed(name, help, "counter", () => valuesOf(read, labelNames));
+    this.#registerComputed(name, help, "counter", () => readValues(read, labelNames));
   }
 
   computedGauge(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    this.#computed(name, help, "gauge", () => valuesOf(read, labelNames));
+    this.#registerComputed(name, help, "gauge", () => readValues(read, labelNames));
   }
 
   computedHistogram(name: string, help: string, read: () => Iterable<LabelledHistogram>): void {
-    this.#computed(name, help, "histogram", () =>
-      [...read()].flatMap((each) => lines(this.#prefix + name, each)),
+    this.#registerComputed(name, help, "histogram", () =>
+      [...read()].flatMap((each) => toHistogramValues(this.#prefix + name, each)),
     );
   }
 
   /** Registers a metric with its own `get`. The library's classes would have to be emptied and refilled at each scrape. */
-  #computed(name: string, help: string, type: string, values: () => Value[] | Promise<Value[]>): void {
+  #registerComputed(
+    name: string,
+    help: string,
+    type: string,
+    values: () => Value[] | Promise<Value[]>,
+  ): void {
     const head = { name: this.#prefix + name, help, type, aggregator: "sum" };
     const get = async (): Promise<object> => {
       const all = await values();
@@ -87,7 +92,7 @@ export class Metrics {
     this.#registry.registerMetric({ ...head, get, reset: () => {} } as unknown as Metric);
   }
 
-  #options(name: string, help: string, labelNames: readonly string[]): Options {
+  #buildOptions(name: string, help: string, labelNames: readonly string[]): Options {
     return { name: this.#prefix + name, help, labelNames, registers: [this.#registry] };
   }
 }
@@ -100,7 +105,7 @@ const lane = new Lane("metrics");
  * Returns the text of `/metrics`. Concurrent callers share one rendering. It starts after their requests, so nobody
  * gets stale values.
  */
-export function metricsText(registry: Registry): Promise<string> {
+export function renderMetrics(registry: Registry): Promise<string> {
   const next =
     renderings.get(registry) ??
     lane.nextTurn().then(() => {
@@ -111,7 +116,7 @@ export function metricsText(registry: Registry): Promise<string> {
   return next;
 }
 
-async function valuesOf(read: Read, labelNames: readonly string[]): Promise<Value[]> {
+async function readValues(read: Read, labelNames: readonly string[]): Promise<Value[]> {
   const result = read();
   // Only await a real promise. That way, the metrics of a scrape are read in the same turn, and are consistent with
   // each other.
@@ -128,7 +133,7 @@ async function valuesOf(read: Read, labelNames: readonly string[]): Promise<Valu
   return values.size === 0 && labelNames.length === 0 ? [{ labels: {}, value: 0 }] : [...values.values()];
 }
 
-function lines(name: string, { labels, histogram }: LabelledHistogram): Value[] {
+function toHistogramValues(name: string, { labels, histogram }: LabelledHistogram): Value[] {
   let below = 0;
   const buckets = histogram.bounds.map((le, at) => {
     below += histogram.counts[at] ?? 0;

@@ -2,10 +2,10 @@
 import { BlockList, isIP } from "node:net";
 import { UsageError } from "./errors.ts";
 
-const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 6 ? "ipv6" : "ipv4");
+const getIpFamily = (address: string): "ipv4" | "ipv6" => (isIP(address) === 6 ? "ipv6" : "ipv4");
 
 /** Normalises `::ffff:10.0.0.1` to `10.0.0.1`, and `fe80::1%eth0` to `fe80::1`. */
-export function plainAddress(address: string): string {
+export function normalizeAddress(address: string): string {
   const unzoned = address.split("%", 1)[0] ?? "";
   return /^::ffff:\d+\.\d+\.\d+\.\d+$/i.test(unzoned) ? unzoned.slice("::ffff:".length) : unzoned;
 }
@@ -19,19 +19,19 @@ export class Networks {
    */
   constructor(list: readonly string[]) {
     for (const { address, prefix } of list.map(parseNetwork))
-      this.#subnets.addSubnet(address, prefix, familyOf(address));
+      this.#subnets.addSubnet(address, prefix, getIpFamily(address));
   }
 
   /** Whether the address is in one of the networks. It accepts every form that `normalizeAddress` handles. */
   has(address: string): boolean {
-    const plain = plainAddress(address);
-    return isIP(plain) !== 0 && this.#subnets.check(plain, familyOf(plain));
+    const plain = normalizeAddress(address);
+    return isIP(plain) !== 0 && this.#subnets.check(plain, getIpFamily(plain));
   }
 }
 
 /** Parses `ADDRESS` or `ADDRESS/PREFIX`. @throws UsageError for anything else. */
 export function parseNetwork(text: string): { readonly address: string; readonly prefix: number } {
-  const [address = "", length, ...more] = text.includes("/") ? text.split("/") : [plainAddress(text)];
+  const [address = "", length, ...more] = text.includes("/") ? text.split("/") : [normalizeAddress(text)];
   const bits = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;
   let prefix = bits;
   if (length !== undefined) prefix = /^\d{1,3}$/.test(length) ? Number(length) : -1;

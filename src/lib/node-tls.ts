@@ -1,2 +1,2 @@
 /** `node:tls`, loaded on first use. Loading it parses all root certificates, which a process without TLS never needs. */
-export const nodeTls = (): typeof import("node:tls") => process.getBuiltinModule("node:tls");
+export const loadNodeTls = (): typeof import("node:tls") => process.getBuiltinModule("node:tls");

@@ -3,9 +3,9 @@
 import dns, { Resolver } from "node:dns/promises";
 import { isIP, type LookupFunction } from "node:net";
 import { callbackify } from "node:util";
-import { codeOf, EnvironmentError, messageOf } from "./errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage } from "./errors.ts";
 import { type HostPort, joinHostPort } from "./host-port.ts";
-import { sorted } from "./sorted.ts";
+import { sortCopy } from "./sort-copy.ts";
 
 export interface ServiceRecord {
   /** Lower values come first. */
@@ -44,19 +44,19 @@ export function useNameServers(servers: readonly HostPort[]): void {
 export const systemResolver: NameResolver = {
   async services(name) {
     const records = await (await openResolver()).resolveSrv(name).catch((error: unknown) => {
-      if (nameServers.length === 0 || codeOf(error) !== "EREFUSED") throw error;
+      if (nameServers.length === 0 || getErrorCode(error) !== "EREFUSED") throw error;
       return dns.resolveSrv(name).catch(() => Promise.reject(error));
     });
     return records.map(({ priority, name: target, port }) => ({ priority, target, port }));
   },
   async addresses(host) {
-    const served = await remembered(host, () => servedAddresses(host));
-    return served.length > 0 ? served : systemAddresses(host);
+    const served = await lookUpCached(host, () => resolveWithNameServers(host));
+    return served.length > 0 ? served : resolveWithSystem(host);
   },
 };
 
 /** Resolves a host as other programs on this machine do, without `--name-server`. */
-export async function systemAddresses(host: string): Promise<readonly string[]> {
+export async function resolveWithSystem(host: string): Promise<readonly string[]> {
   if (isIP(host) !== 0) return [host];
   return (await dns.lookup(host, { all: true, order: "verbatim" })).map(({ address }) => address);
 }
@@ -65,7 +65,7 @@ export async function systemAddresses(host: string): Promise<readonly string[]> 
 export async function openResolver(options = nameServers.length > 0 ? QUERY_OPTIONS : {}): Promise<Resolver> {
   const resolver = new Resolver(options);
   const servers = nameServers.map(async ({ host, port }) => {
-    const addresses = await systemAddresses(host).catch((cause: unknown) => {
+    const addresses = await resolveWithSystem(host).catch((cause: unknown) => {
       throw new EnvironmentError("srv_lookup", `--name-server ${host} does not resolve`, { cause });
     });
     return addresses.map((address) => joinHostPort(address, port));
@@ -80,22 +80,25 @@ export async function openResolver(options = nameServers.length > 0 ? QUERY_OPTI
  * @returns an empty list if the server does not know the host.
  * @throws if the server fails or does not answer.
  */
-export async function servedAddresses(host: string): Promise<readonly string[]> {
+export async function resolveWithNameServers(host: string): Promise<readonly string[]> {
   if (nameServers.length === 0 || isIP(host) !== 0 || host === "localhost") return [];
   const resolver = await openResolver();
   const answers = [resolver.resolve4(host), resolver.resolve6(host)].map((answer) =>
-    answer.catch((error: unknown) => (NOT_SERVED.has(codeOf(error)) ? [] : Promise.reject(error))),
+    answer.catch((error: unknown) => (NOT_SERVED.has(getErrorCode(error)) ? [] : Promise.reject(error))),
   );
-  return (await Promise.all(answers)).flatMap((addresses) => sorted(addresses));
+  return (await Promise.all(answers)).flatMap((addresses) => sortCopy(addresses));
 }
 
 /**
  * Returns the result of the previous lookup if there is one, and refreshes it in the background. Peers can therefore
  * reconnect without delay while the name server is down, or after their token has expired.
  */
-async function remembered(key: string, ask: () => Promise<readonly string[]>): Promise<readonly string[]> {
+async function lookUpCached(
+  key: string,
+  query: () => Promise<readonly string[]>,
+): Promise<readonly string[]> {
   if (nameServers.length === 0) return [];
-  const refreshed = ask()
+  const refreshed = query()
     .catch(() => [])
     .then((found) => {
       if (found.length > 0 || !lastAnswers.has(key)) lastAnswers.set(key, found);
@@ -106,13 +109,13 @@ async function remembered(key: string, ask: () => Promise<readonly string[]>): P
 }
 
 /** Returns the names in an address's PTR records, or throws. */
-export async function namesOfAddress(address: string): Promise<readonly string[]> {
-  const served = await remembered(`PTR ${address}`, async () => (await openResolver()).reverse(address));
+export async function resolveReverse(address: string): Promise<readonly string[]> {
+  const served = await lookUpCached(`PTR ${address}`, async () => (await openResolver()).reverse(address));
   return served.length > 0 ? served : dns.reverse(address);
 }
 
 /** Returns the `lookup` option for a socket, or undefined if Node's default will do. */
-export function socketLookup(): LookupFunction | undefined {
+export function createSocketLookup(): LookupFunction | undefined {
   if (nameServers.length === 0) return undefined;
   const lookUp = callbackify((host: string) => systemResolver.addresses(host));
   return (host, { all }, done) =>
@@ -124,7 +127,7 @@ export function socketLookup(): LookupFunction | undefined {
 }
 
 /** Returns the advice that ends the error message of a failed SRV lookup. */
-export function nameServerAdvice(): string {
+export function getNameServerAdvice(): string {
   const given = nameServers.map(({ host, port }) => joinHostPort(host, port)).join(",");
   return given === ""
     ? "if this machine's resolver does not know the zone, set --name-server to the discovery service's DNS address, such as 127.0.0.1:8053"
@@ -132,8 +135,8 @@ export function nameServerAdvice(): string {
 }
 
 /** Describes a failed lookup in Go's wording, which etcd's users know. */
-export function lookupFailure(host: string, error: unknown): string {
-  return `lookup ${host}: ${LOOKUP_FAILURES[codeOf(error)] ?? messageOf(error)}`;
+export function describeLookupFailure(host: string, error: unknown): string {
+  return `lookup ${host}: ${LOOKUP_FAILURES[getErrorCode(error)] ?? getErrorMessage(error)}`;
 }
 
 const LOOKUP_FAILURES: Readonly<Record<string, string>> = {

@@ -6,7 +6,7 @@ export type RequestHandler = (incoming: IncomingMessage, outgoing: ServerRespons
 /** The limit on held requests. Any more get a 503 at once. */
 const HELD_MAX = 1024;
 
-const refuse: RequestHandler = (_incoming, outgoing) => {
+const respondNotStarted: RequestHandler = (_incoming, outgoing) => {
   outgoing.writeHead(503, { "Content-Type": "text/plain", Connection: "close" }).end("not started\n");
 };
 
@@ -18,7 +18,7 @@ export class HeldRequests {
     if (this.#handler !== undefined) {
       this.#handler(incoming, outgoing);
     } else if (this.#held.size >= HELD_MAX) {
-      refuse(incoming, outgoing);
+      respondNotStarted(incoming, outgoing);
     } else {
       this.#held.set(outgoing, incoming);
       outgoing.once("close", () => this.#held.delete(outgoing));
@@ -33,13 +33,13 @@ export class HeldRequests {
   }
 
   /** Responds with 503 to the requests that are currently held. */
-  refuseHeld(): void {
-    for (const [outgoing, incoming] of this.#held) refuse(incoming, outgoing);
+  rejectHeld(): void {
+    for (const [outgoing, incoming] of this.#held) respondNotStarted(incoming, outgoing);
     this.#held.clear();
   }
 
   /** Responds with 503 to the held requests and all later ones, unless `release` was called. */
   close(): void {
-    if (this.#handler === undefined) this.release(refuse);
+    if (this.#handler === undefined) this.release(respondNotStarted);
   }
 }

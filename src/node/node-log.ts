@@ -4,13 +4,13 @@ import { dirname } from "node:path";
 import { isatty } from "node:tty";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { EarlyLogger } from "#etcd/config/read-node-config.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
-import { lineFormat } from "#lib/log/log-format.ts";
+import { selectLineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { createLogger, type Logger, type LogThreshold, loggerFor } from "#lib/log/logger.ts";
-import { nodeWording } from "./node-wording.ts";
+import { createLogger, createLoggerWithSink, type Logger, type LogThreshold } from "#lib/log/logger.ts";
+import { createNodeWording } from "./node-wording.ts";
 
 interface Output {
   readonly isTTY: boolean;
@@ -21,10 +21,10 @@ interface Output {
  * Creates the logger that writes to standard error while the settings are read. It switches to the configured format as
  * soon as that is known.
  */
-export function earlyLogger(): EarlyLogger {
+export function createEarlyLogger(): EarlyLogger {
   const select = (name: string) =>
-    lineFormat(LOG_FORMATS.find((each) => each === name) ?? "auto", process.stderr, {
-      wording: nodeWording(),
+    selectLineFormat(LOG_FORMATS.find((each) => each === name) ?? "auto", process.stderr, {
+      wording: createNodeWording(),
     });
   let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
   const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named(
@@ -55,9 +55,9 @@ export class NodeLog {
     const isDebug = (): boolean => this.level === "debug";
     // Outputs with the same format get the same text, including its timestamp.
     const groups = Map.groupBy(outputs, (output) =>
-      lineFormat(logFormat, output, { wording: nodeWording(), isDebug }),
+      selectLineFormat(logFormat, output, { wording: createNodeWording(), isDebug }),
     );
-    this.logger = loggerFor(
+    this.logger = createLoggerWithSink(
       () => this.level,
       (...line) => {
         for (const [format, group] of groups) {
@@ -80,7 +80,7 @@ function openOutput(name: string, enableLogRotation: boolean): Output {
     // In append mode, writing continues at the start of the file after logrotate's copytruncate.
     file = openSync(name, "a", enableLogRotation ? 0o600 : 0o644);
   } catch (cause) {
-    throw new EnvironmentError("log_file", `cannot write the log to ${name}: ${messageOf(cause)}`, {
+    throw new EnvironmentError("log_file", `cannot write the log to ${name}: ${getErrorMessage(cause)}`, {
       advice: "see --log-outputs",
       cause,
     });

@@ -4,7 +4,7 @@
  */
 import { type LogMessage, MSG } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
-import { type Phrase, quoted, textOf, type Wording } from "#lib/log/pretty-line.ts";
+import { formatFieldValue, type Phrase, quoteIfNeeded, type Wording } from "#lib/log/pretty-line.ts";
 
 /** Lines that are too detailed for a terminal, or that repeat what another line says. */
 const HIDDEN_LINES: ReadonlySet<string> = new Set<LogMessage>([
@@ -45,13 +45,13 @@ type Rules = Partial<Record<LogMessage, Rule>>;
  * error gives the reasons.
  */
 const srvRule: Rule = ({ "found-cluster": members, "discovery-srv": domain, error }) =>
-  textOf(members) === ""
+  formatFieldValue(members) === ""
     ? "hidden"
     : { text: "found the members in DNS", fields: { domain, members, error } };
 
 /** Creates the wording for one output. Outputs cannot share it, because it remembers earlier lines. */
-export function nodeWording(): Wording {
-  const rules = new Map(Object.entries({ ...discoveryRules(), ...memberRules() }));
+export function createNodeWording(): Wording {
+  const rules = new Map(Object.entries({ ...createDiscoveryRules(), ...createMemberRules() }));
   return (msg, fields, { level, caller }) => {
     const isDetail =
       caller === "raft" ? level === "info" : caller === "node/start-failure" && level === "warn";
@@ -59,25 +59,25 @@ export function nodeWording(): Wording {
   };
 }
 
-function discoveryRules(): Rules {
+function createDiscoveryRules(): Rules {
   const names: string[] = [];
   let hasHinted = false;
-  const found = (name: unknown): "hidden" => {
-    names.push(quoted(textOf(name)));
+  const recordName = (name: unknown): "hidden" => {
+    names.push(quoteIfNeeded(formatFieldValue(name)));
     return "hidden";
   };
   return {
     [MSG.srvLookup]: srvRule,
     [MSG.srvLookupTls]: srvRule,
-    [MSG.foundSelf]: ({ name }) => found(name),
-    [MSG.foundPeer]: ({ peer }) => found(peer),
+    [MSG.foundSelf]: ({ name }) => recordName(name),
+    [MSG.foundPeer]: ({ peer }) => recordName(peer),
     [MSG.waitingForPeers]: ({ "needed-peers": needed, hint, registering }) => {
       if (registering) return "hidden";
       const fields = hasHinted ? {} : { hint };
       hasHinted = true;
       const count = `${names.length} of ${names.length + Number(needed)}`;
       return {
-        text: `${count} members registered (${names.join(", ") || "none"}), waiting for ${textOf(needed)} more`,
+        text: `${count} members registered (${names.join(", ") || "none"}), waiting for ${formatFieldValue(needed)} more`,
         fields,
       };
     },
@@ -98,28 +98,28 @@ function discoveryRules(): Rules {
   };
 }
 
-function memberRules(): Rules {
+function createMemberRules(): Rules {
   let phase: "starting" | "serving" | "stopping" = "starting";
   let clientUrls: unknown;
   let hasLeader = false;
   const peerUrls = new Map<unknown, string>();
   const unreachable = new Set<unknown>();
-  const peer = (id: unknown): string => `peer ${peerUrls.get(id) ?? textOf(id)}`;
-  const lost = (id: unknown, text: string, error?: unknown): Phrase | "hidden" => {
+  const peer = (id: unknown): string => `peer ${peerUrls.get(id) ?? formatFieldValue(id)}`;
+  const describeLoss = (id: unknown, text: string, error?: unknown): Phrase | "hidden" => {
     unreachable.add(id);
     return phase === "stopping" ? "hidden" : { text: `${text} ${peer(id)}`, fields: { error } };
   };
-  const changed =
+  const createPeerChangeRule =
     (verb: string): Rule =>
     ({ "remote-peer-id": id, "remote-peer-urls": urls }) => {
-      const text = `${verb} ${textOf(urls) === "" ? peer(id) : `peer ${textOf(urls)}`}`;
-      if (textOf(urls) === "") peerUrls.delete(id);
-      else peerUrls.set(id, textOf(urls));
+      const text = `${verb} ${formatFieldValue(urls) === "" ? peer(id) : `peer ${formatFieldValue(urls)}`}`;
+      if (formatFieldValue(urls) === "") peerUrls.delete(id);
+      else peerUrls.set(id, formatFieldValue(urls));
       return phase === "serving" ? { text } : "hidden";
     };
   return {
     [MSG.serverStarting]: (fields) => ({
-      text: `${fields["member-initialized"] ? "restarting" : "starting"} member ${quoted(textOf(fields["name"]))}`,
+      text: `${fields["member-initialized"] ? "restarting" : "starting"} member ${quoteIfNeeded(formatFieldValue(fields["name"]))}`,
       fields: { "data-dir": fields["data-dir"], "peer-urls": fields["initial-advertise-peer-urls"] },
     }),
     [MSG.serverListening]: (fields) => {
@@ -132,21 +132,21 @@ function memberRules(): Rules {
     },
     [MSG.leaderElected]: ({ "leader-id": id, "leader-name": name, "is-local": isLocal, term }) => {
       hasLeader = true;
-      const leader = `member ${quoted(textOf(name || id))}${isLocal ? " (this node)" : ""}`;
+      const leader = `member ${quoteIfNeeded(formatFieldValue(name || id))}${isLocal ? " (this node)" : ""}`;
       return { text: `${leader} is the leader`, fields: { term } };
     },
     [MSG.leaderLost]: () =>
       phase === "stopping" ? "hidden" : { level: "warn", text: "no leader; waiting for an election" },
     [MSG.transferFinished]: () => ({ text: "handed over the leadership" }),
-    [MSG.peerAdded]: changed("added"),
-    [MSG.newPeerAdded]: changed("added"),
-    [MSG.peerUpdated]: changed("updated"),
-    [MSG.peerRemoved]: changed("removed"),
+    [MSG.peerAdded]: createPeerChangeRule("added"),
+    [MSG.newPeerAdded]: createPeerChangeRule("added"),
+    [MSG.peerUpdated]: createPeerChangeRule("updated"),
+    [MSG.peerRemoved]: createPeerChangeRule("removed"),
     [MSG.peerActive]: ({ "peer-id": id }) =>
       unreachable.delete(id) ? { text: `connected to ${peer(id)}` } : "hidden",
-    [MSG.peerInactive]: ({ "peer-id": id }) => lost(id, "lost the connection to"),
+    [MSG.peerInactive]: ({ "peer-id": id }) => describeLoss(id, "lost the connection to"),
     [MSG.peerUnhealthy]: ({ "remote-peer-id": id, error, reason }) =>
-      lost(id, "cannot reach", reason ?? error),
+      describeLoss(id, "cannot reach", reason ?? error),
     [MSG.versionUnknown]: (fields) =>
       unreachable.has(fields["remote-member-id"])
         ? "hidden"

@@ -15,7 +15,6 @@ import { GrpcServer } from "#wire/grpc/server.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Listener } from "#wire/server/listener.ts";
-import { acceptingDomain } from "./accepting-domain.ts";
 import { LazyUi } from "./api/ui/lazy-ui.ts";
 import { V2Api } from "./api/v2/api.ts";
 import { createV3Api, type V3Api } from "./api/v3/api.ts";
@@ -31,16 +30,17 @@ import {
   openClientListeners,
   openMetricsListeners,
   openPeerListeners,
-  warnOfIgnoredTls,
+  warnAboutIgnoredTls,
 } from "./member/listeners.ts";
 import { createNodeMetrics, registerFeatureMetrics } from "./member/node-metrics.ts";
-import { isEmpty, openTlsSide } from "./member/node-tls.ts";
+import { hasNoCertificate, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
-import { versionRange } from "./membership/presented-version.ts";
+import { getVersionRange } from "./membership/presented-version.ts";
 import type { NodeLog } from "./node-log.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
 import { type AuthTokens, openAuthTokens } from "./state/auth/auth-tokens.ts";
 import { loadSqlite } from "./storage/sqlite-file.ts";
+import { withDiscoveryDomain } from "./with-discovery-domain.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;
@@ -105,7 +105,9 @@ class MemberLifecycle {
     // token.
     const { peers, clients, metrics } = this.#held;
     const calls = this.#calls;
-    this.#logger.info(MSG.configuringPeerListeners, { "listen-peer-urls": texts(config.listenPeerUrls) });
+    this.#logger.info(MSG.configuringPeerListeners, {
+      "listen-peer-urls": toUrlTexts(config.listenPeerUrls),
+    });
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
     const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, onRequest: clients.onRequest };
     this.#peerListeners.push(
@@ -117,7 +119,7 @@ class MemberLifecycle {
       )),
     );
     this.#logger.info(MSG.configuringClientListeners, {
-      "listen-client-urls": texts(config.listenClientUrls),
+      "listen-client-urls": toUrlTexts(config.listenClientUrls),
     });
     this.#clientListeners.push(...(await openClientListeners(config, clientTls, serving, this.#logger)));
     this.#clientListeners.push(
@@ -129,7 +131,7 @@ class MemberLifecycle {
       )),
     );
 
-    const connectTls: ConnectTls = acceptingDomain(() => peerTls.client.options(), config);
+    const connectTls: ConnectTls = withDiscoveryDomain(() => peerTls.client.options(), config);
     // These two calls load libraries. Make them before waiting for other members, because quorate may be upgraded
     // during that wait.
     loadSqlite();
@@ -141,7 +143,7 @@ class MemberLifecycle {
       return found;
     }
     // Reject the Raft messages held so far: they may be meant for a replaced member that had the same address.
-    if (found?.isNew === false) peers.refuseHeld();
+    if (found?.isNew === false) peers.rejectHeld();
     this.#logStart(isRestart);
     const registry = new Registry();
     registerFeatureMetrics(registry, config.v3.features);
@@ -178,12 +180,12 @@ class MemberLifecycle {
     peers.release(node.handlePeer);
     metrics.release(api.metricsListener);
     this.#logServing(node);
-    if ((await readyOrEnded(node, signal)) === "ready") {
+    if ((await waitUntilReadyOrEnded(node, signal)) === "ready") {
       clients.release(api.listener);
       calls.release((socket) => grpc.serve(socket));
       this.#logReady();
     }
-    return { stopped: this.#stopped(node), stop: () => this.#stop(node) };
+    return { stopped: this.#closeWhenStopped(node), stop: () => this.#stop(node) };
   }
 
   /** @throws UsageError, EnvironmentError */
@@ -213,7 +215,7 @@ class MemberLifecycle {
     if (!v3.enableGrpcGateway) return undefined;
     return new Gateway({
       methods: v3Api.methods,
-      metrics: v3Api.ofMethod,
+      metrics: v3Api.getMethodMetrics,
       receiveBytesMax: maxRequestBytes + GRPC_OVERHEAD_BYTES,
       clientCertAuth: clientTls.clientCertAuth,
       serverVersion: () => node.v3.node.serverVersion,
@@ -226,9 +228,9 @@ class MemberLifecycle {
     return new LazyUi({
       node: node.port,
       v3: node.v3.node,
-      reports: () => node.reports.all(),
+      reports: () => node.reports.collect(),
       methods: v3Api.methods,
-      metrics: v3Api.ofMethod,
+      metrics: v3Api.getMethodMetrics,
       mayWrite: this.#config.uiWrite,
       quotaBytes: this.#config.v3.quotaBytes,
       logger: this.#log.logger.named("node/api/ui"),
@@ -250,7 +252,7 @@ class MemberLifecycle {
         timeoutMs: v3.grpcKeepaliveTimeoutMs,
       },
       fallback: api.listener,
-      metrics: v3Api.ofMethod,
+      metrics: v3Api.getMethodMetrics,
       logger,
     });
     this.#grpc = grpc;
@@ -265,16 +267,16 @@ class MemberLifecycle {
       which === "client"
         ? [...config.listenClientUrls, ...config.listenClientHttpUrls]
         : config.listenPeerUrls;
-    const given = { certificate: !isEmpty(flags), clientCertAuth: flags.clientCertAuth };
-    warnOfIgnoredTls(which, urls, given, this.#logger);
+    const given = { certificate: !hasNoCertificate(flags), clientCertAuth: flags.clientCertAuth };
+    warnAboutIgnoredTls(which, urls, given, this.#logger);
     return side;
   }
 
   #bootstrap(tls: ConnectTls, signal: AbortSignal): Promise<Bootstrap> {
     const client: ClusterClient = {
-      members: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
-      version: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
-      downgradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
+      fetchMembers: (url, timeoutMs) => getMembers(url, { tls, timeoutMs }),
+      fetchVersion: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
+      isDowngradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
     const logger = this.#log.logger.named("node/bootstrap");
     return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
@@ -286,7 +288,7 @@ class MemberLifecycle {
       this.#logger.warn(MSG.discoveryIgnored, { "data-dir": config.dataDir });
     }
     this.#logger.info(MSG.serverStarting, {
-      "etcd-version": versionRange(config.pinnedVersion).version,
+      "etcd-version": getVersionRange(config.pinnedVersion).version,
       "quorate-version": VERSION,
       "node-version": process.version,
       "member-initialized": isRestart,
@@ -301,7 +303,7 @@ class MemberLifecycle {
       "max-wals": config.maxWals,
       "max-snapshots": config.maxSnapshots,
       "snapshot-catchup-entries": config.snapshotCatchUpEntries,
-      ...this.#urls(),
+      ...this.#getUrlFields(),
       cors: config.cors,
       "host-whitelist": config.hostWhitelist,
       "initial-cluster": config.initialCluster,
@@ -319,21 +321,21 @@ class MemberLifecycle {
     }
   }
 
-  #urls(): Readonly<Record<string, readonly string[]>> {
+  #getUrlFields(): Readonly<Record<string, readonly string[]>> {
     const config = this.#config;
     return {
       "initial-advertise-peer-urls": config.advertisePeerUrls,
-      "listen-peer-urls": texts(config.listenPeerUrls),
+      "listen-peer-urls": toUrlTexts(config.listenPeerUrls),
       "advertise-client-urls": config.advertiseClientUrls,
-      "listen-client-urls": texts(config.listenClientUrls),
-      "listen-metrics-urls": texts(config.listenMetricsUrls),
+      "listen-client-urls": toUrlTexts(config.listenClientUrls),
+      "listen-metrics-urls": toUrlTexts(config.listenMetricsUrls),
     };
   }
 
   #logServing(node: RunningNode): void {
     this.#logger.info(MSG.serverListening, {
       "local-member-id": formatId(node.port.memberId),
-      ...this.#urls(),
+      ...this.#getUrlFields(),
     });
     for (const address of this.#peerListeners.flatMap(({ urls }) => urls))
       this.#logger.info(MSG.servingPeers, { address });
@@ -349,7 +351,7 @@ class MemberLifecycle {
   }
 
   /** Closes the listeners and APIs when the node stops by itself. */
-  async #stopped(node: RunningNode): Promise<StopReason> {
+  async #closeWhenStopped(node: RunningNode): Promise<StopReason> {
     const reason = await node.stopped;
     await this.close();
     return reason;
@@ -397,7 +399,7 @@ class MemberLifecycle {
 }
 
 /** Waits until the node is ready, or has stopped before becoming ready. @throws The abort reason of `signal`. */
-function readyOrEnded(node: RunningNode, signal: AbortSignal): Promise<"ready" | "ended"> {
+function waitUntilReadyOrEnded(node: RunningNode, signal: AbortSignal): Promise<"ready" | "ended"> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(signal.reason as Error);
     if (signal.aborted) abort();
@@ -407,6 +409,6 @@ function readyOrEnded(node: RunningNode, signal: AbortSignal): Promise<"ready" |
   });
 }
 
-function texts(urls: readonly { readonly text: string }[]): readonly string[] {
+function toUrlTexts(urls: readonly { readonly text: string }[]): readonly string[] {
   return urls.map(({ text }) => text);
 }

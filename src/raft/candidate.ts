@@ -1,6 +1,6 @@
 /** Message handling for candidates and pre-candidates (paper, 5.2). Pure. */
 import { unreachable } from "#lib/assert.ts";
-import { hex, messageTypeName, roleName } from "./describe.ts";
+import { formatMessageType, formatRole, hex } from "./describe.ts";
 import { campaign } from "./election.ts";
 import { stepFollower } from "./follower.ts";
 import { type Message, MessageType, NONE } from "./message.ts";
@@ -28,7 +28,7 @@ export function stepCandidate(raft: Raft, m: Message): StepResult {
     case MessageType.timeoutNow:
       raft.logger.debug(
         () =>
-          `${hex(raft.id)} [term ${raft.term} state ${roleName(raft.role)}] ignored MsgTimeoutNow from ${hex(m.from)}`,
+          `${hex(raft.id)} [term ${raft.term} state ${formatRole(raft.role)}] ignored MsgTimeoutNow from ${hex(m.from)}`,
       );
       return "accepted";
     default:
@@ -37,7 +37,7 @@ export function stepCandidate(raft: Raft, m: Message): StepResult {
 }
 
 function countVote(raft: Raft, m: Message): void {
-  const name = messageTypeName(m.type);
+  const name = formatMessageType(m.type);
   const rejection = m.reject ? " rejection" : "";
   raft.logger.info(
     () => `${hex(raft.id)} received ${name}${rejection} from ${hex(m.from)} at term ${raft.term}`,

@@ -54,7 +54,7 @@ export function decodeConfChangeV1(data: Uint8Array): ConfChangeV1 {
   let context: Uint8Array = new Uint8Array(0);
   while (reader.next()) {
     if (reader.field === 1) id = reader.uint64();
-    else if (reader.field === 2) type = named(TYPES, reader);
+    else if (reader.field === 2) type = readEnum(TYPES, reader);
     else if (reader.field === 3) nodeId = reader.uint64();
     else if (reader.field === 4) context = reader.bytes().slice();
     else reader.skip();
@@ -72,7 +72,7 @@ export function decodeConfChangeV2(data: Uint8Array): ConfChangeV2 {
   const changes: ConfChangeSingle[] = [];
   let context: Uint8Array = new Uint8Array(0);
   while (reader.next()) {
-    if (reader.field === 1) transition = named(TRANSITIONS, reader);
+    if (reader.field === 1) transition = readEnum(TRANSITIONS, reader);
     else if (reader.field === 2) changes.push(decodeSingle(reader.message("membership change")));
     else if (reader.field === 3) context = reader.bytes().slice();
     else reader.skip();
@@ -84,16 +84,16 @@ function decodeSingle(reader: Reader): ConfChangeSingle {
   let type: ConfChangeType = "addNode";
   let nodeId = 0n;
   while (reader.next()) {
-    if (reader.field === 1) type = named(TYPES, reader);
+    if (reader.field === 1) type = readEnum(TYPES, reader);
     else if (reader.field === 2) nodeId = reader.uint64();
     else reader.skip();
   }
   return { type, nodeId };
 }
 
-function named<T>(names: readonly T[], reader: Reader): T {
+function readEnum<T>(names: readonly T[], reader: Reader): T {
   const number = reader.uint64();
   const name = names[Number(number)];
-  if (name === undefined) throw reader.refused(`field ${reader.field} has the unknown value ${number}`);
+  if (name === undefined) throw reader.createError(`field ${reader.field} has the unknown value ${number}`);
   return name;
 }

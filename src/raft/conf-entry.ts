@@ -4,13 +4,13 @@ import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from "./conf
 import { type Entry, EntryType, proposal } from "./message.ts";
 
 /** The entry that proposes a change. */
-export function confChangeProposal(change: ConfChange): Entry {
+export function toConfChangeEntry(change: ConfChange): Entry {
   const type = change.version === 1 ? EntryType.confChange : EntryType.confChangeV2;
   return proposal(encodeConfChange(change), type);
 }
 
 /** Decodes an entry's change. Returns undefined for a normal entry. @throws RefusedError if malformed. */
-export function confChangeIn(entry: Entry): ConfChange | undefined {
+export function decodeConfChangeEntry(entry: Entry): ConfChange | undefined {
   switch (entry.type) {
     case EntryType.normal:
       return undefined;

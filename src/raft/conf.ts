@@ -101,7 +101,7 @@ export type ConfChangeKind =
   | { readonly type: "leaveJoint" };
 
 /** Decides how a change is carried out. A change of more than one member always goes through a joint configuration. */
-export function kindOf(change: ConfChangeV2): ConfChangeKind {
+export function classifyConfChange(change: ConfChangeV2): ConfChangeKind {
   if (change.transition === "auto") {
     if (change.changes.length === 0) return { type: "leaveJoint" };
     if (change.changes.length === 1) return { type: "simple" };

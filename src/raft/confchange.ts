@@ -8,9 +8,9 @@ import {
   type ConfChangeSingle,
   type ConfChangeV2,
   type ConfState,
+  classifyConfChange,
   compareIds,
   isJoint,
-  kindOf,
 } from "./conf.ts";
 
 /** A configuration after a change. */
@@ -25,10 +25,10 @@ export interface ConfChangeResult {
  * @throws RefusedError, with etcd-io/raft's message, if the change is invalid for `config`.
  */
 export function changeConfig(config: ConfState, change: ConfChangeV2): ConfChangeResult {
-  const kind = kindOf(change);
+  const kind = classifyConfChange(change);
   switch (kind.type) {
     case "simple":
-      return simple(config, change.changes);
+      return applySimpleChange(config, change.changes);
     case "enterJoint":
       return enterJoint(config, kind.autoLeave, change.changes);
     case "leaveJoint":
@@ -43,14 +43,14 @@ export function changeConfig(config: ConfState, change: ConfChangeV2): ConfChang
  * configuration is needed (thesis §4.1).
  * @throws RefusedError
  */
-export function simple(config: ConfState, changes: readonly ConfChangeSingle[]): ConfChangeResult {
-  if (isJoint(config)) throw refused("can't apply simple config change in joint config");
+export function applySimpleChange(config: ConfState, changes: readonly ConfChangeSingle[]): ConfChangeResult {
+  if (isJoint(config)) throw confChangeError("can't apply simple config change in joint config");
   const draft = new Draft(config);
   draft.apply(changes);
-  if (draft.votersChangedSince(config.voters) > 1) {
-    throw refused("more than one voter changed without entering joint config");
+  if (draft.countChangedVoters(config.voters) > 1) {
+    throw confChangeError("more than one voter changed without entering joint config");
   }
-  return draft.result(false);
+  return draft.toResult(false);
 }
 
 /**
@@ -62,11 +62,11 @@ export function enterJoint(
   autoLeave: boolean,
   changes: readonly ConfChangeSingle[],
 ): ConfChangeResult {
-  if (isJoint(config)) throw refused("config is already joint");
-  if (config.voters.length === 0) throw refused("can't make a zero-voter config joint");
+  if (isJoint(config)) throw confChangeError("config is already joint");
+  if (config.voters.length === 0) throw confChangeError("can't make a zero-voter config joint");
   const draft = new Draft({ ...config, votersOutgoing: config.voters });
   draft.apply(changes);
-  return draft.result(autoLeave);
+  return draft.toResult(autoLeave);
 }
 
 /**
@@ -74,35 +74,35 @@ export function enterJoint(
  * @throws RefusedError
  */
 export function leaveJoint(config: ConfState): ConfChangeResult {
-  if (!isJoint(config)) throw refused("can't leave a non-joint config");
+  if (!isJoint(config)) throw confChangeError("can't leave a non-joint config");
   const draft = new Draft({
     ...config,
     votersOutgoing: [],
     learners: [...config.learners, ...config.learnersNext],
     learnersNext: [],
   });
-  return draft.result(false);
+  return draft.toResult(false);
 }
 
 /**
  * Sorts and validates a configuration from storage or a snapshot. All its members are reported as added.
  * @throws RefusedError if no sequence of changes could produce it.
  */
-export function restore(stored: ConfState): ConfChangeResult {
+export function restoreConfig(stored: ConfState): ConfChangeResult {
   const draft = new Draft(stored);
-  const { config } = draft.result(stored.autoLeave, (holds, message) => {
-    if (!holds) throw refused(message());
+  const { config } = draft.toResult(stored.autoLeave, (holds, message) => {
+    if (!holds) throw confChangeError(message());
   });
-  const listed = (state: ConfState): number =>
+  const countListed = (state: ConfState): number =>
     state.voters.length + state.votersOutgoing.length + state.learners.length + state.learnersNext.length;
-  if (listed(config) !== listed(stored)) throw refused("a member is listed twice");
+  if (countListed(config) !== countListed(stored)) throw confChangeError("a member is listed twice");
   const members = new Set([...config.voters, ...config.votersOutgoing, ...config.learners]);
-  if (members.has(0n)) throw refused("a member has the id 0");
-  if (members.size > 0 && config.voters.length === 0) throw refused("removed all voters");
+  if (members.has(0n)) throw confChangeError("a member has the id 0");
+  if (members.size > 0 && config.voters.length === 0) throw confChangeError("removed all voters");
   return { config, added: members };
 }
 
-const refused = (message: string): RefusedError => new RefusedError("conf_change_refused", message);
+const confChangeError = (message: string): RefusedError => new RefusedError("conf_change_refused", message);
 
 /** A mutable configuration. Voter changes always affect the incoming half. */
 class Draft {
@@ -136,10 +136,10 @@ class Draft {
           break;
       }
     }
-    if (this.#voters.size === 0) throw refused("removed all voters");
+    if (this.#voters.size === 0) throw confChangeError("removed all voters");
   }
 
-  votersChangedSince(voters: readonly bigint[]): number {
+  countChangedVoters(voters: readonly bigint[]): number {
     const kept = voters.filter((id) => this.#voters.has(id)).length;
     return voters.length - kept + (this.#voters.size - kept);
   }
@@ -148,12 +148,12 @@ class Draft {
    * Validates the draft and returns it as a configuration.
    * @param check Called with each rule. The default is an assertion, which does not suit a configuration from outside.
    */
-  result(autoLeave: boolean, check: Check = assert): ConfChangeResult {
+  toResult(autoLeave: boolean, check: Check = assert): ConfChangeResult {
     const config: ConfState = {
-      voters: sorted(this.#voters),
-      votersOutgoing: sorted(this.#votersOutgoing),
-      learners: sorted(this.#learners),
-      learnersNext: sorted(this.#learnersNext),
+      voters: sortIds(this.#voters),
+      votersOutgoing: sortIds(this.#votersOutgoing),
+      learners: sortIds(this.#learners),
+      learnersNext: sortIds(this.#learnersNext),
       autoLeave,
     };
     for (const id of config.learners) {
@@ -199,4 +199,4 @@ class Draft {
 
 type Check = (holds: boolean, message: () => string) => void;
 
-const sorted = (ids: ReadonlySet<bigint>): readonly bigint[] => [...ids].toSorted(compareIds);
+const sortIds = (ids: ReadonlySet<bigint>): readonly bigint[] => [...ids].toSorted(compareIds);

@@ -22,10 +22,10 @@ export function hex(id: NodeId): string {
   return id.toString(16);
 }
 
-export function messageTypeName(type: MessageType): string {
+export function formatMessageType(type: MessageType): string {
   return MESSAGE_TYPE_NAMES[type];
 }
 
-export function roleName(role: Role): string {
+export function formatRole(role: Role): string {
   return ROLE_NAMES[role];
 }

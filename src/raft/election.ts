@@ -1,7 +1,7 @@
 /** Starts elections and grants votes (paper, 5.2 and 5.4.1; thesis 3.10, 6.2, 9.6). Pure. */
 import { assert } from "#lib/assert.ts";
-import { hex, messageTypeName } from "./describe.ts";
-import { EntryType, type Message, MessageType, message, NO_BYTES, NONE } from "./message.ts";
+import { formatMessageType, hex } from "./describe.ts";
+import { EntryType, type Message, MessageType, NO_BYTES, NONE, raftMessage } from "./message.ts";
 import type { Raft } from "./raft.ts";
 
 /** The leader itself requests a `transfer`, which therefore skips the pre-vote and overrides the leader's lease. */
@@ -43,15 +43,15 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
   const context = kind === "transfer" ? TRANSFER_CONTEXT : NO_BYTES;
   for (const { id } of raft.tracker.voters) {
     if (id === raft.id) {
-      raft.messagesAfterAppend.push(message(responseType(type), raft.id, id, term));
+      raft.messagesAfterAppend.push(raftMessage(getVoteResponseType(type), raft.id, id, term));
       continue;
     }
     raft.logger.info(
       () =>
-        `${hex(raft.id)} [logterm: ${logTerm}, index: ${index}] sent ${messageTypeName(type)} request to ${hex(id)} ` +
+        `${hex(raft.id)} [logterm: ${logTerm}, index: ${index}] sent ${formatMessageType(type)} request to ${hex(id)} ` +
         `at term ${raft.term}`,
     );
-    raft.messages.push(message(type, raft.id, id, term, { index, logTerm, context }));
+    raft.messages.push(raftMessage(type, raft.id, id, term, { index, logTerm, context }));
   }
 }
 
@@ -59,13 +59,13 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
  * Whether to ignore a vote request because the leader was heard from recently (thesis 6.2). The leader's lease depends
  * on this. A transfer is exempt.
  */
-export function refusesElections(raft: Raft, m: Message): boolean {
+export function shouldIgnoreVoteRequest(raft: Raft, m: Message): boolean {
   const { checkQuorum, electionTicks } = raft.config;
   const inLease = checkQuorum && raft.leader !== NONE && raft.electionElapsed < electionTicks;
   if (!inLease || isTransfer(m)) return false;
   raft.logger.info(
     () =>
-      `${lastEntryAndVote(raft)} ignored ${messageTypeName(m.type)} from ${hex(m.from)} ` +
+      `${describeLastEntryAndVote(raft)} ignored ${formatMessageType(m.type)} from ${hex(m.from)} ` +
       `[logterm: ${m.logTerm}, index: ${m.index}] at term ${raft.term}: lease is not expired ` +
       `(remaining ticks: ${electionTicks - raft.electionElapsed})`,
   );
@@ -79,7 +79,7 @@ export function refusesElections(raft: Raft, m: Message): boolean {
  * Learners also vote, because the candidate may know of a promotion that they have not seen yet. This is safe: a
  * candidate that wrongly counts a learner as a voter has an outdated log, and cannot reach a quorum.
  */
-export function answerVoteRequest(raft: Raft, m: Message): void {
+export function handleVoteRequest(raft: Raft, m: Message): void {
   const isPreVote = m.type === MessageType.preVote;
   const canVote =
     m.term >= raft.term &&
@@ -89,18 +89,20 @@ export function answerVoteRequest(raft: Raft, m: Message): void {
   const granted = canVote && raft.log.isUpToDate(m.logTerm, m.index);
   raft.logger.info(
     () =>
-      `${lastEntryAndVote(raft)} ${granted ? "cast" : "rejected"} ${messageTypeName(m.type)} ` +
+      `${describeLastEntryAndVote(raft)} ${granted ? "cast" : "rejected"} ${formatMessageType(m.type)} ` +
       `${granted ? "for" : "from"} ${hex(m.from)} [logterm: ${m.logTerm}, index: ${m.index}] at term ${raft.term}`,
   );
   // A grant carries the requested term, which for a pre-vote differs from ours. A rejection carries our term.
   const term = granted ? m.term : raft.term;
-  raft.messagesAfterAppend.push(message(responseType(m.type), raft.id, m.from, term, { reject: !granted }));
+  raft.messagesAfterAppend.push(
+    raftMessage(getVoteResponseType(m.type), raft.id, m.from, term, { reject: !granted }),
+  );
   if (!granted || isPreVote) return;
   raft.electionElapsed = 0;
   raft.vote = m.from;
 }
 
-function responseType(type: MessageType): MessageType {
+function getVoteResponseType(type: MessageType): MessageType {
   return type === MessageType.preVote ? MessageType.preVoteResp : MessageType.voteResp;
 }
 
@@ -111,7 +113,7 @@ function isTransfer(m: Message): boolean {
   );
 }
 
-function lastEntryAndVote(raft: Raft): string {
+function describeLastEntryAndVote(raft: Raft): string {
   const { log, vote } = raft;
   return `${hex(raft.id)} [logterm: ${log.lastTerm()}, index: ${log.lastIndex()}, vote: ${hex(vote)}]`;
 }

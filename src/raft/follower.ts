@@ -29,7 +29,7 @@ export function stepFollower(raft: Raft, m: Message): StepResult {
       forward(raft, m, "index reading msg");
       return "accepted";
     case MessageType.readIndexResp:
-      takeReadIndex(raft, m);
+      handleReadIndexResponse(raft, m);
       return "accepted";
     case MessageType.forgetLeader:
       forgetLeader(raft);
@@ -115,7 +115,7 @@ function handleSnapshot(raft: Raft, m: Message): void {
   raft.acknowledge(m.from, { index: restored ? raft.log.lastIndex() : raft.log.committed });
 }
 
-function takeReadIndex(raft: Raft, m: Message): void {
+function handleReadIndexResponse(raft: Raft, m: Message): void {
   const [request] = m.entries;
   if (request === undefined || m.entries.length !== 1) {
     raft.logger.error(

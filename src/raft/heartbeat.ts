@@ -10,6 +10,6 @@ export function broadcastHeartbeat(raft: Raft): void {
     // Cap the commit index at the match index. Beyond it, the follower's entries may differ from the leader's.
     const commit = Math.min(member.match, raft.log.committed);
     raft.send(MessageType.heartbeat, member.id, { commit, context });
-    member.sentCommitIndex(commit);
+    member.recordSentCommit(commit);
   }
 }

@@ -2,7 +2,7 @@
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { asV2, type ConfChange, describeConfChange, isJoint } from "./conf.ts";
-import { confChangeIn } from "./conf-entry.ts";
+import { decodeConfChangeEntry } from "./conf-entry.ts";
 import { hex } from "./describe.ts";
 import { broadcastHeartbeat } from "./heartbeat.ts";
 import { type Entry, EntryType, type Message, MessageType, NO_BYTES, NONE, payloadSize } from "./message.ts";
@@ -92,7 +92,7 @@ function checkConfChanges(raft: Raft, entries: readonly Entry[]): readonly Entry
     }
     const change = readConfChange(raft, entry);
     if (change === undefined) return undefined;
-    const failure = raft.config.disableConfChangeValidation ? undefined : rejectionReason(raft, change);
+    const failure = raft.config.disableConfChangeValidation ? undefined : findRejectionReason(raft, change);
     if (failure === undefined) {
       raft.pendingConfIndex = first + checked.length;
       checked.push(entry);
@@ -110,7 +110,7 @@ function checkConfChanges(raft: Raft, entries: readonly Entry[]): readonly Entry
 
 function readConfChange(raft: Raft, entry: Entry): ConfChange | undefined {
   try {
-    return confChangeIn(entry);
+    return decodeConfChangeEntry(entry);
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error;
     raft.logger.warn(() => `${hex(raft.id)} dropping a proposal: ${error.message}`);
@@ -119,7 +119,7 @@ function readConfChange(raft: Raft, entry: Entry): ConfChange | undefined {
 }
 
 /** Why a configuration change may not enter the log now. */
-function rejectionReason(raft: Raft, change: ConfChange): string | undefined {
+function findRejectionReason(raft: Raft, change: ConfChange): string | undefined {
   const { applied } = raft.log;
   const inJoint = isJoint(raft.tracker.config);
   const leaves = asV2(change).changes.length === 0;

@@ -3,7 +3,7 @@ import { assert, must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
 import {
-  countWithin,
+  countEntriesWithin,
   EMPTY_HARD_STATE,
   type Entry,
   type HardState,
@@ -48,7 +48,7 @@ export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implement
     if (lo <= this.#before) return COMPACTED;
     if (hi > this.lastIndex() + 1) return UNAVAILABLE;
     const from = lo - this.#before - 1;
-    return this.#log.slice(from, from + countWithin(this.#log, from, hi - this.#before - 1, maxBytes));
+    return this.#log.slice(from, from + countEntriesWithin(this.#log, from, hi - this.#before - 1, maxBytes));
   }
 
   snapshot(): Snapshot | Missing {
@@ -75,7 +75,7 @@ export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implement
   /** Replaces the whole log. @throws RefusedError snapshot_out_of_date unless newer than the current snapshot. */
   applySnapshot(snapshot: Snapshot): void {
     // A snapshot at index 0 only carries the initial configuration.
-    if (this.#latest.index !== 0) this.#refuseOld(snapshot.index);
+    if (this.#latest.index !== 0) this.#checkNewer(snapshot.index);
     this.#latest = snapshot;
     this.#before = snapshot.index;
     this.#beforeTerm = snapshot.term;
@@ -88,7 +88,7 @@ export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implement
    * @throws RefusedError snapshot_out_of_date unless newer than the current snapshot.
    */
   createSnapshot(index: number, confState: ConfState | undefined, data: Uint8Array): Snapshot {
-    this.#refuseOld(index);
+    this.#checkNewer(index);
     const term = this.term(index);
     assert(
       typeof term === "number",
@@ -115,7 +115,7 @@ export class MemoryStorage<Missing extends typeof UNAVAILABLE = never> implement
     this.#beforeTerm = last.term;
   }
 
-  #refuseOld(index: number): void {
+  #checkNewer(index: number): void {
     if (index > this.#latest.index) return;
     throw new RefusedError(
       "snapshot_out_of_date",

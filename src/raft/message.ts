@@ -5,7 +5,7 @@
  * has every field, with zero for absent ones. Having a single object shape keeps the hot path fast.
  */
 import { assert } from "#lib/assert.ts";
-import { varintSize } from "#wire/proto/wire.ts";
+import { getVarintSize } from "#wire/proto/wire.ts";
 import type { ConfState } from "./conf.ts";
 
 /** A member's id: an unsigned 64-bit number. */
@@ -119,7 +119,7 @@ const NO_FIELDS: MessageFields = {};
  * Creates a message, with zero in the omitted fields. All messages are created here, so that they share one hidden
  * class. Local messages and forwarded requests have term 0.
  */
-export function message(
+export function raftMessage(
   type: MessageType,
   from: NodeId,
   to: NodeId,
@@ -221,8 +221,8 @@ export function isLocalThread(id: NodeId): boolean {
 /** The encoded size of an entry in bytes (`raftpb.Entry.Size`), which the size limits use. */
 export function entrySize(entry: Entry): number {
   const data = entry.data.length;
-  const payload = data === 0 ? 0 : 1 + varintSize(data) + data;
-  return 2 + 1 + varintSize(entry.term) + 1 + varintSize(entry.index) + payload;
+  const payload = data === 0 ? 0 : 1 + getVarintSize(data) + data;
+  return 2 + 1 + getVarintSize(entry.term) + 1 + getVarintSize(entry.index) + payload;
 }
 
 /** The sum of `entrySize`. */
@@ -240,7 +240,12 @@ export function payloadSize(entries: readonly Entry[]): number {
 }
 
 /** Returns how many of `entries[from, to)` fit into `maxBytes`, but at least one if there are any. */
-export function countWithin(entries: readonly Entry[], from: number, to: number, maxBytes: number): number {
+export function countEntriesWithin(
+  entries: readonly Entry[],
+  from: number,
+  to: number,
+  maxBytes: number,
+): number {
   let size = 0;
   for (let at = from; at < to; at += 1) {
     const entry = entries[at];

@@ -74,7 +74,7 @@ export class Progress {
   }
 
   /** Records an append that starts at `next`. Must not be called in the `snapshot` state. */
-  sentEntries(entries: number, bytes: number): void {
+  recordSentEntries(entries: number, bytes: number): void {
     if (this.state === "replicate") {
       if (entries > 0) {
         this.next += entries;
@@ -92,7 +92,7 @@ export class Progress {
     return index > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  sentCommitIndex(index: number): void {
+  recordSentCommit(index: number): void {
     this.sentCommit = index;
   }
 

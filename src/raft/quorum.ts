@@ -10,7 +10,7 @@
 /** An election is `pending` while the missing votes could still win it. */
 export type VoteResult = "pending" | "lost" | "won";
 
-const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
+const getMajority = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /**
  * Returns the largest index that a majority of `voters` has acknowledged, or 0 if there is none.
@@ -19,7 +19,7 @@ const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
  */
 export function majorityCommitted<T>(voters: readonly T[], acked: (voter: T) => number | undefined): number {
   if (voters.length === 0) return Infinity;
-  const needed = majorityOf(voters.length);
+  const needed = getMajority(voters.length);
   let committed = 0;
   for (const candidate of voters) {
     const index = acked(candidate) ?? 0;
@@ -47,13 +47,13 @@ export function jointCommitted<T>(
  */
 export function majorityVote<T>(voters: readonly T[], vote: (voter: T) => boolean | undefined): VoteResult {
   if (voters.length === 0) return "won";
-  const needed = majorityOf(voters.length);
+  const needed = getMajority(voters.length);
   let granted = 0;
   let missing = 0;
   for (const voter of voters) {
-    const answer = vote(voter);
-    if (answer === undefined) missing++;
-    else if (answer) granted++;
+    const hasGranted = vote(voter);
+    if (hasGranted === undefined) missing++;
+    else if (hasGranted) granted++;
   }
   if (granted >= needed) return "won";
   return granted + missing >= needed ? "pending" : "lost";

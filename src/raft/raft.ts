@@ -8,9 +8,9 @@
 import { assert, unreachable } from "#lib/assert.ts";
 import { stepCandidate } from "./candidate.ts";
 import { asV2, type ConfChange, type ConfState } from "./conf.ts";
-import { type ConfChangeResult, changeConfig, restore } from "./confchange.ts";
-import { hex, messageTypeName } from "./describe.ts";
-import { answerVoteRequest, hup, refusesElections } from "./election.ts";
+import { type ConfChangeResult, changeConfig, restoreConfig } from "./confchange.ts";
+import { formatMessageType, hex } from "./describe.ts";
+import { handleVoteRequest, hup, shouldIgnoreVoteRequest } from "./election.ts";
 import { stepFollower } from "./follower.ts";
 import { appendAsLeader, stepLeader } from "./leader.ts";
 import { RaftLog } from "./log.ts";
@@ -22,12 +22,12 @@ import {
   type Message,
   type MessageFields,
   MessageType,
-  message,
   NO_BYTES,
   NONE,
   type NodeId,
   payloadSize,
   proposal,
+  raftMessage,
   type Snapshot,
 } from "./message.ts";
 import { checkConfig, type RaftConfig } from "./raft-config.ts";
@@ -101,7 +101,7 @@ export class Raft {
     this.tracker = new Tracker(config.inflightMessagesMax, config.inflightBytesMax);
 
     const { hardState, confState } = storage.initialState();
-    this.#switchConfig(restore(confState));
+    this.#switchConfig(restoreConfig(confState));
     if (!isEmptyHardState(hardState)) this.#loadHardState(hardState);
     if (config.applied > 0) this.log.appliedTo(config.applied, 0);
     this.becomeFollower(this.term, NONE);
@@ -128,7 +128,7 @@ export class Raft {
     if (m.term > this.term) {
       if (!this.#acceptHigherTerm(m)) return "accepted";
     } else if (m.term !== 0 && m.term < this.term) {
-      this.#answerLowerTerm(m);
+      this.#handleLowerTerm(m);
       return "accepted";
     }
     const result = this.#dispatch(m);
@@ -138,20 +138,20 @@ export class Raft {
 
   /** Queues a message to a peer, in the current term. */
   send(type: MessageType, to: NodeId, fields?: MessageFields): void {
-    assert(to !== this.id, () => `${messageTypeName(type)} to this member itself`);
-    this.messages.push(message(type, this.id, to, this.term, fields));
+    assert(to !== this.id, () => `${formatMessageType(type)} to this member itself`);
+    this.messages.push(raftMessage(type, this.id, to, this.term, fields));
   }
 
   /** Queues an append response. It is delivered, even to this member, only once earlier writes are durable. */
   acknowledge(to: NodeId, fields?: MessageFields): void {
-    this.messagesAfterAppend.push(message(MessageType.appResp, this.id, to, this.term, fields));
+    this.messagesAfterAppend.push(raftMessage(MessageType.appResp, this.id, to, this.term, fields));
   }
 
   /** Forwards a request and keeps its sender. Proposals and reads carry no term, so any leader accepts them. */
   forwardToLeader(m: Message): void {
     const from = m.from === NONE ? this.id : m.from;
     const term = m.type === MessageType.prop || m.type === MessageType.readIndex ? 0 : this.term;
-    this.messages.push(message(m.type, from, this.leader, term, m));
+    this.messages.push(raftMessage(m.type, from, this.leader, term, m));
   }
 
   becomeFollower(term: number, leader: NodeId): void {
@@ -221,7 +221,7 @@ export class Raft {
     // An empty change leaves the joint configuration. No size limit can drop it, but a leadership transfer can. In that
     // case either the new leader proposes it, or the transfer fails and we retry when the next entry is applied.
     const leave = [proposal(NO_BYTES, EntryType.confChangeV2)];
-    const result = this.step(this.#local(MessageType.prop, { entries: leave }));
+    const result = this.step(this.#localMessage(MessageType.prop, { entries: leave }));
     const config = this.tracker.describeConfig();
     if (result === "accepted") {
       this.logger.info(() => `initiating automatic transition out of joint configuration ${config}`);
@@ -257,26 +257,26 @@ export class Raft {
       );
       return false;
     }
-    const position = (): string =>
+    const describePosition = (): string =>
       `${hex(this.id)} [commit: ${this.log.committed}, lastindex: ${this.log.lastIndex()}, lastterm: ${this.log.lastTerm()}]`;
     if (this.log.matchTerm(term, index)) {
       this.logger.info(
-        () => `${position()} fast-forwarded commit to snapshot [index: ${index}, term: ${term}]`,
+        () => `${describePosition()} fast-forwarded commit to snapshot [index: ${index}, term: ${term}]`,
       );
       this.log.commitTo(index);
       return false;
     }
     // Validate the configuration before changing any state.
-    const restored = restore(confState);
+    const restored = restoreConfig(confState);
     this.log.restore(snapshot);
     this.#switchConfig(restored);
-    this.logger.info(() => `${position()} restored snapshot [index: ${index}, term: ${term}]`);
+    this.logger.info(() => `${describePosition()} restored snapshot [index: ${index}, term: ${term}]`);
     return true;
   }
 
   /** Creates a message from this member to itself. */
-  #local(type: MessageType, fields?: MessageFields): Message {
-    return message(type, this.id, NONE, 0, fields);
+  #localMessage(type: MessageType, fields?: MessageFields): Message {
+    return raftMessage(type, this.id, NONE, 0, fields);
   }
 
   #dispatch(m: Message): StepResult {
@@ -286,7 +286,7 @@ export class Raft {
         return "accepted";
       case MessageType.storageAppendResp:
         if (m.index !== 0) this.log.unstable.stableTo(m.logTerm, m.index);
-        if (m.snapshot !== undefined) this.#snapshotStored(m.snapshot);
+        if (m.snapshot !== undefined) this.#onSnapshotStored(m.snapshot);
         return "accepted";
       case MessageType.storageApplyResp: {
         const last = m.entries.at(-1);
@@ -297,7 +297,7 @@ export class Raft {
       }
       case MessageType.vote:
       case MessageType.preVote:
-        answerVoteRequest(this, m);
+        handleVoteRequest(this, m);
         return "accepted";
       default:
         return this.#dispatchByRole(m);
@@ -321,13 +321,13 @@ export class Raft {
   /** Steps down on a message with a higher term (paper, 5.1). Returns false if the message must be ignored. */
   #acceptHigherTerm(m: Message): boolean {
     const { type } = m;
-    if ((type === MessageType.vote || type === MessageType.preVote) && refusesElections(this, m))
+    if ((type === MessageType.vote || type === MessageType.preVote) && shouldIgnoreVoteRequest(this, m))
       return false;
     // Pre-votes and their grants carry a future term that no member has entered.
     if (type === MessageType.preVote || (type === MessageType.preVoteResp && !m.reject)) return true;
     this.logger.info(
       () =>
-        `${hex(this.id)} [term: ${this.term}] received a ${messageTypeName(type)} message with higher term from ` +
+        `${hex(this.id)} [term: ${this.term}] received a ${formatMessageType(type)} message with higher term from ` +
         `${hex(m.from)} [term: ${m.term}]`,
     );
     const fromLeader =
@@ -336,7 +336,7 @@ export class Raft {
     return true;
   }
 
-  #answerLowerTerm(m: Message): void {
+  #handleLowerTerm(m: Message): void {
     const { checkQuorum, preVote } = this.config;
     const { type } = m;
     if ((checkQuorum || preVote) && (type === MessageType.heartbeat || type === MessageType.app)) {
@@ -345,22 +345,22 @@ export class Raft {
       this.acknowledge(m.from);
     } else if (type === MessageType.preVote) {
       // Without a response, a candidate with an older term but the only complete log could wait forever.
-      answerVoteRequest(this, m);
+      handleVoteRequest(this, m);
     } else if (type === MessageType.storageAppendResp) {
       // Entries written in an older term may have been replaced since, by a write that is still under way.
       if (m.index !== 0) {
         this.logger.info(
           () =>
-            `${hex(this.id)} [term: ${this.term}] ignored entry appends from a ${messageTypeName(type)} message ` +
+            `${hex(this.id)} [term: ${this.term}] ignored entry appends from a ${formatMessageType(type)} message ` +
             `with lower term [term: ${m.term}]`,
         );
       }
       // A snapshot holds committed state, so it is valid whichever term it was stored in.
-      if (m.snapshot !== undefined) this.#snapshotStored(m.snapshot);
+      if (m.snapshot !== undefined) this.#onSnapshotStored(m.snapshot);
     } else {
       this.logger.info(
         () =>
-          `${hex(this.id)} [term: ${this.term}] ignored a ${messageTypeName(type)} message with lower term from ` +
+          `${hex(this.id)} [term: ${this.term}] ignored a ${formatMessageType(type)} message with lower term from ` +
           `${hex(m.from)} [term: ${m.term}]`,
       );
     }
@@ -370,7 +370,7 @@ export class Raft {
     this.electionElapsed += 1;
     if (this.electionElapsed < this.electionTimeout || !this.isPromotable()) return;
     this.electionElapsed = 0;
-    this.step(this.#local(MessageType.hup));
+    this.step(this.#localMessage(MessageType.hup));
   }
 
   #tickLeader(): void {
@@ -378,13 +378,13 @@ export class Raft {
     this.electionElapsed += 1;
     if (this.electionElapsed >= this.config.electionTicks) {
       this.electionElapsed = 0;
-      if (this.config.checkQuorum) this.step(this.#local(MessageType.checkQuorum));
+      if (this.config.checkQuorum) this.step(this.#localMessage(MessageType.checkQuorum));
       // A transfer that has not finished within an election timeout has failed.
       this.transferee = NONE;
     }
     if (this.role === "leader" && this.heartbeatElapsed >= this.config.heartbeatTicks) {
       this.heartbeatElapsed = 0;
-      this.step(this.#local(MessageType.beat));
+      this.step(this.#localMessage(MessageType.beat));
     }
   }
 
@@ -427,7 +427,7 @@ export class Raft {
     this.vote = state.vote;
   }
 
-  #snapshotStored(snapshot: Snapshot): void {
+  #onSnapshotStored(snapshot: Snapshot): void {
     this.log.unstable.stableSnapTo(snapshot.index);
     this.appliedTo(snapshot.index, 0);
   }

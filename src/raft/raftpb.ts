@@ -5,7 +5,7 @@
  * terms and indexes beyond 2^53, and return views of their input, not copies. Source: etcd `raft/raftpb/raft.proto`.
  */
 import { assert } from "#lib/assert.ts";
-import { Reader, varintSize, varintSize64, Writer } from "#wire/proto/wire.ts";
+import { getVarintSize, getVarintSize64, Reader, Writer } from "#wire/proto/wire.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
 import {
   type Entry,
@@ -14,8 +14,8 @@ import {
   type HardState,
   type Message,
   MessageType,
-  message,
   NO_BYTES,
+  raftMessage,
   type Snapshot,
 } from "./message.ts";
 
@@ -57,7 +57,7 @@ function readEntry(reader: Reader): Entry {
     switch (reader.field) {
       case 1: {
         const number = reader.uint();
-        if (!isEntryType(number)) throw reader.refused(`unknown type ${number}`);
+        if (!isEntryType(number)) throw reader.createError(`unknown type ${number}`);
         type = number;
         break;
       }
@@ -121,7 +121,7 @@ function writeConfState(writer: Writer, state: ConfState): void {
 function confStateSize(state: ConfState): number {
   let size = 2;
   for (const ids of [state.voters, state.learners, state.votersOutgoing, state.learnersNext])
-    for (const id of ids) size += 1 + varintSize64(id);
+    for (const id of ids) size += 1 + getVarintSize64(id);
   return size;
 }
 
@@ -178,16 +178,16 @@ function writeSnapshot(writer: Writer, snapshot: Snapshot): void {
 }
 
 function snapshotMetadataSize({ confState, index, term }: Snapshot): number {
-  return delimited(confStateSize(confState)) + 1 + varintSize(index) + 1 + varintSize(term);
+  return delimitedSize(confStateSize(confState)) + 1 + getVarintSize(index) + 1 + getVarintSize(term);
 }
 
 function snapshotSize(snapshot: Snapshot): number {
-  const data = snapshot.data.length === 0 ? 0 : delimited(snapshot.data.length);
-  return data + delimited(snapshotMetadataSize(snapshot));
+  const data = snapshot.data.length === 0 ? 0 : delimitedSize(snapshot.data.length);
+  return data + delimitedSize(snapshotMetadataSize(snapshot));
 }
 
 /** The size of a length-delimited field, including its tag and length. */
-const delimited = (length: number): number => 1 + varintSize(length) + length;
+const delimitedSize = (length: number): number => 1 + getVarintSize(length) + length;
 
 /** @throws RefusedError malformed_message */
 export function decodeSnapshot(bytes: Uint8Array): Snapshot {
@@ -222,13 +222,13 @@ const NO_SNAPSHOT = encodeSnapshot({ index: 0, term: 0, confState: EMPTY_CONF_ST
 
 /** The encoded size of a message in bytes. */
 export function messageSize(m: Message): number {
-  let size = 2 + 1 + varintSize64(m.to) + 1 + varintSize64(m.from);
-  size += 1 + varintSize(m.term) + 1 + varintSize(m.logTerm) + 1 + varintSize(m.index);
-  for (const entry of m.entries) size += delimited(entrySize(entry));
-  size += 1 + varintSize(m.commit);
-  size += delimited(m.snapshot === undefined ? NO_SNAPSHOT.length : snapshotSize(m.snapshot));
-  size += 2 + 1 + varintSize(m.rejectHint);
-  return m.context.length === 0 ? size : size + delimited(m.context.length);
+  let size = 2 + 1 + getVarintSize64(m.to) + 1 + getVarintSize64(m.from);
+  size += 1 + getVarintSize(m.term) + 1 + getVarintSize(m.logTerm) + 1 + getVarintSize(m.index);
+  for (const entry of m.entries) size += delimitedSize(entrySize(entry));
+  size += 1 + getVarintSize(m.commit);
+  size += delimitedSize(m.snapshot === undefined ? NO_SNAPSHOT.length : snapshotSize(m.snapshot));
+  size += 2 + 1 + getVarintSize(m.rejectHint);
+  return m.context.length === 0 ? size : size + delimitedSize(m.context.length);
 }
 
 /** @throws InvariantError for a type above `LAST_TYPE`. */
@@ -285,7 +285,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
     switch (reader.field) {
       case 1: {
         const number = reader.uint();
-        if (!isMessageType(number)) throw reader.refused(`unknown type ${number}`);
+        if (!isMessageType(number)) throw reader.createError(`unknown type ${number}`);
         type = number;
         break;
       }
@@ -326,7 +326,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
         reader.skip();
     }
   }
-  return message(type, from, to, term, {
+  return raftMessage(type, from, to, term, {
     logTerm,
     index,
     entries,

@@ -7,7 +7,7 @@
  */
 import { assert } from "#lib/assert.ts";
 import type { ConfChange, ConfState } from "./conf.ts";
-import { confChangeProposal } from "./conf-entry.ts";
+import { toConfChangeEntry } from "./conf-entry.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -22,16 +22,16 @@ import {
   type Message,
   type MessageFields,
   MessageType,
-  message,
   NO_MESSAGES,
   NONE,
   type NodeId,
   proposal,
+  raftMessage,
 } from "./message.ts";
 import { Raft, type ReadState, type StepResult } from "./raft.ts";
 import type { RaftConfig } from "./raft-config.ts";
 import type { Ready, SoftState } from "./ready.ts";
-import { type Status, statusOf } from "./status.ts";
+import { getRaftStatus, type Status } from "./status.ts";
 
 /** A peer's message is ignored if it has a `local` type, is a response from an `unknownPeer`, or is `malformed`. */
 export type DeliveryResult = StepResult | "local" | "unknownPeer" | "malformed";
@@ -60,19 +60,19 @@ export class RawNode {
 
   /** Starts an election now. */
   campaign(): void {
-    this.#input(MessageType.hup, NONE);
+    this.#stepLocal(MessageType.hup, NONE);
   }
 
   /** Proposes consecutive entries, one for each item. */
   propose(data: readonly Uint8Array[]): StepResult {
-    return this.#input(MessageType.prop, this.raft.id, { entries: data.map((each) => proposal(each)) });
+    return this.#stepLocal(MessageType.prop, this.raft.id, { entries: data.map((each) => proposal(each)) });
   }
 
   /**
    * Proposes a configuration change. If another change is pending, the proposal is accepted but becomes an empty entry.
    */
   proposeConfChange(change: ConfChange): StepResult {
-    return this.#input(MessageType.prop, NONE, { entries: [confChangeProposal(change)] });
+    return this.#stepLocal(MessageType.prop, NONE, { entries: [toConfChangeEntry(change)] });
   }
 
   /**
@@ -85,26 +85,26 @@ export class RawNode {
 
   /** Requests a read index. The result is a read state with this context, unless the request is lost. */
   readIndex(context: Uint8Array): void {
-    this.#input(MessageType.readIndex, NONE, { entries: [proposal(context)] });
+    this.#stepLocal(MessageType.readIndex, NONE, { entries: [proposal(context)] });
   }
 
   transferLeader(to: NodeId): void {
-    this.#input(MessageType.transferLeader, to);
+    this.#stepLocal(MessageType.transferLeader, to);
   }
 
   /** Lets a follower vote immediately when its leader is known to be gone. */
   forgetLeader(): void {
-    this.#input(MessageType.forgetLeader, NONE);
+    this.#stepLocal(MessageType.forgetLeader, NONE);
   }
 
   /** Reports that a message to `id` could not be sent. */
   reportUnreachable(id: NodeId): void {
-    this.#input(MessageType.unreachable, id);
+    this.#stepLocal(MessageType.unreachable, id);
   }
 
   /** Reports the result of sending a snapshot to `id`. */
   reportSnapshot(id: NodeId, result: "finished" | "failed"): void {
-    this.#input(MessageType.snapStatus, id, { reject: result === "failed" });
+    this.#stepLocal(MessageType.snapStatus, id, { reject: result === "failed" });
   }
 
   /** Delivers a peer's message or a storage thread's response. */
@@ -127,8 +127,8 @@ export class RawNode {
       log.unstable.hasNextEntries() ||
       log.unstable.nextSnapshot() !== undefined ||
       log.hasNextCommitted(!this.#isAsync) ||
-      this.#softStateChanged() ||
-      this.#hardStateChanged()
+      this.#hasSoftStateChanged() ||
+      this.#hasHardStateChanged()
     );
   }
 
@@ -148,26 +148,27 @@ export class RawNode {
     const snapshot = log.unstable.nextSnapshot();
     const committed = log.nextCommitted(!this.#isAsync);
     const before = this.#hardState;
-    const softState = this.#softStateChanged() ? { leader: raft.leader, role: raft.role } : undefined;
-    const hardState = this.#hardStateChanged() ? raft.hardState() : undefined;
+    const softState = this.#hasSoftStateChanged() ? { leader: raft.leader, role: raft.role } : undefined;
+    const hardState = this.#hasHardStateChanged() ? raft.hardState() : undefined;
     if (softState !== undefined) this.#softState = softState;
     if (hardState !== undefined) this.#hardState = hardState;
     const mustSync = entries.length > 0 || raft.vote !== before.vote || raft.term !== before.term;
 
     const responses: Message[] = [];
     // Cover all unstable entries, not only new ones: an earlier confirmation may have been ignored after a term change.
-    if (log.unstable.length > 0 || snapshot !== undefined) responses.push(this.#appendDone(snapshot));
+    if (log.unstable.length > 0 || snapshot !== undefined)
+      responses.push(this.#buildAppendResponse(snapshot));
     let messagesAfterSync: readonly Message[] = NO_MESSAGES;
     if (this.#isAsync) {
       const hasWrite = entries.length > 0 || hardState !== undefined || snapshot !== undefined;
       if (hasWrite || afterAppend.length > 0) {
-        messages.push(this.#appendRequest(hardState, entries, snapshot, [...afterAppend, ...responses]));
+        messages.push(this.#buildAppendRequest(hardState, entries, snapshot, [...afterAppend, ...responses]));
       }
-      if (committed.length > 0) messages.push(this.#applyRequest(committed));
+      if (committed.length > 0) messages.push(this.#buildApplyRequest(committed));
     } else {
       messagesAfterSync = afterAppend.filter((m) => m.to !== raft.id);
       this.#ownResponses = afterAppend.filter((m) => m.to === raft.id).concat(responses);
-      if (committed.length > 0) this.#ownResponses.push(this.#applyDone(committed));
+      if (committed.length > 0) this.#ownResponses.push(this.#buildApplyResponse(committed));
     }
     log.unstable.acceptInProgress();
     const lastCommitted = committed.at(-1);
@@ -196,26 +197,26 @@ export class RawNode {
   }
 
   status(): Status {
-    return statusOf(this.raft);
+    return getRaftStatus(this.raft);
   }
 
   /** Steps a local message, which has no term. */
-  #input(type: MessageType, from: NodeId, fields?: MessageFields): StepResult {
-    return this.raft.step(message(type, from, NONE, 0, fields));
+  #stepLocal(type: MessageType, from: NodeId, fields?: MessageFields): StepResult {
+    return this.raft.step(raftMessage(type, from, NONE, 0, fields));
   }
 
-  #softStateChanged(): boolean {
+  #hasSoftStateChanged(): boolean {
     return this.raft.leader !== this.#softState.leader || this.raft.role !== this.#softState.role;
   }
 
-  #hardStateChanged(): boolean {
+  #hasHardStateChanged(): boolean {
     const { term, vote, log } = this.raft;
     const hardState = this.#hardState;
     return term !== hardState.term || vote !== hardState.vote || log.committed !== hardState.commit;
   }
 
   /** Builds the message that asks the append thread for a write. A term of 0 means that the hard state is unchanged. */
-  #appendRequest(
+  #buildAppendRequest(
     hardState: HardState | undefined,
     entries: readonly Entry[],
     snapshot: Ready["snapshot"],
@@ -223,7 +224,7 @@ export class RawNode {
   ): Message {
     const { term, vote, commit } = hardState ?? EMPTY_HARD_STATE;
     const fields = { vote, commit, entries, snapshot, responses };
-    return message(MessageType.storageAppend, this.raft.id, APPEND_THREAD, term, fields);
+    return raftMessage(MessageType.storageAppend, this.raft.id, APPEND_THREAD, term, fields);
   }
 
   /**
@@ -231,22 +232,22 @@ export class RawNode {
    * term, the same entries may have been replaced and then appended again, while the write of the replacement is still
    * under way.
    */
-  #appendDone(snapshot: Ready["snapshot"]): Message {
+  #buildAppendResponse(snapshot: Ready["snapshot"]): Message {
     const { id, term, log } = this.raft;
     const isLogUnstable = log.unstable.length > 0;
-    return message(MessageType.storageAppendResp, APPEND_THREAD, id, term, {
+    return raftMessage(MessageType.storageAppendResp, APPEND_THREAD, id, term, {
       index: isLogUnstable ? log.lastIndex() : 0,
       logTerm: isLogUnstable ? log.lastTerm() : 0,
       snapshot,
     });
   }
 
-  #applyRequest(entries: readonly Entry[]): Message {
-    const fields = { entries, responses: [this.#applyDone(entries)] };
-    return message(MessageType.storageApply, this.raft.id, APPLY_THREAD, 0, fields);
+  #buildApplyRequest(entries: readonly Entry[]): Message {
+    const fields = { entries, responses: [this.#buildApplyResponse(entries)] };
+    return raftMessage(MessageType.storageApply, this.raft.id, APPLY_THREAD, 0, fields);
   }
 
-  #applyDone(entries: readonly Entry[]): Message {
-    return message(MessageType.storageApplyResp, APPLY_THREAD, this.raft.id, 0, { entries });
+  #buildApplyResponse(entries: readonly Entry[]): Message {
+    return raftMessage(MessageType.storageApplyResp, APPLY_THREAD, this.raft.id, 0, { entries });
   }
 }

@@ -19,7 +19,7 @@ export function readIndex(raft: Raft, request: Message): void {
   }
   // Until an entry of this term is committed, our commit index may lag behind what was acknowledged (step 1). This is
   // true even for a sole voter, because a crash can lose its commit index.
-  if (raft.hasCommittedInTerm()) start(raft, [request]);
+  if (raft.hasCommittedInTerm()) startReads(raft, [request]);
   else raft.readsBeforeCommit.push(request);
 }
 
@@ -28,7 +28,7 @@ export function releaseReads(raft: Raft): void {
   const requests = raft.readsBeforeCommit;
   if (requests.length === 0) return;
   raft.readsBeforeCommit = [];
-  start(raft, requests);
+  startReads(raft, requests);
 }
 
 /** Handles a heartbeat response, which may confirm reads. */
@@ -36,15 +36,15 @@ export function confirmReads(raft: Raft, m: Message): void {
   if (raft.config.readOnly !== "safe" || m.context.length === 0) return;
   raft.readOnly.acknowledge(m.from, m.context);
   for (const { request, index } of raft.readOnly.takeConfirmed(raft.tracker.config)) {
-    answer(raft, request, index);
+    respondToRead(raft, request, index);
   }
 }
 
 /** Starts confirming the reads, which all share one round of heartbeats. */
-function start(raft: Raft, requests: readonly Message[]): void {
+function startReads(raft: Raft, requests: readonly Message[]): void {
   const { committed } = raft.log;
   if (raft.config.readOnly === "leaseBased" || isOnlyVoter(raft)) {
-    for (const request of requests) answer(raft, request, committed);
+    for (const request of requests) respondToRead(raft, request, committed);
     return;
   }
   for (const request of requests) raft.readOnly.add(committed, request);
@@ -52,7 +52,7 @@ function start(raft: Raft, requests: readonly Message[]): void {
   broadcastHeartbeat(raft);
 }
 
-function answer(raft: Raft, request: Message, index: number): void {
+function respondToRead(raft: Raft, request: Message, index: number): void {
   if (request.from === NONE || request.from === raft.id) {
     const { data } = must(request.entries[0], () => "a read without its context");
     raft.readStates.push({ index, context: data });

@@ -30,8 +30,8 @@ export function sendAppend(raft: Raft, member: Progress, evenIfEmpty: boolean): 
     entries,
     commit: log.committed,
   });
-  member.sentEntries(entries.length, payloadSize(entries));
-  member.sentCommitIndex(log.committed);
+  member.recordSentEntries(entries.length, payloadSize(entries));
+  member.recordSentCommit(log.committed);
   return true;
 }
 

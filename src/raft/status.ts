@@ -26,7 +26,7 @@ export interface MemberProgress {
   readonly text: string;
 }
 
-export function statusOf(raft: Raft): Status {
+export function getRaftStatus(raft: Raft): Status {
   const members = raft.role === "leader" ? raft.tracker.members : [];
   return {
     id: raft.id,

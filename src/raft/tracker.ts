@@ -11,8 +11,8 @@ export interface VoteTally {
   readonly result: VoteResult;
 }
 
-const matchOf = (voter: Progress): number => voter.match;
-const recentActiveOf = (voter: Progress): boolean => voter.recentActive;
+const getMatch = (voter: Progress): number => voter.match;
+const isRecentlyActive = (voter: Progress): boolean => voter.recentActive;
 
 /**
  * Tracks the active configuration, each member's progress, and the votes of the current election. Member lists are
@@ -86,12 +86,12 @@ export class Tracker {
 
   /** The largest index that a quorum has acknowledged; Infinity while there are no voters. */
   committed(): number {
-    return jointCommitted(this.#incoming, this.#outgoing, matchOf);
+    return jointCommitted(this.#incoming, this.#outgoing, getMatch);
   }
 
   /** Whether a quorum has responded since `recentActive` was last cleared (thesis §6.2). */
   isQuorumActive(): boolean {
-    return jointVote(this.#incoming, this.#outgoing, recentActiveOf) === "won";
+    return jointVote(this.#incoming, this.#outgoing, isRecentlyActive) === "won";
   }
 
   /** Tallies the given votes. @param vote Returns undefined for a voter that has not responded. */

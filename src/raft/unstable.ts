@@ -5,7 +5,7 @@
  * them. Invariant: offset <= offsetInProgress <= offset + entries.length.
  */
 import { assert, must } from "#lib/assert.ts";
-import { countWithin, type Entry, NO_ENTRIES, type Snapshot } from "./message.ts";
+import { countEntriesWithin, type Entry, NO_ENTRIES, type Snapshot } from "./message.ts";
 import type { RaftLogger } from "./raft-logger.ts";
 
 export class Unstable {
@@ -138,6 +138,9 @@ export class Unstable {
       () => `unstable slice [${lo}, ${hi}) is outside [${this.offset}, ${end})`,
     );
     const from = lo - this.offset;
-    return this.#entries.slice(from, from + countWithin(this.#entries, from, hi - this.offset, maxBytes));
+    return this.#entries.slice(
+      from,
+      from + countEntriesWithin(this.#entries, from, hi - this.offset, maxBytes),
+    );
   }
 }

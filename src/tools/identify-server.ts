@@ -26,13 +26,13 @@ const USE_MEMBER = "use a member's client URL (--advertise-client-urls), usually
  * Identifies the server at a URL. Returns undefined for a member, and for a server that cannot be identified in time.
  */
 export async function identifyServer(url: string, probe: ServerProbe): Promise<OtherServer | undefined> {
-  const bodyOf = async (path: string): Promise<string | undefined> => {
+  const fetchBody = async (path: string): Promise<string | undefined> => {
     const response = await probe.get(url, path);
     return response && (response.status === 200 ? response.body : "");
   };
   const [status, version, proxy = "", members = ""] = await Promise.all([
     probe.call(url, Maintenance.Status, {}),
-    ...["/version", "/v2/config/local/proxy", "/members"].map(bodyOf),
+    ...["/version", "/v2/config/local/proxy", "/members"].map(fetchBody),
   ]);
   if (!(status instanceof RpcError)) return undefined;
   if (members.startsWith('[{"id":'))

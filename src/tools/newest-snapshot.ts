@@ -2,17 +2,17 @@
 import { readFileSync } from "node:fs";
 import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
-import { validMarks } from "#etcd/wal/wal.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { readValidMarks } from "#etcd/wal/wal.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import type { Snapshot } from "#raft/message.ts";
 
 /**
  * Returns the newest snapshot that the log has recorded. Like a starting member, it skips damaged files, but it does
  * not rename them.
  */
-export function newestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
-  const marks = validMarks(wal);
-  for (const path of filesEnding(".snap", snapshots).toSorted().toReversed()) {
+export function findNewestSnapshot({ snapshots, wal }: DataPaths): Snapshot | undefined {
+  const marks = readValidMarks(wal);
+  for (const path of listFilesWithSuffix(".snap", snapshots).toSorted().toReversed()) {
     try {
       const snapshot = decodeSnapFile(readFileSync(path));
       if (marks.some(({ index, term }) => index === snapshot.index && term === snapshot.term))

@@ -17,7 +17,7 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
 export class RemovedCommandError extends UsageError {}
 
 /** Checks that a command has not been removed. @throws RemovedCommandError that names the replacement. */
-export function refuseRemoved(command: string): void {
+export function checkCommandNotRemoved(command: string): void {
   const replacement = REPLACEMENTS.get(command);
   if (replacement === undefined) return;
   const condition = command.startsWith("ETCDCTL_API=2") ? " nodes that have --enable-v2" : "";

@@ -60,7 +60,7 @@ export type ProbeFailure = Exclude<ProbeResult, { type: "connected" }>;
  * Describes a failed connection, as a sentence without its period.
  * @param server An address, or a name with its URL.
  */
-export function describeFailure(failure: ProbeFailure, server: string): string {
+export function describeProbeFailure(failure: ProbeFailure, server: string): string {
   if (failure.type === "failed") return `the connection to ${server} failed: ${failure.reason}`;
   return {
     refused: `nothing is listening at ${server}: connection refused`,

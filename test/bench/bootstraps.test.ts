@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { bootstrap, bootstraps } from "#bench/load/bootstraps.ts";
+import { bootstrap, repeatBootstraps } from "#bench/load/bootstraps.ts";
 import type { NodeBindings } from "#discovery/http/context.ts";
 import { openHarness } from "#test/discovery/http/harness.ts";
 import { openServer } from "#test/discovery/http/socket.ts";
@@ -16,7 +16,9 @@ test("a simulated bootstrap sends 22 requests over four connections, and its fir
     return app.fetch(request, env);
   };
   const { url } = await openServer({}, { app: { fetch } });
-  expect(await bootstraps({ urls: [url], concurrency: 1, seconds: 0 })).toMatchObject({ bootstraps: 1 });
+  expect(await repeatBootstraps({ urls: [url], concurrency: 1, seconds: 0 })).toMatchObject({
+    bootstraps: 1,
+  });
   const counts = [...Map.groupBy(requests, (it) => it)].map(([request, { length }]) => [request, length]);
   expect(Object.fromEntries(counts)).toEqual({
     "GET /new": 1,
@@ -40,7 +42,7 @@ test.each([
     return new Response((await response.text()).replace("infra2", "stranger"));
   };
   const { url } = await openServer({}, { app: { fetch } });
-  await expect(bootstraps({ urls: [url], concurrency: 1, seconds: 0 })).rejects.toThrow(problem);
+  await expect(repeatBootstraps({ urls: [url], concurrency: 1, seconds: 0 })).rejects.toThrow(problem);
 });
 
 test("a bootstrap fails if the service never responds", async () => {

@@ -1,33 +1,33 @@
 import { expect, test } from "vitest";
-import { chartOf } from "#bench/chart.ts";
+import { drawChart } from "#bench/chart.ts";
 import { drawOverview } from "#bench/overview.ts";
 import type { Better, Comparison } from "#bench/report.ts";
-import { sampleOf } from "#bench/rounds.ts";
+import { summarizeRounds } from "#bench/rounds.ts";
 
 function comparison(title: string, better: Better, ours: number, peer: number): Comparison {
-  const line = (server: string, value: number) => ({ server, sample: sampleOf([{ value }]) });
+  const line = (server: string, value: number) => ({ server, sample: summarizeRounds([{ value }]) });
   return { title, unit: "ms", better, lines: [line("quorate", ours), line("etcd", peer)] };
 }
 
-const barsIn = (svg: string): string[] =>
+const findBars = (svg: string): string[] =>
   Array.from(
     svg.matchAll(/<rect class="(ahead|behind)".* width="(\d+)"/g),
     ([, side, width]) => `${side} ${width}`,
   );
 
 test("a chart draws a loss as long as an equal win, and keeps an extreme ratio inside the axis", () => {
-  const svg = chartOf("Puts", "today", [
+  const svg = drawChart("Puts", "today", [
     comparison("won", "more", 2, 1),
     comparison("lost", "less", 2, 1),
     comparison("extreme", "more", 1000, 1),
   ]);
-  expect(barsIn(svg)).toEqual(["ahead 32", "behind 32", "ahead 96"]);
+  expect(findBars(svg)).toEqual(["ahead 32", "behind 32", "ahead 96"]);
   expect(svg).toContain(">0.50x<");
   expect(svg).toContain(">1000x<");
 });
 
 test("a chart escapes its titles, and has no invalid number if both figures are zero", () => {
-  const svg = chartOf("a < b", "", [comparison("R&D", "less", 0, 0)]);
+  const svg = drawChart("a < b", "", [comparison("R&D", "less", 0, 0)]);
   expect(svg).toContain("a &lt; b");
   expect(svg).toContain("R&amp;D");
   expect(svg).not.toContain("NaN");

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { formatComparison, formatNumber, formatTable, ratioOf } from "#bench/report.ts";
-import { alternate, medianOf, quantileOf, sampleOf } from "#bench/rounds.ts";
+import { computeRatio, formatComparison, formatNumber, formatTable } from "#bench/report.ts";
+import { alternate, computeMedian, computeQuantile, summarizeRounds } from "#bench/rounds.ts";
 
 describe("benchmark rounds", () => {
   test("alternate between the contenders, so that noise affects them equally", async () => {
@@ -17,17 +17,17 @@ describe("benchmark rounds", () => {
   });
 
   test("are summarized by their median, minimum and maximum", () => {
-    const sample = sampleOf([{ value: 9, cpuMicros: 3 }, { value: 1, cpuMicros: 5 }, { value: 4 }]);
+    const sample = summarizeRounds([{ value: 9, cpuMicros: 3 }, { value: 1, cpuMicros: 5 }, { value: 4 }]);
     expect(sample).toEqual({ median: 4, low: 1, high: 9, cpuMicros: 4 });
-    expect(medianOf([1, 2, 3, 10])).toBe(2.5);
-    expect(quantileOf([5, 1, 4, 2, 3], 0.99)).toBe(5);
+    expect(computeMedian([1, 2, 3, 10])).toBe(2.5);
+    expect(computeQuantile([5, 1, 4, 2, 3], 0.99)).toBe(5);
   });
 });
 
 describe("the benchmark report", () => {
   test("gives a ratio above one when quorate is better, whether more or less is better", () => {
-    expect(ratioOf(200, 100, "more")).toBe(2);
-    expect(ratioOf(100, 200, "less")).toBe(2);
+    expect(computeRatio(200, 100, "more")).toBe(2);
+    expect(computeRatio(100, 200, "less")).toBe(2);
   });
 
   test("formats numbers with separators, and with more decimals the smaller they are", () => {
@@ -48,7 +48,7 @@ describe("the benchmark report", () => {
   });
 
   test("has p50 and p99 columns when latencies were measured", () => {
-    const sample = sampleOf([{ value: 1000, p50Ms: 0.5, p99Ms: 12 }]);
+    const sample = summarizeRounds([{ value: 1000, p50Ms: 0.5, p99Ms: 12 }]);
     const text = formatComparison({
       title: "put",
       unit: "/s",
@@ -59,7 +59,7 @@ describe("the benchmark report", () => {
   });
 
   test("shows each peer, the ratio to it, and whether the aim was reached", () => {
-    const sample = (value: number) => sampleOf([{ value, cpuMicros: 1e6 / value }]);
+    const sample = (value: number) => summarizeRounds([{ value, cpuMicros: 1e6 / value }]);
     const text = formatComparison({
       title: "/new",
       unit: "tokens/s",

@@ -2,12 +2,12 @@
  * A test cannot tell whether two flags mean the same, but it can require a stated reason for each name that is reused.
  */
 import { expect, test } from "vitest";
-import { COMMANDS } from "#cli/run.ts";
-import { flagsOf, variablesOf } from "#lib/flags/flags.ts";
+import { CLI_COMMANDS } from "#cli/run.ts";
+import { listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import { allManuals } from "./support/all-manuals.ts";
+import { loadAllManuals } from "./support/all-manuals.ts";
 
 /** The variables that several commands describe in different words, and the one thing that each means. */
 const MEANINGS = {
@@ -21,10 +21,12 @@ const MEANINGS = {
   QUORATE_SIZE: "the number of members",
 };
 
-const flags = [...(await allManuals()).values()].flatMap((manual) => Object.entries(flagsOf(manual.flags)));
+const flags = [...(await loadAllManuals()).values()].flatMap((manual) =>
+  Object.entries(mergeFlagGroups(manual.flags)),
+);
 
 test("a variable means the same in every command that reads it", () => {
-  const readers = Map.groupBy(flags, ([name, flag]) => variablesOf(name, flag)[0] ?? "");
+  const readers = Map.groupBy(flags, ([name, flag]) => listFlagVariables(name, flag)[0] ?? "");
   const unexplained = [...readers]
     .filter(([variable]) => variable.startsWith("QUORATE_") && !(variable in MEANINGS))
     .filter(([, all]) => new Set(all.map(([, { help }]) => help)).size > 1);
@@ -35,7 +37,7 @@ test("a variable means the same in every command that reads it", () => {
 });
 
 test("a flag of quorate's own takes the same kind of value in every command", () => {
-  const own = flags.filter(([name, flag]) => variablesOf(name, flag)[0]?.startsWith("QUORATE_"));
+  const own = flags.filter(([name, flag]) => listFlagVariables(name, flag)[0]?.startsWith("QUORATE_"));
   const mixed = [...Map.groupBy(own, ([name]) => name)].filter(
     ([, all]) => new Set(all.map(([, { type }]) => type)).size > 1,
   );
@@ -50,15 +52,15 @@ test("a former name is no flag's current name, except for the TLS files that doc
 });
 
 test("every command with --cacert takes the service's CA as --discovery-cacert, which errors advise", async () => {
-  const lacking = [...(await allManuals())].filter(([, manual]) => {
-    const names = Object.entries(flagsOf(manual.flags)).flatMap(([name, { alias }]) => [name, alias]);
+  const lacking = [...(await loadAllManuals())].filter(([, manual]) => {
+    const names = Object.entries(mergeFlagGroups(manual.flags)).flatMap(([name, { alias }]) => [name, alias]);
     return names.includes("cacert") && !names.includes("discovery-cacert");
   });
   expect(lacking.map(([name]) => name)).toEqual([]);
 });
 
 test("the former names of --discovery and --peer-urls still work", async () => {
-  const discover = flagsOf((await COMMANDS["discover"]?.load())?.flags ?? {});
+  const discover = mergeFlagGroups((await CLI_COMMANDS["discover"]?.load())?.flags ?? {});
   const environment = { QUORATE_TOKEN_URL: "u", QUORATE_TIMEOUT: "1s" };
   expect(parseFlags({ discover }, ["--peer-url=p"], environment).values).toMatchObject({
     discovery: "u",

@@ -1,24 +1,24 @@
 import { expect, test } from "vitest";
-import { COMMANDS } from "#cli/run.ts";
+import { CLI_COMMANDS } from "#cli/run.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { must } from "#lib/assert.ts";
-import { flagsOf } from "#lib/flags/flags.ts";
+import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { findCommand } from "#tools/ctl/command-line/find-command.ts";
-import { ROOT } from "#tools/ctl/commands.ts";
+import { CTL_ROOT } from "#tools/ctl/commands.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { splitWords } from "#tools/ctl/split-words.ts";
-import { allManuals } from "./support/all-manuals.ts";
+import { loadAllManuals } from "./support/all-manuals.ts";
 import { runHere } from "./support/run-here.ts";
 
-const manuals = await allManuals();
+const manuals = await loadAllManuals();
 
 /** Runs a command in this process, and returns its stdout and stderr. */
-async function printed(line: string): Promise<string> {
+async function captureOutput(line: string): Promise<string> {
   const { stdout, stderr } = await runHere(line.split(" "));
   return stdout + stderr;
 }
@@ -27,13 +27,13 @@ async function printed(line: string): Promise<string> {
 function parse(words: readonly string[]): string {
   const [first = "", second = ""] = words;
   const isNested = manuals.has(`quorate ${first} ${second}`);
-  const ctl = first === "ctl" ? findCommand(ROOT, GLOBAL_FLAGS, words.slice(1)) : undefined;
+  const ctl = first === "ctl" ? findCommand(CTL_ROOT, GLOBAL_FLAGS, words.slice(1)) : undefined;
   const name = ["quorate", first, ...(ctl?.words ?? (isNested ? [second] : []))].join(" ");
   const { flags, subcommands } = must(manuals.get(name), () => `${name} is no command`);
   expect(subcommands).toBeUndefined();
   const rest = words.slice(isNested ? 2 : 1);
   const readNode = (argv: readonly string[]): unknown => readNodeConfig(argv, {}, createLogger("fatal"));
-  if (ctl !== undefined) readFlags(flagsOf(flags), ctl.rest);
+  if (ctl !== undefined) readFlags(mergeFlagGroups(flags), ctl.rest);
   else if (first === "node") readNode(rest);
   else if (first === "serve") readServeOptions(rest, {});
   else {
@@ -42,7 +42,9 @@ function parse(words: readonly string[]): string {
   }
   // The parsers also accept former names, which no example may show.
   const own = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
-  expect(own.filter((word) => word.startsWith("--") && !(word.slice(2) in flagsOf(flags)))).toEqual([]);
+  expect(own.filter((word) => word.startsWith("--") && !(word.slice(2) in mergeFlagGroups(flags)))).toEqual(
+    [],
+  );
   return name;
 }
 
@@ -55,35 +57,35 @@ test.each([...manuals])("%s has examples of itself, which its real flags accept"
 
 test.each([
   "--help",
-  ...Object.keys(COMMANDS)
+  ...Object.keys(CLI_COMMANDS)
     .filter((name) => name !== "ctl")
     .map((name) => `help ${name}`),
 ])("quorate %s prints examples", async (line) => {
-  expect(await printed(line)).toMatch(/\n\nExamples:\n {2}\S/);
+  expect(await captureOutput(line)).toMatch(/\n\nExamples:\n {2}\S/);
 });
 
 test("the list of commands describes each one in the words of its own help", () => {
-  const titleOf = (name: string): string | undefined => manuals.get(`quorate ${name}`)?.help.split("\n")[0];
-  const names = Object.keys(COMMANDS);
-  expect(names.map(titleOf)).toEqual(names.map((name) => `quorate ${name}: ${COMMANDS[name]?.summary}`));
+  const getTitle = (name: string): string | undefined => manuals.get(`quorate ${name}`)?.help.split("\n")[0];
+  const names = Object.keys(CLI_COMMANDS);
+  expect(names.map(getTitle)).toEqual(names.map((name) => `quorate ${name}: ${CLI_COMMANDS[name]?.summary}`));
 });
 
 test("the list of commands begins with where to start", async () => {
-  expect(await printed("--help")).toMatch(/\n\nStart here:\n {2}up .*\n {2}serve .*\n {2}new .*\n\n/);
+  expect(await captureOutput("--help")).toMatch(/\n\nStart here:\n {2}up .*\n {2}serve .*\n {2}new .*\n\n/);
 });
 
 test("node --help has only the flags that start a member, and --help=all has every flag", async () => {
-  const short = await printed("node --help");
+  const short = await captureOutput("node --help");
   expect(short.split("\n").length).toBeLessThan(45);
   expect(short).toContain("\n  --discovery URL\n");
-  const all = await printed("node --help=all");
+  const all = await captureOutput("node --help=all");
   const missing = Object.keys(NODE_FLAGS).filter((name) => !all.includes(`\n  --${name}`));
   expect(missing).toEqual([]);
   expect(all.split("\nAccepted without effect:\n")[0]).not.toContain(". No effect");
 });
 
 test("token create is another name of new", async () => {
-  expect(await printed("token create --help")).toBe(await printed("new --help"));
+  expect(await captureOutput("token create --help")).toBe(await captureOutput("new --help"));
 });
 
 test.each([
@@ -92,5 +94,5 @@ test.each([
   ["snapshot save x", "quorate ctl snapshot"],
   ["token lsit", "did you mean list?"],
 ])("quorate %s points to %s", async (line, pointer) => {
-  expect(await printed(line)).toContain(pointer);
+  expect(await captureOutput(line)).toContain(pointer);
 });

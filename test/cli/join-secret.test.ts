@@ -3,13 +3,13 @@
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";
 import { afterEach, expect, test, vi } from "vitest";
-import { COMMANDS, runCli } from "#cli/run.ts";
+import { CLI_COMMANDS, runCli } from "#cli/run.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { hideArguments, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { damageJoinUrl, revealsSecret } from "../support/damage-join-url.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const key = new TokenKey();
 const url = `http://127.0.0.1:1/${key.token}`;
@@ -22,7 +22,7 @@ afterEach(() => {
 });
 
 /** Runs a command that must not print the secret. */
-async function failure(...argv: string[]): Promise<string> {
+async function runFailing(...argv: string[]): Promise<string> {
   let text = "";
   for (const stream of [process.stdout, process.stderr])
     vi.spyOn(stream, "write").mockImplementation((chunk) => (text += Buffer.from(chunk).toString()) !== "");
@@ -31,20 +31,20 @@ async function failure(...argv: string[]): Promise<string> {
   return text;
 }
 
-test.for(Object.keys(COMMANDS))("quorate %s does not quote a secret in a usage error", async (name) => {
-  expect(await failure(name, `--x${joinUrl}`)).not.toBe("");
+test.for(Object.keys(CLI_COMMANDS))("quorate %s does not quote a secret in a usage error", async (name) => {
+  expect(await runFailing(name, `--x${joinUrl}`)).not.toBe("");
   // Doctor takes any number of join URLs.
-  if (name !== "doctor") await failure(name, joinUrl, joinUrl, secret);
+  if (name !== "doctor") await runFailing(name, joinUrl, joinUrl, secret);
 });
 
 test.for(damageJoinUrl(joinUrl))(
   "commands say of a damaged join URL that %s (%#)",
   async ([damage, text]) => {
-    const folder = temporaryFolder();
+    const folder = createTemporaryFolder();
     const message = `the join URL is damaged: ${damage}`;
-    expect(await failure("join", `--discovery=${text}`, "--", "true", `--data-dir=${folder}/data`)).toContain(
-      message,
-    );
+    expect(
+      await runFailing("join", `--discovery=${text}`, "--", "true", `--data-dir=${folder}/data`),
+    ).toContain(message);
     expect(readdirSync(folder)).toEqual([]);
     vi.stubEnv("QUORATE_JOIN_URL", text);
     for (const line of [
@@ -55,8 +55,8 @@ test.for(damageJoinUrl(joinUrl))(
       "token delete --yes",
       "ctl get a",
     ])
-      expect(await failure(...line.split(" "))).toContain(message);
-    await failure("status", text);
+      expect(await runFailing(...line.split(" "))).toContain(message);
+    await runFailing("status", text);
   },
 );
 
@@ -68,19 +68,19 @@ test.for([
   "ctl get a --endpoints",
   "node --discovery-srv",
 ])("quorate %s rejects a join URL as its value", async (line) => {
-  expect(await failure(...line.split(" "), joinUrl)).toContain("must not be set to a join URL");
+  expect(await runFailing(...line.split(" "), joinUrl)).toContain("must not be set to a join URL");
 });
 
 test("an empty --discovery does not fall back to the cluster of the environment", async () => {
   vi.stubEnv("QUORATE_JOIN_URL", joinUrl);
-  expect(await failure("restore", "--discovery", "", "--time=latest", "--yes")).toContain("it is empty");
+  expect(await runFailing("restore", "--discovery", "", "--time=latest", "--yes")).toContain("it is empty");
 });
 
 test("token delete only names a token that it has found in the environment", async () => {
   vi.stubEnv("QUORATE_JOIN_URL", joinUrl);
   vi.stubEnv("QUORATE_YES", "true");
-  expect(await failure("token", "delete")).toContain(`this would delete the token ${url}`);
-  expect(await failure("token", "delete", "", "--yes")).toContain("missing");
+  expect(await runFailing("token", "delete")).toContain(`this would delete the token ${url}`);
+  expect(await runFailing("token", "delete", "", "--yes")).toContain("missing");
 });
 
 test.for([
@@ -92,17 +92,17 @@ test.for([
   [["--discovery", "http://127.0.0.1:1/open", "--rejoin"], /--rejoin needs a join URL/],
   [["--replace-after", joinUrl], /must not be set to a join URL/],
 ] as const)("join rejects a damaged join URL before it writes anything (%#)", async ([flags, message]) => {
-  const folder = temporaryFolder();
-  expect(await failure("join", ...flags, "--", "true", `--data-dir=${folder}/data`)).toMatch(message);
+  const folder = createTemporaryFolder();
+  expect(await runFailing("join", ...flags, "--", "true", `--data-dir=${folder}/data`)).toMatch(message);
   expect(readdirSync(folder)).toEqual([]);
 });
 
 test("a join URL that is given to another of etcd's flags goes neither to etcd nor to a server", async () => {
-  expect(await failure("join", "--discovery", joinUrl, "--", "true", joinUrl)).toContain("etcd would log");
+  expect(await runFailing("join", "--discovery", joinUrl, "--", "true", joinUrl)).toContain("etcd would log");
   vi.stubEnv("ETCD_NAME", secret);
-  expect(await failure("join", "--discovery", joinUrl, "--", "true")).toContain("which is in --name");
+  expect(await runFailing("join", "--discovery", joinUrl, "--", "true")).toContain("which is in --name");
   const v3 = [`--discovery-token=${joinUrl}`, "--discovery-endpoints=http://127.0.0.1:1"];
-  expect(await failure("node", ...v3)).toContain("must not be set to a join URL");
+  expect(await runFailing("node", ...v3)).toContain("must not be set to a join URL");
 });
 
 test("a log keeps a join URL's host, and hides its secret", () => {
@@ -113,15 +113,15 @@ test("hashes, keys and Docker's paths are not taken for secrets", async () => {
   const hash = "ab".repeat(32);
   const line = `key "/blobs/${hash}/${hash}", key "user#0123456789abcdef"`;
   expect(hideUrlSecrets(line)).toBe(line);
-  expect(await failure("doctor", `/volumes/${hash}/_data`)).toContain(hash);
-  const folder = temporaryFolder();
+  expect(await runFailing("doctor", `/volumes/${hash}/_data`)).toContain(hash);
+  const folder = createTemporaryFolder();
   writeFileSync(`${folder}/db`, Buffer.alloc(4096 + 32, 0xab));
   const restore = ["snapshot", "restore", `${folder}/db`, `--data-dir=${folder}/data`];
-  expect(await failure("ctl", ...restore)).toContain(`expected sha256 ${hash}`);
+  expect(await runFailing("ctl", ...restore)).toContain(`expected sha256 ${hash}`);
 });
 
 test("a --secret-file that is a pipe is read only once", () => {
-  const pipe = `${temporaryFolder()}/pipe`;
+  const pipe = `${createTemporaryFolder()}/pipe`;
   execFileSync("mkfifo", [pipe]);
   const read = (text: string): string | undefined => {
     const writer = spawn("sh", ["-c", 'echo "$0" > "$1"', text, pipe]);

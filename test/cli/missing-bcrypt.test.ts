@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../support/ports.ts";
+import { getFreePort } from "../support/ports.ts";
 import { QUORATE, ROOT, run } from "./support/command.ts";
 
 const NO_BCRYPT = "this member cannot hash or check passwords, because @node-rs/bcrypt did not load";
@@ -19,8 +19,8 @@ const HIDE_ADDON = `
 test("a node without the bcrypt addon serves keys, and explains why it rejects a password", async () => {
   const cwd = mkdtempSync(join(tmpdir(), "quorate-addon-"));
   writeFileSync(join(cwd, "hide.cjs"), HIDE_ADDON);
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await getFreePort()}`;
+  const peerUrl = `http://127.0.0.1:${await getFreePort()}`;
   const flags = [
     `--listen-client-urls=${url}`,
     `--advertise-client-urls=${url}`,

@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { reportCluster } from "#agent/token/report-cluster.ts";
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
-import { tokenService } from "#client/http/token-service.ts";
+import { createTokenService } from "#client/http/token-service.ts";
 import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
@@ -22,14 +22,14 @@ import { NO_TLS } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { HAS_OPENSSL, makeAuthority } from "../support/certificates.ts";
 import { damageJoinUrl, revealsSecret } from "../support/damage-join-url.ts";
-import { freePort } from "../support/ports.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
+import { getFreePort } from "../support/ports.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const KEY = "0123456789abcdef0123456789abcdef";
 const member = (n: number) => ({ name: `m${n}`, peerUrls: [`http://10.0.0.${n}:2380`] });
 
 async function serve(flags: Readonly<Record<string, string>> = {}): Promise<string> {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   writeFileSync(join(folder, "keys"), `admin ${KEY}\n`);
   const all = {
     "listen-http": "http://127.0.0.1:0",
@@ -77,7 +77,7 @@ test.for([
   { name: "a", peerUrls: [] },
   { name: "a", peerUrls: ["10.0.0.1"] },
 ])("registering %j fails before any request", async (invalid) => {
-  const server = `http://127.0.0.1:${await freePort()}`;
+  const server = `http://127.0.0.1:${await getFreePort()}`;
   await expect(new DiscoveryClient(server).register(`${server}/t`, invalid)).rejects.toMatchObject({
     code: "usage",
   });
@@ -119,7 +119,7 @@ test("an admin key lists, extends and deletes tokens, and every method then says
 });
 
 test("a signed token needs the creation key, and its join URL alone resizes and deletes it", async () => {
-  const keys = join(temporaryFolder(), "new.keys");
+  const keys = join(createTemporaryFolder(), "new.keys");
   writeFileSync(keys, `team ${KEY}\n`);
   const server = await serve({ "new-key": keys });
   const client = new DiscoveryClient(server);
@@ -137,7 +137,7 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
   });
   const { url: bare, key } = readJoinUrl(url);
   const token = new SignedToken(
-    tokenService(bare, NO_TLS),
+    createTokenService(bare, NO_TLS),
     must(key, () => "not signed"),
   );
   const { time = 0, foundUntil } = (await token.read()).descriptor ?? {};
@@ -146,7 +146,7 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
   await expect(client.resize(url, 3)).rejects.toMatchObject({ code: "incomplete" });
   const members = [1, 2].map((n) => ({ ...member(n), id: `a${n}`, clientUrls: [], isLearner: false }));
   const readCluster = () => Promise.resolve({ clusterId: "c1", members, isLeader: true });
-  await reportCluster({ token, readCluster, memory: reportMemory(token.key.token), date: Date.now });
+  await reportCluster({ token, readCluster, memory: openReportMemory(token.key.token), date: Date.now });
   await expect(client.resize(bare, 3)).rejects.toMatchObject({ code: "bad_secret" });
   await expect(client.resize(url, 1)).rejects.toThrow("quorate token resize");
   expect(await client.resize(url, 5)).toEqual({ size: 5, missing: 3 });
@@ -155,7 +155,7 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
 
   await expect(client.delete(bare)).rejects.toMatchObject({ code: "refused_by_service" });
   await client.delete(url);
-  await expect(token.read()).rejects.toMatchObject({ code: "token_retired" });
+  await expect(token.read()).rejects.toMatchObject({ code: "token_deleted" });
 });
 
 test("no method sends or quotes the secret of a join URL, even of a damaged one", async () => {
@@ -232,7 +232,7 @@ test("a signed token is not created while the clocks disagree", async () => {
 });
 
 test("an unreachable service fails a request, but only a signal ends a wait", async () => {
-  const server = `http://127.0.0.1:${await freePort()}`;
+  const server = `http://127.0.0.1:${await getFreePort()}`;
   const client = new DiscoveryClient(server);
   const failure: unknown = await client.create({ size: 1 }).catch((error: unknown) => error);
   expect(failure).toBeInstanceOf(EnvironmentError);

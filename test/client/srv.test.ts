@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { type SrvRequest, srvCluster } from "#client/srv.ts";
+import { resolveSrvCluster, type SrvRequest } from "#client/srv.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { recordingLogger, zone } from "../node/bootstrap/support.ts";
+import { createRecordingLogger, fakeResolver } from "../node/bootstrap/support.ts";
 
 const HTTP = "_etcd-server._tcp.d.test";
 const HTTPS = "_etcd-server-ssl._tcp.d.test";
@@ -14,10 +14,10 @@ const HOSTS = {
 };
 
 async function find(services: Record<string, string[]>, request: Partial<SrvRequest> = {}) {
-  const names = zone(services, HOSTS);
-  const { logger, lines } = recordingLogger();
+  const names = fakeResolver(services, HOSTS);
+  const { logger, lines } = createRecordingLogger();
   const addresses = new RetryingResolver(names, logger, new AbortController().signal, 0);
-  const cluster = await srvCluster(
+  const cluster = await resolveSrvCluster(
     {
       domain: "d.test",
       suffix: "",

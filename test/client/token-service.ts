@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { onTestFinished } from "vitest";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 
 interface Entry {
   readonly id: string;
@@ -86,7 +86,7 @@ export async function startTokenService(size: number): Promise<TokenService> {
     tokenUrl,
     register(name, peerUrls = [`http://${name}:2380`]) {
       const value = peerUrls.map((each) => `${name}=${each}`).join(",");
-      add(formatId(memberId(peerUrls, tokenUrl)), value);
+      add(formatId(computeMemberId(peerUrls, tokenUrl)), value);
     },
     names: () => entries.map(({ value }) => value.split("=")[0] ?? ""),
     close,

@@ -22,7 +22,7 @@ const IMPORT = /^(?:import|export) (?!type\b)(?:[^";]*\bfrom )?"([^"]+)"|(?<!typ
 const REQUIRE = /(?:\brequire|createRequire\([\w.]+\))(?:\.resolve)?\("([^"]+)"/g;
 
 /** Returns the sorted names of the packages that `src` loads with code that matches one of the patterns. */
-function librariesLoadedBy(...patterns: readonly RegExp[]): string[] {
+function findLoadedLibraries(...patterns: readonly RegExp[]): string[] {
   const specifiers = tracked
     .filter((file) => /^src\/.*\.ts$/.test(file))
     .map(read)
@@ -33,11 +33,11 @@ function librariesLoadedBy(...patterns: readonly RegExp[]): string[] {
 }
 
 test("`dependencies` lists exactly the libraries that src loads", () => {
-  expect(Object.keys(dependencies).toSorted()).toEqual(librariesLoadedBy(IMPORT, REQUIRE));
+  expect(Object.keys(dependencies).toSorted()).toEqual(findLoadedLibraries(IMPORT, REQUIRE));
 });
 
 test("the release packages include each library that src loads with require", () => {
-  expect(librariesLoadedBy(REQUIRE).filter((name) => !UNBUNDLED.includes(name))).toEqual([]);
+  expect(findLoadedLibraries(REQUIRE).filter((name) => !UNBUNDLED.includes(name))).toEqual([]);
   expect(UNBUNDLED.filter((name) => !Object.hasOwn(dependencies, name))).toEqual([]);
 });
 

@@ -6,7 +6,7 @@ import { ROOT, read, tracked } from "./support/files.ts";
 const documents = tracked.filter((file) => file.endsWith(".md"));
 
 /** Returns the heading anchors that GitHub generates: lower case, with dashes for spaces and no punctuation. */
-function anchorsOf(markdown: string): string[] {
+function listAnchors(markdown: string): string[] {
   return [...markdown.replaceAll(/^```[\s\S]*?^```/gm, "").matchAll(/^#+ +(.+)$/gm)].map(([, title = ""]) =>
     title
       .toLowerCase()
@@ -16,20 +16,20 @@ function anchorsOf(markdown: string): string[] {
 }
 
 /** Returns the targets of all `[text](target)` links outside code. */
-function linksOf(markdown: string): string[] {
+function listLinks(markdown: string): string[] {
   const prose = markdown.replaceAll(/^```[\s\S]*?^```/gm, "").replaceAll(/`[^`\n]*`/g, "");
   return [...prose.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target);
 }
 
 test("links between our documents lead somewhere", () => {
   const broken = documents.flatMap((file) =>
-    linksOf(read(file))
+    listLinks(read(file))
       .filter((target) => !/^[a-z]+:/.test(target))
       .filter((target) => {
         const [path = "", anchor] = target.split("#");
         const to = path === "" ? file : join(dirname(file), path);
         if (!existsSync(join(ROOT, to))) return true;
-        return anchor !== undefined && !anchorsOf(read(to)).includes(anchor);
+        return anchor !== undefined && !listAnchors(read(to)).includes(anchor);
       })
       .map((target) => `${file}: ${target}`),
   );

@@ -1,6 +1,6 @@
 /** Checks the messages that the reference lists, and the pages that doctor recommends. */
 import { expect, test } from "vitest";
-import { typedIn } from "../support/lab/typed.ts";
+import { extractCommands } from "../support/lab/typed.ts";
 import { read, tracked } from "./support/files.ts";
 
 const PAGES = ["docs/reference/errors.md", "docs/reference/join-errors.md"];
@@ -12,7 +12,7 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   // Doctor and comments only quote messages.
   const lines = [
     ...sources.filter((file) => !isDoctor(file)).map(read),
-    ...typedIn(read("test/system/documents/error-messages.md")).map(({ expected }) => expected),
+    ...extractCommands(read("test/system/documents/error-messages.md")).map(({ expected }) => expected),
     // This test reproduces etcd's TLS alerts.
     read("test/interop/node/node-tls.test.ts"),
   ]

@@ -14,7 +14,7 @@ import type { Flood } from "../system/attacks/floods/flood.ts";
 import { FLOODS } from "../system/attacks/floods/floods.ts";
 import { read, tracked } from "./support/files.ts";
 
-const routesOf = (target: Flood["target"], isPeer = false): string[] =>
+const listFloodedRoutes = (target: Flood["target"], isPeer = false): string[] =>
   Object.values(FLOODS)
     .filter((flood) => flood.target === target && (flood.port === "peerPort") === isPeer)
     .map(({ route }) => route);
@@ -23,7 +23,7 @@ const routesOf = (target: Flood["target"], isPeer = false): string[] =>
  * Returns the routes of `table` that no flood covers.
  * @param table Pairs of method and path, as hono's routers take them.
  */
-function unflooded(
+function findRoutesWithoutFlood(
   table: readonly (readonly [string, string, ...unknown[]])[],
   routes: readonly string[],
 ): string[] {
@@ -37,7 +37,7 @@ function unflooded(
 }
 
 /** Returns the first group of each match in a folder's code. */
-function namesIn(folder: string, pattern: RegExp): string[] {
+function findMatches(folder: string, pattern: RegExp): string[] {
   const files = tracked.filter((file) => file.startsWith(folder) && file.endsWith(".ts"));
   const names = files.flatMap((file) => [...read(file).matchAll(pattern)].map(([, name = ""]) => name));
   expect(names).not.toEqual([]);
@@ -46,29 +46,31 @@ function namesIn(folder: string, pattern: RegExp): string[] {
 
 test("every HTTP route and gRPC method of the service has a flood in service-floods.ts", async () => {
   const { app, grpcMethods } = await openHarness();
-  const routes = routesOf("filled-service");
+  const routes = listFloodedRoutes("filled-service");
   const table = app.routes.map(({ method, path }) => [method, path] as const);
-  expect(unflooded(table, routes)).toEqual([]);
+  expect(findRoutesWithoutFlood(table, routes)).toEqual([]);
   expect([...grpcMethods.keys()].filter((path) => !routes.includes(path))).toEqual([]);
 });
 
 test("every query parameter that selects a handler of the service has a flood in service-floods.ts", () => {
-  const queries = routesOf("filled-service").map((route) => new URLSearchParams(route.split("?")[1]));
-  const names = namesIn("src/discovery/http/", /(?:parameters|queryOf\(c\))\.has\("(\w+)"\)/g);
+  const queries = listFloodedRoutes("filled-service").map(
+    (route) => new URLSearchParams(route.split("?")[1]),
+  );
+  const names = findMatches("src/discovery/http/", /(?:parameters|getQueryParameters\(c\))\.has\("(\w+)"\)/g);
   expect(names.filter((name) => !queries.some((query) => query.has(name)))).toEqual([]);
 });
 
 test("every route of a node's HTTP API and pages has a flood in node-floods.ts", async () => {
   const api = vi.spyOn(RegExpRouter.prototype, "add");
   await serveApi({ enableV2: true });
-  expect(unflooded(api.mock.calls, routesOf("filled-node"))).toEqual([]);
+  expect(findRoutesWithoutFlood(api.mock.calls, listFloodedRoutes("filled-node"))).toEqual([]);
   const pages = vi.spyOn(SmartRouter.prototype, "add");
   new Ui({} as UiOptions, {} as V2Access, new History()).close();
-  expect(unflooded(pages.mock.calls, routesOf("filled-node"))).toEqual([]);
+  expect(findRoutesWithoutFlood(pages.mock.calls, listFloodedRoutes("filled-node"))).toEqual([]);
 });
 
 test("every path of a node's peer port has a flood in node-floods.ts", () => {
-  const paths = routesOf("filled-node", true).map((route) => route.slice(route.indexOf("/")));
-  const named = namesIn("src/node/peer/", /"(\/[a-z][\w/-]*)"/g);
+  const paths = listFloodedRoutes("filled-node", true).map((route) => route.slice(route.indexOf("/")));
+  const named = findMatches("src/node/peer/", /"(\/[a-z][\w/-]*)"/g);
   expect(named.filter((name) => !paths.some((path) => path.startsWith(name)))).toEqual([]);
 });

@@ -2,8 +2,8 @@
 import { globSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
-import { linesMatching, tracked } from "./support/files.ts";
-import { importsOf } from "./support/imports-of.ts";
+import { findMatchingLines, tracked } from "./support/files.ts";
+import { listImports } from "./support/list-imports.ts";
 
 const FOLDER_FILES_MAX = 30;
 
@@ -70,35 +70,35 @@ const ONLY: Readonly<Record<string, RegExp>> = {
 };
 
 /** The module of `folder` that contains a file. */
-function moduleIn(folder: string, file: string): string {
+function getModule(folder: string, file: string): string {
   const [first = "", ...rest] = relative(folder, file).split("/");
   return rest.length === 0 ? "." : first;
 }
 
 /** The deepest folder that contains both files. */
-function commonOf(a: string, b: string): string {
+function findCommonFolder(a: string, b: string): string {
   let folder = dirname(a);
   while (relative(folder, b).startsWith("..")) folder = dirname(folder);
   return folder;
 }
 
-function violations(file: string, source: string): string[] {
-  return importsOf(join("src", file), source)
+function findViolations(file: string, source: string): string[] {
+  return listImports(join("src", file), source)
     .map((target) => relative("src", target))
     .filter((target) => {
       // etcd and the node differ only in agent/member.
       if (/^agent\/(?!member\/)/.test(file) && target.startsWith("node/")) return true;
-      if (ONLY[moduleIn(".", file)]?.test(target) === false) return true;
-      const folder = commonOf(file, target);
+      if (ONLY[getModule(".", file)]?.test(target) === false) return true;
+      const folder = findCommonFolder(file, target);
       const rows = ROWS[folder];
       if (rows === undefined) return false;
       const [from, to] = [file, target].map((one) =>
-        rows.findIndex((row) => row.includes(moduleIn(folder, one))),
+        rows.findIndex((row) => row.includes(getModule(folder, one))),
       );
       return (
         from === undefined ||
         to === undefined ||
-        (moduleIn(folder, file) !== moduleIn(folder, target) && to <= from)
+        (getModule(folder, file) !== getModule(folder, target) && to <= from)
       );
     })
     .map(
@@ -113,14 +113,14 @@ test("every folder of src has a row in the import order", () => {
   const modules = Object.entries(ROWS).flatMap(([folder, rows]) =>
     files
       .filter((file) => folder === "." || file.startsWith(`${folder}/`))
-      .map((file) => moduleIn(folder, file))
+      .map((file) => getModule(folder, file))
       .filter((name) => !rows.some((row) => row.includes(name))),
   );
   expect(modules).toEqual([]);
 });
 
 test("source files import only from the modules below them", () => {
-  expect(files.flatMap((file) => violations(file, readFileSync(join(root, file), "utf8")))).toEqual([]);
+  expect(files.flatMap((file) => findViolations(file, readFileSync(join(root, file), "utf8")))).toEqual([]);
 });
 
 test.for([
@@ -133,13 +133,13 @@ test.for([
   ["discovery/rules/x.ts", "../registry/store.ts"],
   ["raft/x.ts", "#wire/server/listener.ts"],
 ])("the check rejects an import from %s of %s", ([file = "", target]) => {
-  expect(violations(file, `import { a } from "${target}";`)).toHaveLength(1);
-  expect(violations(file, `await import("${target}");`)).toHaveLength(1);
+  expect(findViolations(file, `import { a } from "${target}";`)).toHaveLength(1);
+  expect(findViolations(file, `await import("${target}");`)).toHaveLength(1);
 });
 
 test("imports that climb two folders use an alias such as #lib/", () => {
   const code = tracked.filter((file) => file.endsWith(".ts"));
-  expect(linesMatching(code, /(?:from |import\(?) ?"\.\.\/\.\.\//)).toEqual([]);
+  expect(findMatchingLines(code, /(?:from |import\(?) ?"\.\.\/\.\.\//)).toEqual([]);
 });
 
 test(`no folder has more than ${FOLDER_FILES_MAX} TypeScript files`, () => {

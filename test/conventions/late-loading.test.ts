@@ -1,6 +1,6 @@
 /** An upgrade replaces files under running processes. See "Upgrades" in docs/internals/architecture.md. */
 import { expect, test } from "vitest";
-import { linesMatching, tracked } from "./support/files.ts";
+import { findMatchingLines, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED = /^src\/(?:agent\/operator|tools\/(?:ctl|doctor)|cli\/commands\/token)\//;
@@ -36,7 +36,7 @@ const AT_START = [
  */
 const GUARDED = [
   "src/agent/member/process/spawn-member.ts",
-  "src/tools/up/supervisor.ts",
+  "src/tools/up/local-supervisor.ts",
   "src/lib/start-thread.ts",
 ];
 
@@ -46,7 +46,7 @@ const LOADS =
 test("a server loads its files at the start, or with loadLate or startThread", () => {
   const loading = tracked.filter(
     (file) =>
-      /^src\/.*\.ts$/.test(file) && !SHORT_LIVED.test(file) && linesMatching([file], LOADS).length > 0,
+      /^src\/.*\.ts$/.test(file) && !SHORT_LIVED.test(file) && findMatchingLines([file], LOADS).length > 0,
   );
   expect(loading.toSorted()).toEqual([...AT_START, ...GUARDED].toSorted());
 });

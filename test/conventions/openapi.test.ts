@@ -28,8 +28,8 @@ test("every operation and page in scripts/reference/openapi/operations.ts has a 
 });
 
 test("a route for all methods serves none that is missing from /openapi.json", async () => {
-  const { app, newToken } = await openHarness();
-  const token = (await newToken()).slice(1);
+  const { app, createToken } = await openHarness();
+  const token = (await createToken()).slice(1);
   const served: string[] = [];
   for (const [route, described] of Map.groupBy(operations, (it) => it.route ?? it.path))
     for (const method of ["GET", "PUT", "POST", "PATCH", "DELETE"]) {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { referencePages } from "#scripts/write-flags.ts";
+import { generateReferencePages } from "#scripts/write-flags.ts";
 import { read } from "./support/files.ts";
 
 test("the command reference is current: run `npm run generate:reference`", async () => {
-  const pages = await referencePages();
+  const pages = await generateReferencePages();
   expect(pages.get("docs/reference/node.md")).toMatch(/`--enable-pprof`.*No effect/);
   for (const [path, page] of pages) expect(read(path)).toBe(page);
 });

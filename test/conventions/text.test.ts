@@ -1,19 +1,19 @@
 /** Text that no file may contain. Each test's name says how to fix a failure. */
 import { expect, test } from "vitest";
-import { linesMatching, read, tracked } from "./support/files.ts";
+import { findMatchingLines, read, tracked } from "./support/files.ts";
 
 const THIS = "test/conventions/text.test.ts";
 const files = tracked.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
 const code = files.filter((file) => /\.(ts|cjs|sh)$/.test(file) || file.startsWith("bin/"));
 
 test("no file has a to-do marker: finish the work, or file an issue", () => {
-  expect(linesMatching(files, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
+  expect(findMatchingLines(files, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
 });
 
 test("there are no default exports, except where a tool requires one", () => {
   const exempt = ["vitest.config.ts", "scripts/mutate/vitest.config.ts"];
   expect(
-    linesMatching(
+    findMatchingLines(
       code.filter((file) => !exempt.includes(file)),
       /^export default\b/,
     ),
@@ -21,28 +21,28 @@ test("there are no default exports, except where a tool requires one", () => {
 });
 
 test("classes use #private members, not TypeScript's private (except for constructors)", () => {
-  expect(linesMatching(code, /^\s*private (?!constructor\()/)).toEqual([]);
+  expect(findMatchingLines(code, /^\s*private (?!constructor\()/)).toEqual([]);
 });
 
 test("no test is disabled by hand: a skip must be conditional and say why, and .only must not be committed", () => {
-  expect(linesMatching(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
+  expect(findMatchingLines(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
 });
 
 test("concurrent tests use context.expect and context.onTestFinished, because the globals guess the test", () => {
   const concurrent = code.filter((file) => read(file).includes(".concurrent"));
   const guessing =
     /(?<!context\.)\b(?:expect\.(?:poll|soft)|onTest(?:Finished|Failed))\(|^\s*\.(?:poll|soft)\(/;
-  expect(linesMatching(concurrent, guessing)).toEqual([]);
+  expect(findMatchingLines(concurrent, guessing)).toEqual([]);
 });
 
 test("the lock file names no registry, so that npm uses the one that is configured on the machine", () => {
-  expect(linesMatching(["package-lock.json"], /"resolved":/)).toEqual([]);
+  expect(findMatchingLines(["package-lock.json"], /"resolved":/)).toEqual([]);
 });
 
 test("no file names the host of a package registry or mirror", () => {
   const hosts = ["registry.npmjs", "registry.yarnpkg", "deb.debian", "snapshot.debian", "proxy.golang"];
   const pattern = new RegExp(hosts.map((host) => host.replace(".", "\\.")).join("|"));
-  expect(linesMatching(files, pattern)).toEqual([]);
+  expect(findMatchingLines(files, pattern)).toEqual([]);
 });
 
 test("text files end with one newline and have no blanks at the end of a line", () => {
@@ -51,7 +51,7 @@ test("text files end with one newline and have no blanks at the end of a line", 
     (file) => /\.(ts|cjs|md|json|sh|sql|yml|yaml|txt)$/.test(file) || file === "bin/quorate",
   );
   expect(text.filter((file) => !/[^\n]\n$/.test(read(file)))).toEqual([]);
-  expect(linesMatching(text, /[ \t]+$/)).toEqual([]);
+  expect(findMatchingLines(text, /[ \t]+$/)).toEqual([]);
 });
 
 test("no file is too long: consider a split beyond 400 lines, and split beyond 500", () => {

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { pageText } from "#cli/commands/docs.ts";
-import { linesMatching, ROOT, read, tracked } from "./support/files.ts";
+import { renderDocsPage } from "#cli/commands/docs.ts";
+import { findMatchingLines, ROOT, read, tracked } from "./support/files.ts";
 
 const INDEX = "docs/README.md";
 
@@ -11,7 +11,7 @@ const pages = tracked.filter((file) => /^docs\/.+\.md$/.test(file));
 const userDocs = ["README.md", ...pages.filter((file) => !file.startsWith("docs/internals/"))];
 
 /** Removes the text that readers do not see: comments, and remarks after a code block's language. */
-function visibleText(markdown: string): string {
+function getVisibleText(markdown: string): string {
   return markdown.replaceAll(/<!--[\s\S]*?-->/g, "").replaceAll(/^( *```).*/gm, "$1");
 }
 
@@ -42,7 +42,7 @@ test("a warning starts with `> [!WARNING]`, so that it is shown as a callout", (
 test("the user docs name no tests but the examples", () => {
   const named = userDocs.flatMap((file) =>
     [
-      ...visibleText(read(file)).matchAll(
+      ...getVisibleText(read(file)).matchAll(
         /(?<![\w.]|\w\/)test\/\w\S*|(?<![\w.-]|examples\/)[\w.-]+\.test\.ts/g,
       ),
     ].map(([path]) => `${file}: ${path}`),
@@ -73,10 +73,11 @@ test("every `quorate docs PAGE SECTION` in a message or deployment file prints t
     ...read(file).matchAll(/quorate docs ([a-z][\w/.-]*)(?: ([\w-]+))?/g),
   ]);
   expect(pointers.length).toBeGreaterThan(15);
-  for (const [, page = "", section] of pointers) await expect(pageText(page, section)).resolves.toMatch(/^#/);
+  for (const [, page = "", section] of pointers)
+    await expect(renderDocsPage(page, section)).resolves.toMatch(/^#/);
 });
 
 // Comments in src may name paths, because their readers have the repository.
 test("messages and deployment files name `quorate docs PAGE`, not a path that means nothing on a server", () => {
-  expect(linesMatching(shipped, /^(?!\s*(?:\/?\*|\/\/)).*(?<![\w/])docs\/[\w/.-]+\.md/)).toEqual([]);
+  expect(findMatchingLines(shipped, /^(?!\s*(?:\/?\*|\/\/)).*(?<![\w/])docs\/[\w/.-]+\.md/)).toEqual([]);
 });

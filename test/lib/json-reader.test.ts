@@ -5,7 +5,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { codePoint } from "../support/code-point.ts";
 
-const readerOf = (text: string): JsonReader => new JsonReader(utf8Encode(text));
+const createReader = (text: string): JsonReader => new JsonReader(utf8Encode(text));
 
 /** Reads a whole value, as JSON.parse would. */
 function read(json: JsonReader): unknown {
@@ -39,7 +39,7 @@ test("the reader agrees with JSON.parse, with any whitespace", () => {
   fc.assert(
     fc.property(value, fc.constantFrom(undefined, 1, "\t\r\n "), (text, space) => {
       const parsed: unknown = JSON.parse(text);
-      const json = readerOf(JSON.stringify(parsed, undefined, space));
+      const json = createReader(JSON.stringify(parsed, undefined, space));
       expect(read(json)).toEqual(parsed);
       json.end();
     }),
@@ -49,7 +49,7 @@ test("the reader agrees with JSON.parse, with any whitespace", () => {
 test("any value can be skipped", () => {
   fc.assert(
     fc.property(value, value, (text, other) => {
-      const json = readerOf(`{"list":[${text},${text}],"a":${text},"b":${other}}`);
+      const json = createReader(`{"list":[${text},${text}],"a":${text},"b":${other}}`);
       json.enterObject();
       expect(json.key()).toBe("list");
       expect(json.list(() => json.skip())).toHaveLength(2);
@@ -64,13 +64,13 @@ test("any value can be skipped", () => {
 });
 
 test("integers of any size are exact", () => {
-  expect(readerOf("18446744073709551615").integer()).toBe(18_446_744_073_709_551_615n);
-  expect(readerOf("-7").integer()).toBe(-7n);
+  expect(createReader("18446744073709551615").integer()).toBe(18_446_744_073_709_551_615n);
+  expect(createReader("-7").integer()).toBe(-7n);
 });
 
 test("escapes and surrogate pairs are decoded, and a lone surrogate becomes U+FFFD", () => {
-  expect(readerOf(String.raw`"\ud83d\ude00 \u0041\/\b\f\n\r\t\"\\"`).string()).toBe('😀 A/\b\f\n\r\t"\\');
-  expect(readerOf(String.raw`"\ud83d!"`).string()).toBe("\ufffd!");
+  expect(createReader(String.raw`"\ud83d\ude00 \u0041\/\b\f\n\r\t\"\\"`).string()).toBe('😀 A/\b\f\n\r\t"\\');
+  expect(createReader(String.raw`"\ud83d!"`).string()).toBe("\ufffd!");
 });
 
 describe("the JSON reader", () => {
@@ -95,6 +95,6 @@ describe("the JSON reader", () => {
     ["[[[", (json) => json.skip()],
     ["1 1", (json) => [json.integer(), json.end()]],
   ])("rejects `%s`", (text, act) => {
-    expect(() => act(readerOf(text))).toThrow(RefusedError);
+    expect(() => act(createReader(text))).toThrow(RefusedError);
   });
 });

@@ -1,6 +1,6 @@
 import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
-import { Metrics, metricsText } from "#lib/metrics.ts";
+import { Metrics, renderMetrics } from "#lib/metrics.ts";
 import { PlainHistogram } from "#lib/plain-histogram.ts";
 
 test("histogram buckets are cumulative and separate for each label set", async () => {
@@ -43,7 +43,7 @@ test("concurrent scrapes share one rendering, and a later scrape gets newer valu
   const registry = new Registry();
   let reads = 0;
   new Metrics(registry).computedGauge("reads", "Reads.", () => ++reads);
-  const texts = await Promise.all(Array.from({ length: 30 }, () => metricsText(registry)));
+  const texts = await Promise.all(Array.from({ length: 30 }, () => renderMetrics(registry)));
   expect(new Set(texts.map((text) => text.trim().split("\n").at(-1)))).toEqual(new Set(["reads 1"]));
-  expect(await metricsText(registry)).toContain("reads 2");
+  expect(await renderMetrics(registry)).toContain("reads 2");
 });

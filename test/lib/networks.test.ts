@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { UsageError } from "#lib/errors.ts";
-import { Networks, plainAddress } from "#lib/networks.ts";
+import { Networks, normalizeAddress } from "#lib/networks.ts";
 
 describe("a set of networks", () => {
   const networks = new Networks(["10.1.0.0/16", "192.0.2.7", "2001:db8::/32", "fe80::1", "::ffff:192.0.2.9"]);
@@ -43,9 +43,9 @@ test.each([
   expect(() => new Networks([text])).toThrow(UsageError);
 });
 
-test("plainAddress removes the IPv4-mapped prefix and the zone", () => {
-  expect(plainAddress("::ffff:10.0.0.1")).toBe("10.0.0.1");
-  expect(plainAddress("::FFFF:10.0.0.1")).toBe("10.0.0.1");
-  expect(plainAddress("fe80::1%eth0")).toBe("fe80::1");
-  expect(plainAddress("2001:db8::1")).toBe("2001:db8::1");
+test("normalizeAddress removes the IPv4-mapped prefix and the zone", () => {
+  expect(normalizeAddress("::ffff:10.0.0.1")).toBe("10.0.0.1");
+  expect(normalizeAddress("::FFFF:10.0.0.1")).toBe("10.0.0.1");
+  expect(normalizeAddress("fe80::1%eth0")).toBe("fe80::1");
+  expect(normalizeAddress("2001:db8::1")).toBe("2001:db8::1");
 });

@@ -2,14 +2,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
-  lookupFailure,
-  servedAddresses,
-  systemAddresses,
+  describeLookupFailure,
+  resolveWithNameServers,
+  resolveWithSystem,
   systemResolver,
   useNameServers,
 } from "#lib/resolver.ts";
 import { dial } from "#wire/client/dial.ts";
-import { urlTarget } from "#wire/client/dial-target.ts";
+import { toDialTarget } from "#wire/client/dial-target.ts";
 import { FakeDiscovery } from "../discovery/support/fake-discovery.ts";
 
 const TOKEN = "a".repeat(32);
@@ -26,7 +26,7 @@ test("the system resolver resolves localhost to loopback addresses", async () =>
 
 test("an SRV lookup of a malformed name fails with an error that names it", async () => {
   const error: unknown = await systemResolver.services("_x._tcp..").catch((caught: unknown) => caught);
-  expect(lookupFailure("_x", error)).toMatch(/^lookup _x: /);
+  expect(describeLookupFailure("_x", error)).toMatch(/^lookup _x: /);
 });
 
 /** Serves one token, with a member at 127.0.0.1, as the process's name server. */
@@ -56,27 +56,27 @@ test("a name server answers for its records and their targets, and the system fo
   await useService("localhost");
   expect(await systemResolver.services("_etcd-server._tcp.a.test")).toMatchObject([{ target: "m.a.test" }]);
   expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.1"]);
-  expect(await servedAddresses("refused.test")).toEqual([]);
-  expect(await systemResolver.addresses("LOCALHOST")).toEqual(await systemAddresses("localhost"));
+  expect(await resolveWithNameServers("refused.test")).toEqual([]);
+  expect(await systemResolver.addresses("LOCALHOST")).toEqual(await resolveWithSystem("localhost"));
 });
 
 test("a host keeps its last address after its token is deleted, and while the name server is down", async () => {
   const { discovery, close } = await useService();
   await systemResolver.addresses("m.a.test");
-  for (const fault of [() => Promise.resolve(discovery.retire(TOKEN)), close]) {
+  for (const fault of [() => Promise.resolve(discovery.delete(TOKEN)), close]) {
     await fault();
     await systemResolver.addresses("m.a.test");
-    expect(await servedAddresses("m.a.test").catch(() => [])).toEqual([]);
+    expect(await resolveWithNameServers("m.a.test").catch(() => [])).toEqual([]);
     expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.1"]);
   }
 });
 
 test("a connection resolves its host at the name server, and fails for a host that nobody has", async () => {
   await useService();
-  const refusal = (host: string): Promise<unknown> =>
-    dial(urlTarget(new URL(`http://${host}:1`)), {}).catch((error: unknown) => error);
-  expect(await refusal("m.a.test")).toMatchObject({ address: "127.0.0.1" });
-  expect(await refusal(`${"x".repeat(64)}.a.test`)).toMatchObject({ syscall: "getaddrinfo" });
+  const getDialError = (host: string): Promise<unknown> =>
+    dial(toDialTarget(new URL(`http://${host}:1`)), {}).catch((error: unknown) => error);
+  expect(await getDialError("m.a.test")).toMatchObject({ address: "127.0.0.1" });
+  expect(await getDialError(`${"x".repeat(64)}.a.test`)).toMatchObject({ syscall: "getaddrinfo" });
 });
 
 test("a host follows its name server to a new address", async () => {

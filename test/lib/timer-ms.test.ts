@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { timerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 
 test.each([
   [-1, 0],
   [1_000, 1_000],
   [2 ** 31, 2 ** 31 - 1],
   [Number.POSITIVE_INFINITY, 2 ** 31 - 1],
-])("timerMs clamps %i ms to %i", (asked, given) => {
-  expect(timerMs(asked)).toBe(given);
+])("clampTimerMs clamps %i ms to %i", (asked, given) => {
+  expect(clampTimerMs(asked)).toBe(given);
 });

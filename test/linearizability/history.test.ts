@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../stress/torture/random.ts";
+import { createSeededRandom } from "../stress/torture/random.ts";
 import { isPossible } from "./brute-force.ts";
 import { checkHistory, type Operation } from "./history.ts";
 import { makeHistory, mutate } from "./make-history.ts";
@@ -22,13 +22,13 @@ const swapAt = (prevIndex: number, value: string): Call => ({
 });
 const done = (index: number): Outcome => ({ type: "done", index });
 const saw = (value: string, index: number): Outcome => ({ type: "read", value, index });
-const refused = (value?: string, index?: number): Outcome => ({ type: "refused", value, index });
+const rejected = (value?: string, index?: number): Outcome => ({ type: "refused", value, index });
 const ABSENT: Outcome = { type: "absent" };
 const INDETERMINATE: Outcome = { type: "unknown" };
 
 /** An operation without `returned` is indeterminate. */
 type Row = readonly [call: Call, outcome: Outcome, called: number, returned?: number];
-const historyOf = (rows: readonly Row[]): Operation[] =>
+const toHistory = (rows: readonly Row[]): Operation[] =>
   rows.map(([call, outcome, called, returned = Infinity], at) => ({
     client: `c${at}`,
     key: "/k",
@@ -48,7 +48,7 @@ const POSSIBLE: Readonly<Record<string, readonly Row[]>> = {
     [swapAt(6, "c"), done(7), 8, 9],
     [{ type: "delete" }, done(8), 10, 11],
     [{ type: "create", value: "d" }, done(9), 12, 13],
-    [{ type: "create", value: "e" }, refused(), 14, 15],
+    [{ type: "create", value: "e" }, rejected(), 14, 15],
   ],
   "two writes at once, in either order": [
     [write("a"), done(5), 0, 10],
@@ -73,7 +73,7 @@ const POSSIBLE: Readonly<Record<string, readonly Row[]>> = {
   ],
   "an indeterminate write explains a refused create": [
     [write("a"), INDETERMINATE, 0],
-    [{ type: "create", value: "b" }, refused(), 1, 2],
+    [{ type: "create", value: "b" }, rejected(), 1, 2],
   ],
   "an indeterminate swap of an indeterminate write": [
     [write("a"), INDETERMINATE, 0],
@@ -83,7 +83,7 @@ const POSSIBLE: Readonly<Record<string, readonly Row[]>> = {
   "a refused swap reveals an indeterminate write": [
     [write("a"), done(4), 0, 1],
     [write("b"), INDETERMINATE, 2],
-    [swapAt(4, "c"), refused(undefined, 5), 3, 4],
+    [swapAt(4, "c"), rejected(undefined, 5), 3, 4],
     [READ, saw("b", 5), 5, 6],
   ],
 };
@@ -134,11 +134,11 @@ const IMPOSSIBLE: Readonly<Record<string, readonly Row[]>> = {
   ],
   "a swap that is refused although its condition holds": [
     [write("a"), done(4), 0, 1],
-    [swap("a", "b"), refused(), 2, 3],
+    [swap("a", "b"), rejected(), 2, 3],
   ],
   "a refused swap that reports the wrong value": [
     [write("a"), done(4), 0, 1],
-    [swap("x", "b"), refused("y"), 2, 3],
+    [swap("x", "b"), rejected("y"), 2, 3],
   ],
   "a successful create of an existing key": [
     [write("a"), done(4), 0, 1],
@@ -149,20 +149,20 @@ const IMPOSSIBLE: Readonly<Record<string, readonly Row[]>> = {
 
 for (const [name, rows] of Object.entries(POSSIBLE)) {
   test(`the checker accepts a history: ${name}`, () => {
-    expect(checkHistory(historyOf(rows))).toEqual({ type: "linearizable", operations: rows.length });
-    expect(isPossible(historyOf(rows))).toBe(true);
+    expect(checkHistory(toHistory(rows))).toEqual({ type: "linearizable", operations: rows.length });
+    expect(isPossible(toHistory(rows))).toBe(true);
   });
 }
 
 for (const [name, rows] of Object.entries(IMPOSSIBLE)) {
   test(`the checker rejects a history: ${name}`, () => {
-    expect(checkHistory(historyOf(rows)).type).toBe("violation");
-    expect(isPossible(historyOf(rows))).toBe(false);
+    expect(checkHistory(toHistory(rows)).type).toBe("violation");
+    expect(isPossible(toHistory(rows))).toBe(false);
   });
 }
 
 test("a violation's report shows the operations before it, and those that cannot come next", () => {
-  const verdict = checkHistory(historyOf(IMPOSSIBLE["a stale read"] ?? []));
+  const verdict = checkHistory(toHistory(IMPOSSIBLE["a stale read"] ?? []));
   expect(verdict).toEqual({
     type: "violation",
     text: [
@@ -177,7 +177,7 @@ test("a violation's report shows the operations before it, and those that cannot
 });
 
 test("changes to two keys that share an index are a violation", () => {
-  const [first, second] = historyOf([
+  const [first, second] = toHistory([
     [write("a"), done(4), 0, 1],
     [write("b"), done(4), 2, 3],
   ]);
@@ -189,7 +189,7 @@ test("changes to two keys that share an index are a violation", () => {
 test("the checker agrees with brute force on valid and on mutated histories", () => {
   let impossible = 0;
   for (let seed = 1; seed <= 4000; seed++) {
-    const choices = seededRandom(seed);
+    const choices = createSeededRandom(seed);
     const options = {
       clients: 1 + choices.below(4),
       operations: 2 + choices.below(5),
@@ -209,7 +209,7 @@ test("the checker agrees with brute force on valid and on mutated histories", ()
 
 test("the checker accepts long histories with indeterminate calls, and finds a stale read in them", () => {
   for (let seed = 1; seed <= 3; seed++) {
-    const choices = seededRandom(seed);
+    const choices = createSeededRandom(seed);
     const history = makeHistory(choices, { clients: 10, operations: 1500, indeterminatePercent: 3 });
     expect(checkHistory(history).type, `seed ${seed}`).toBe("linearizable");
     const reads = history.filter(({ outcome }) => outcome.type === "read");

@@ -32,13 +32,13 @@ const MODEL: Model<Register, Operation> = {
   initial: ABSENT,
   step: (register, { call, outcome }) => step(register, call, outcome),
   // Indexes increase with each change, and a read returns the index of the last change.
-  rankOf: ({ outcome }) => ("index" in outcome ? outcome.index : undefined),
-  keyOf: ({ file, floor }) => (file === undefined ? `${floor}` : `${floor} ${file.index} ${file.value}`),
+  getRank: ({ outcome }) => ("index" in outcome ? outcome.index : undefined),
+  getKey: ({ file, floor }) => (file === undefined ? `${floor}` : `${floor} ${file.index} ${file.value}`),
 };
 
 /** Checks each key of a history, assuming that every key is absent at first. */
 export function checkHistory(history: readonly Operation[], stepsMax = STEPS_MAX): Verdict {
-  const twice = duplicateIndex(history);
+  const twice = findDuplicateIndex(history);
   if (twice !== undefined) return { type: "violation", text: twice };
   const keys = Map.groupBy(history, ({ key }) => key);
   for (const [key, operations] of keys) {
@@ -52,11 +52,13 @@ export function checkHistory(history: readonly Operation[], stepsMax = STEPS_MAX
 function searchKey(operations: readonly Operation[], stepsMax: number): Search<Register, Operation> {
   // n indeterminate operations give 2^n cases. Usually only those with an observed value matter.
   const likely = linearize(MODEL, withoutUnseen(operations), stepsMax);
-  return likely.type === "linearizable" ? likely : linearize(MODEL, relevant(operations), stepsMax);
+  return likely.type === "linearizable"
+    ? likely
+    : linearize(MODEL, dropUnansweredReads(operations), stepsMax);
 }
 
 /** Drops unanswered reads, which constrain nothing. */
-function relevant(operations: readonly Operation[]): Operation[] {
+function dropUnansweredReads(operations: readonly Operation[]): Operation[] {
   return operations.filter(({ call, outcome }) => outcome.type !== "unknown" || call.type !== "read");
 }
 
@@ -66,20 +68,20 @@ function withoutUnseen(operations: readonly Operation[]): Operation[] {
     if (outcome.type === "read" || outcome.type === "refused") seen.add(outcome.value ?? "");
     if (call.type === "compareAndSwap" && call.prevValue !== undefined) seen.add(call.prevValue);
   }
-  return relevant(operations).filter(
+  return dropUnansweredReads(operations).filter(
     ({ call, outcome }) => outcome.type !== "unknown" || !("value" in call) || seen.has(call.value),
   );
 }
 
 /** The index counts the changes of the whole store, so a duplicate means that the store has forked. */
-function duplicateIndex(history: readonly Operation[]): string | undefined {
+function findDuplicateIndex(history: readonly Operation[]): string | undefined {
   const givenTo = new Map<number, Operation>();
   for (const operation of history) {
     if (operation.outcome.type !== "done") continue;
     const { index } = operation.outcome;
     const other = givenTo.get(index);
     if (other !== undefined)
-      return `two changes have the index ${index}:\n${line(other)}\n${line(operation)}`;
+      return `two changes have the index ${index}:\n${formatOperation(other)}\n${formatOperation(operation)}`;
     givenTo.set(index, operation);
   }
   return undefined;
@@ -98,12 +100,12 @@ function describe(
   return [
     `what was seen of ${key} ${verdict}`,
     `an order was found for ${before.length} of ${operations}, of which the last are`,
-    ...before.slice(-SHOWN).map(line),
+    ...before.slice(-SHOWN).map(formatOperation),
     `after which the key is ${describeRegister(state)}, and none of these fits next`,
-    ...stuck.map(line),
+    ...stuck.map(formatOperation),
   ].join("\n");
 }
 
-function line({ client, key, call, outcome, called, returned }: Operation): string {
+function formatOperation({ client, key, call, outcome, called, returned }: Operation): string {
   return `  [${called}..${returned}] ${client}: ${describeCall(call)} ${key} -> ${describeOutcome(outcome)}`;
 }

@@ -10,9 +10,9 @@ export interface Model<S, O extends Timed> {
   /** Applies an operation. Returns the next state, or undefined if the operation's outcome is impossible. */
   step(state: S, operation: O): S | undefined;
   /** Returns a key that identifies the state. */
-  keyOf(state: S): string;
+  getKey(state: S): string;
   /** If two completed operations have ranks, the model must never allow the higher rank first. */
-  rankOf(operation: O): number | undefined;
+  getRank(operation: O): number | undefined;
 }
 
 /** The longest valid prefix that the search found. */
@@ -48,12 +48,12 @@ export function linearize<S, O extends Timed>(
   stepsMax: number,
 ): Search<S, O> {
   const sorted = operations.toSorted((a, b) => a.called - b.called);
-  const remaining = new Remaining(sorted, (operation) => model.rankOf(operation));
+  const remaining = new Remaining(sorted, (operation) => model.getRank(operation));
   const tried = new Tried();
   const stack: Frame<S>[] = [];
   let report: Deepest<S, O> | undefined;
   const enter = (state: S, by: number): void => {
-    const candidates = remaining.candidates();
+    const candidates = remaining.listCandidates();
     stack.push({ state, by, candidates, next: 0 });
     if (report !== undefined && stack.length - 1 <= report.before.length) return;
     const withLowest = [...new Set([...candidates, ...remaining.lowest()])];
@@ -65,7 +65,7 @@ export function linearize<S, O extends Timed>(
     const [before, frame] = stack.slice(-2);
     if (before === undefined || frame === undefined || !remaining.isIndeterminate(frame.by)) return false;
     const without = model.step(before.state, operation);
-    return without !== undefined && model.keyOf(without) === model.keyOf(state);
+    return without !== undefined && model.getKey(without) === model.getKey(state);
   };
 
   enter(model.initial, -1);
@@ -85,7 +85,7 @@ export function linearize<S, O extends Timed>(
     const state = model.step(frame.state, operation);
     if (state === undefined || isRedundant(operation, state)) continue;
     remaining.take(candidate);
-    if (tried.add(remaining, model.keyOf(state))) enter(state, candidate);
+    if (tried.add(remaining, model.getKey(state))) enter(state, candidate);
     else remaining.putBack(candidate);
   }
   if (report === undefined) throw new RangeError("a search without a first step");

@@ -53,25 +53,25 @@ export type Outcome =
 export function step(register: Register, call: Call, outcome: Outcome): Register | undefined {
   switch (outcome.type) {
     case "read":
-      return call.type === "read" ? seen(register, outcome.value, outcome.index) : undefined;
+      return call.type === "read" ? applyObservation(register, outcome.value, outcome.index) : undefined;
     case "absent":
       // A create or a plain write cannot fail because the key is absent.
       return register.file === undefined && call.type !== "create" && call.type !== "write"
         ? register
         : undefined;
     case "refused":
-      return refused(register, call, outcome.value, outcome.index);
+      return applyRejection(register, call, outcome.value, outcome.index);
     case "done":
-      return outcome.index > register.floor ? changed(register, call, outcome.index) : undefined;
+      return outcome.index > register.floor ? applyChange(register, call, outcome.index) : undefined;
     case "unknown":
-      return changed(register, call, 0);
+      return applyChange(register, call, 0);
     default:
       return unreachable(outcome);
   }
 }
 
 /** Applies a call that succeeded at `index`. Returns undefined if the call would have changed nothing. */
-function changed(register: Register, call: Call, index: number): Register | undefined {
+function applyChange(register: Register, call: Call, index: number): Register | undefined {
   const { file } = register;
   const floor = Math.max(register.floor, index);
   switch (call.type) {
@@ -87,7 +87,7 @@ function changed(register: Register, call: Call, index: number): Register | unde
       const { prevValue, prevIndex, value } = call;
       if (file === undefined || (prevValue !== undefined && file.value !== prevValue)) return undefined;
       if (prevIndex === undefined) return { file: { value, index }, floor };
-      const before = seen(register, file.value, prevIndex);
+      const before = applyObservation(register, file.value, prevIndex);
       if (before === undefined || (index > 0 && index <= before.floor)) return undefined;
       return { file: { value, index }, floor: Math.max(before.floor, index) };
     }
@@ -96,7 +96,7 @@ function changed(register: Register, call: Call, index: number): Register | unde
   }
 }
 
-function refused(
+function applyRejection(
   register: Register,
   call: Call,
   value: string | undefined,
@@ -104,7 +104,7 @@ function refused(
 ): Register | undefined {
   const { file } = register;
   if (file === undefined || (call.type !== "create" && call.type !== "compareAndSwap")) return undefined;
-  const after = seen(register, value ?? file.value, index ?? file.index);
+  const after = applyObservation(register, value ?? file.value, index ?? file.index);
   if (after?.file === undefined || call.type === "create") return after;
   const { prevValue, prevIndex } = call;
   const differs =
@@ -115,7 +115,7 @@ function refused(
 }
 
 /** Applies an observation of the value and index, which resolves an unknown index. */
-function seen(register: Register, value: string, index: number): Register | undefined {
+function applyObservation(register: Register, value: string, index: number): Register | undefined {
   const { file, floor } = register;
   if (file?.value !== value) return undefined;
   if (file.index === index) return register;

@@ -9,7 +9,7 @@ export interface Timed {
 
 export class Remaining<O extends Timed> {
   readonly #sorted: readonly O[];
-  readonly #rankOf: (operation: O) => number | undefined;
+  readonly #getRank: (operation: O) => number | undefined;
   /** Completed operations, sorted by call time. */
   readonly #byCall: Links;
   /** Completed operations that have a rank, sorted by rank. */
@@ -21,9 +21,9 @@ export class Remaining<O extends Timed> {
   takenIndeterminate = 0n;
 
   /** @param sorted Sorted by call time. */
-  constructor(sorted: readonly O[], rankOf: (operation: O) => number | undefined) {
+  constructor(sorted: readonly O[], getRank: (operation: O) => number | undefined) {
     this.#sorted = sorted;
-    this.#rankOf = rankOf;
+    this.#getRank = getRank;
     const all = [...sorted.keys()];
     const ended = all.filter((at) => !this.isIndeterminate(at));
     this.#indeterminate = all.filter((at) => this.isIndeterminate(at));
@@ -60,7 +60,7 @@ export class Remaining<O extends Timed> {
    * Returns the operations called before any remaining one returned. Indeterminate ones come last, because they usually
    * had no visible effect.
    */
-  candidates(): number[] {
+  listCandidates(): number[] {
     const found: number[] = [];
     let limit = Infinity;
     for (let at = this.#byCall.first; at !== this.#byCall.end; at = this.#byCall.after(at)) {
@@ -98,7 +98,7 @@ export class Remaining<O extends Timed> {
 
   #rank(at: number): number | undefined {
     const operation = this.#sorted[at];
-    return operation === undefined ? undefined : this.#rankOf(operation);
+    return operation === undefined ? undefined : this.#getRank(operation);
   }
 
   #flip(at: number): void {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { NodeLog } from "#node/node-log.ts";
-import { nodeConfig } from "../support/node-config.ts";
+import { buildNodeConfig } from "../support/node-config.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -77,6 +77,6 @@ test("on a full disk, the log line goes to standard error and the process contin
 
 test("--enable-log-rotation creates the directory and a private file, as in etcd", () => {
   const file = join(mkdtempSync(join(tmpdir(), "log-")), "new", "node.log");
-  new NodeLog(nodeConfig("--enable-log-rotation", `--log-outputs=${file}`)).logger.info("x");
+  new NodeLog(buildNodeConfig("--enable-log-rotation", `--log-outputs=${file}`)).logger.info("x");
   expect(statSync(file).mode & 0o777).toBe(0o600);
 });

@@ -1,35 +1,35 @@
 import { expect, test } from "vitest";
 import type { LogFields, LogThreshold } from "#lib/log/logger.ts";
-import { prettyLine } from "#lib/log/pretty-line.ts";
-import { nodeWording } from "#node/node-wording.ts";
+import { createPrettyFormat } from "#lib/log/pretty-line.ts";
+import { createNodeWording } from "#node/node-wording.ts";
 
 test("a terminal shows a lost peer and a lost leader, but not while the node stops", () => {
-  const line = prettyLine({ hasColor: false, wording: nodeWording() });
-  const shown = (level: LogThreshold, msg: string, fields?: LogFields): string =>
+  const line = createPrettyFormat({ hasColor: false, wording: createNodeWording() });
+  const format = (level: LogThreshold, msg: string, fields?: LogFields): string =>
     line(level, "node/peer", msg, fields).slice("00:00:00 ".length, -1);
   const lost = (): string[] => [
-    shown("warn", "peer became inactive (message send to peer failed)", { "peer-id": "a" }),
-    shown("info", "lost leader"),
-    shown("info", "peer became active", { "peer-id": "a" }),
+    format("warn", "peer became inactive (message send to peer failed)", { "peer-id": "a" }),
+    format("info", "lost leader"),
+    format("info", "peer became active", { "peer-id": "a" }),
   ];
-  shown("info", "added remote peer", { "remote-peer-id": "a", "remote-peer-urls": ["http://a:2380"] });
+  format("info", "added remote peer", { "remote-peer-id": "a", "remote-peer-urls": ["http://a:2380"] });
   expect(lost()).toEqual([
     "WARN lost the connection to peer http://a:2380",
     "WARN no leader; waiting for an election",
     "connected to peer http://a:2380",
   ]);
-  shown("info", "received signal; shutting down");
+  format("info", "received signal; shutting down");
   expect(lost().slice(0, 2)).toEqual(["", ""]);
 });
 
 test("a terminal hides Raft's steps but shows its warnings", () => {
-  const line = prettyLine({ hasColor: false, wording: nodeWording() });
+  const line = createPrettyFormat({ hasColor: false, wording: createNodeWording() });
   expect(line("info", "raft", "a became candidate at term 2")).toBe("");
   expect(line("warn", "raft", "a stepped down")).toContain("WARN a stepped down");
 });
 
 test("a terminal shows the members that DNS lists, but not the absence of the other record set", () => {
-  const line = prettyLine({ hasColor: false, wording: nodeWording() });
+  const line = createPrettyFormat({ hasColor: false, wording: createNodeWording() });
   const absent = { "found-cluster": [], error: "no such host" };
   expect(line("info", "node/bootstrap", "get cluster for etcd-server-ssl SRV", absent)).toBe("");
   expect(

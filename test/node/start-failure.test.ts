@@ -4,7 +4,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 
-function tell(error: Error, ...argv: string[]): readonly string[] {
+function logFailure(error: Error, ...argv: string[]): readonly string[] {
   const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);
   if (command.type !== "run") throw new Error(command.type);
   const lines: string[] = [];
@@ -45,11 +45,11 @@ test.each([
   ],
   ["local_name", ["warn: failed to start etcd"]],
 ] as const)("the start failure %s with a discovery token logs etcd's lines", (code, lines) => {
-  expect(tell(new RefusedError(code, "x"), TOKEN)).toEqual([...lines, "fatal: discovery failed"]);
+  expect(logFailure(new RefusedError(code, "x"), TOKEN)).toEqual([...lines, "fatal: discovery failed"]);
 });
 
 test("a start failure without a token, or caused by the environment, logs only the generic lines", () => {
   const plain = ["warn: failed to start etcd", "fatal: discovery failed"];
-  expect(tell(new RefusedError("duplicate_name", "x"))).toEqual(plain);
-  expect(tell(new EnvironmentError("port_taken", "x"), TOKEN)).toEqual(plain);
+  expect(logFailure(new RefusedError("duplicate_name", "x"))).toEqual(plain);
+  expect(logFailure(new EnvironmentError("port_taken", "x"), TOKEN)).toEqual(plain);
 });

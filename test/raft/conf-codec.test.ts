@@ -78,7 +78,7 @@ describe("ConfChangeV2 encoding", () => {
   });
 });
 
-function failureOf(run: () => unknown): unknown {
+function catchError(run: () => unknown): unknown {
   try {
     run();
     return undefined;
@@ -87,7 +87,7 @@ function failureOf(run: () => unknown): unknown {
   }
 }
 
-const isRefusal = (failure: unknown): boolean => failure === undefined || failure instanceof RefusedError;
+const isCleanResult = (failure: unknown): boolean => failure === undefined || failure instanceof RefusedError;
 
 describe("decoding a malformed configuration change", () => {
   test.each([
@@ -107,8 +107,8 @@ describe("decoding a malformed configuration change", () => {
   test("either succeeds or throws RefusedError on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (data) => {
-        expect(failureOf(() => decodeConfChangeV1(data))).toSatisfy(isRefusal);
-        expect(failureOf(() => decodeConfChangeV2(data))).toSatisfy(isRefusal);
+        expect(catchError(() => decodeConfChangeV1(data))).toSatisfy(isCleanResult);
+        expect(catchError(() => decodeConfChangeV2(data))).toSatisfy(isCleanResult);
       }),
       { numRuns: 2000 },
     );

@@ -4,15 +4,15 @@ import {
   asV2,
   type ConfChangeTransition,
   type ConfState,
+  classifyConfChange,
   confChangeV1,
   confChangeV2,
   describeConfChange,
   describeConfig,
   EMPTY_CONF_STATE,
-  kindOf,
   LEAVE_JOINT,
 } from "#raft/conf.ts";
-import { equivalent } from "./support/equivalent.ts";
+import { isEquivalent } from "./support/equivalent.ts";
 import { describeChanges, describeConfState, parseChanges } from "./support/script-text.ts";
 
 const JOINT: ConfState = {
@@ -24,7 +24,7 @@ const JOINT: ConfState = {
 };
 
 describe("the kind of a configuration change", () => {
-  const changesOf = (count: number): string => ["v1", "v2", "v3"].slice(0, count).join(" ");
+  const formatChanges = (count: number): string => ["v1", "v2", "v3"].slice(0, count).join(" ");
   test.each<[ConfChangeTransition, number, string]>([
     ["auto", 0, "leaveJoint"],
     ["auto", 1, "simple"],
@@ -36,26 +36,28 @@ describe("the kind of a configuration change", () => {
     ["jointExplicit", 1, "enterJoint"],
     ["jointExplicit", 3, "enterJoint"],
   ])("transition %s with %i changes is %s", (transition, count, expected) => {
-    const kind = kindOf(confChangeV2(parseChanges(changesOf(count)), transition));
+    const kind = classifyConfChange(confChangeV2(parseChanges(formatChanges(count)), transition));
     expect(kind.type === "enterJoint" && kind.autoLeave ? "enterJoint autoLeave" : kind.type).toBe(expected);
   });
 
   test("an empty change with a context is still leaveJoint", () => {
-    expect(kindOf({ ...LEAVE_JOINT, context: new Uint8Array([1]) })).toEqual({ type: "leaveJoint" });
+    expect(classifyConfChange({ ...LEAVE_JOINT, context: new Uint8Array([1]) })).toEqual({
+      type: "leaveJoint",
+    });
   });
 
   test("a v1 change converts to one simple v2 change and keeps its context", () => {
     const context = new Uint8Array([7]);
     const change = asV2(confChangeV1("removeNode", 3n, context));
     expect(change).toEqual(confChangeV2([{ type: "removeNode", nodeId: 3n }], "auto", context));
-    expect(kindOf(change)).toEqual({ type: "simple" });
+    expect(classifyConfChange(change)).toEqual({ type: "simple" });
     expect(asV2(change)).toBe(change);
   });
 });
 
 describe("two configurations", () => {
   test("are equivalent regardless of the order of their lists", () => {
-    expect(equivalent(JOINT, { ...JOINT, voters: [0xabcn, 1n], votersOutgoing: [2n, 1n] })).toBe(true);
+    expect(isEquivalent(JOINT, { ...JOINT, voters: [0xabcn, 1n], votersOutgoing: [2n, 1n] })).toBe(true);
   });
 
   test.each<[string, Partial<ConfState>]>([
@@ -67,8 +69,8 @@ describe("two configurations", () => {
     ["a different learnersNext", { learnersNext: [] }],
     ["a different autoLeave", { autoLeave: false }],
   ])("are not equivalent with %s", (_, change) => {
-    expect(equivalent(JOINT, { ...JOINT, ...change })).toBe(false);
-    expect(equivalent({ ...JOINT, ...change }, JOINT)).toBe(false);
+    expect(isEquivalent(JOINT, { ...JOINT, ...change })).toBe(false);
+    expect(isEquivalent({ ...JOINT, ...change }, JOINT)).toBe(false);
   });
 });
 

@@ -10,16 +10,16 @@ import {
   LEAVE_JOINT,
 } from "#raft/conf.ts";
 import {
+  applySimpleChange,
   type ConfChangeResult,
   changeConfig,
   enterJoint,
   leaveJoint,
-  restore,
-  simple,
+  restoreConfig,
 } from "#raft/confchange.ts";
 import { jointVote } from "#raft/quorum.ts";
 import { confchangeEnvironment } from "./support/confchange-environment.ts";
-import { equivalent } from "./support/equivalent.ts";
+import { isEquivalent } from "./support/equivalent.ts";
 import { testScripts } from "./support/script-tests.ts";
 import { parseChanges } from "./support/script-text.ts";
 
@@ -32,16 +32,16 @@ type Role = "voter" | "learner";
 /** The model of a group outside of a joint configuration: who has which role, and nothing else. */
 type Roles = ReadonlyMap<bigint, Role>;
 
-const rolesOf = (config: ConfState): Roles =>
+const toRoles = (config: ConfState): Roles =>
   new Map<bigint, Role>([
     ...config.voters.map((id): [bigint, Role] => [id, "voter"]),
     ...config.learners.map((id): [bigint, Role] => [id, "learner"]),
   ]);
 
-const votersOf = (roles: Roles): bigint[] => IDS.filter((id) => roles.get(id) === "voter");
+const listVoters = (roles: Roles): bigint[] => IDS.filter((id) => roles.get(id) === "voter");
 
 /** The last change to a member decides its role. */
-function changed(roles: Roles, changes: readonly ConfChangeSingle[]): Roles {
+function applyToRoles(roles: Roles, changes: readonly ConfChangeSingle[]): Roles {
   const after = new Map(roles);
   for (const { type, nodeId } of changes) {
     if (nodeId === 0n) continue;
@@ -53,7 +53,7 @@ function changed(roles: Roles, changes: readonly ConfChangeSingle[]): Roles {
 }
 
 /** The result, or the message with which the change was rejected. */
-function outcomeOf(run: () => ConfChangeResult): ConfChangeResult | string {
+function tryChange(run: () => ConfChangeResult): ConfChangeResult | string {
   try {
     return run();
   } catch (error) {
@@ -63,7 +63,7 @@ function outcomeOf(run: () => ConfChangeResult): ConfChangeResult | string {
 }
 
 /** Lists every set of members that is a quorum in `config`. */
-function quorumsOf(config: ConfState): bigint[][] {
+function listQuorums(config: ConfState): bigint[][] {
   const sets = Array.from({ length: 2 ** IDS.length }, (_, bits) =>
     IDS.filter((_id, i) => (bits & (1 << i)) !== 0),
   );
@@ -73,9 +73,9 @@ function quorumsOf(config: ConfState): bigint[][] {
   });
 }
 
-const allMeet = (a: ConfState, b: ConfState): boolean => {
-  const others = quorumsOf(b).map((set) => new Set(set));
-  return quorumsOf(a).every((set) => others.every((other) => set.some((id) => other.has(id))));
+const doQuorumsIntersect = (a: ConfState, b: ConfState): boolean => {
+  const others = listQuorums(b).map((set) => new Set(set));
+  return listQuorums(a).every((set) => others.every((other) => set.some((id) => other.has(id))));
 };
 
 const single = fc.record({
@@ -100,17 +100,17 @@ describe("configuration changes, compared with a model of roles", () => {
   test("a simple change gives the model's roles, or is rejected", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
-        const roles = changed(rolesOf(config), changes);
-        const voters = votersOf(roles);
+        const roles = applyToRoles(toRoles(config), changes);
+        const voters = listVoters(roles);
         const different = IDS.filter((id) => voters.includes(id) !== config.voters.includes(id)).length;
-        const outcome = outcomeOf(() => simple(config, changes));
+        const outcome = tryChange(() => applySimpleChange(config, changes));
         const expected =
           voters.length === 0
             ? NO_VOTERS
             : different > 1
               ? "more than one voter changed without entering joint config"
               : roles;
-        expect(typeof outcome === "string" ? outcome : rolesOf(outcome.config)).toEqual(expected);
+        expect(typeof outcome === "string" ? outcome : toRoles(outcome.config)).toEqual(expected);
       }),
       { numRuns: 2000 },
     );
@@ -119,10 +119,10 @@ describe("configuration changes, compared with a model of roles", () => {
   test("a joint change gives the model's roles after leaving, or is rejected", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
-        const roles = changed(rolesOf(config), changes);
-        const joint = outcomeOf(() => enterJoint(config, autoLeave, changes));
-        const left = typeof joint === "string" ? joint : rolesOf(leaveJoint(joint.config).config);
-        expect(left).toEqual(votersOf(roles).length === 0 ? NO_VOTERS : roles);
+        const roles = applyToRoles(toRoles(config), changes);
+        const joint = tryChange(() => enterJoint(config, autoLeave, changes));
+        const left = typeof joint === "string" ? joint : toRoles(leaveJoint(joint.config).config);
+        expect(left).toEqual(listVoters(roles).length === 0 ? NO_VOTERS : roles);
       }),
       { numRuns: 2000 },
     );
@@ -131,12 +131,12 @@ describe("configuration changes, compared with a model of roles", () => {
   test("a joint configuration keeps the outgoing voters, and defers their demotion to learners", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
-        const roles = changed(rolesOf(config), changes);
-        fc.pre(votersOf(roles).length > 0);
+        const roles = applyToRoles(toRoles(config), changes);
+        fc.pre(listVoters(roles).length > 0);
         const joint = enterJoint(config, autoLeave, changes).config;
         const learners = IDS.filter((id) => roles.get(id) === "learner");
         expect(joint).toEqual({
-          voters: votersOf(roles),
+          voters: listVoters(roles),
           votersOutgoing: config.voters,
           learners: learners.filter((id) => !config.voters.includes(id)),
           learnersNext: learners.filter((id) => config.voters.includes(id)),
@@ -150,11 +150,11 @@ describe("configuration changes, compared with a model of roles", () => {
   test("a member counts as added if it was absent before the change or removed during it", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
-        const outcome = outcomeOf(() => simple(config, changes));
+        const outcome = tryChange(() => applySimpleChange(config, changes));
         fc.pre(typeof outcome !== "string");
-        const absent = new Set(IDS.filter((id) => !rolesOf(config).has(id)));
+        const absent = new Set(IDS.filter((id) => !toRoles(config).has(id)));
         for (const { type, nodeId } of changes) if (type === "removeNode") absent.add(nodeId);
-        const members = rolesOf(outcome.config);
+        const members = toRoles(outcome.config);
         const added = IDS.filter((id) => members.has(id) && outcome.added.has(id));
         expect(added).toEqual(IDS.filter((id) => members.has(id) && absent.has(id)));
       }),
@@ -168,9 +168,9 @@ describe("safety: successive configurations have no disjoint quorums", () => {
   test("any quorum before a simple change intersects any quorum after it", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
-        const outcome = outcomeOf(() => simple(config, changes));
+        const outcome = tryChange(() => applySimpleChange(config, changes));
         fc.pre(typeof outcome !== "string");
-        expect(allMeet(config, outcome.config)).toBe(true);
+        expect(doQuorumsIntersect(config, outcome.config)).toBe(true);
       }),
       { numRuns: 200 },
     );
@@ -180,10 +180,10 @@ describe("safety: successive configurations have no disjoint quorums", () => {
   test("any quorum of a joint configuration intersects any quorum before and after it", () => {
     fc.assert(
       fc.property(settled, changeList, (config, changes) => {
-        const joint = outcomeOf(() => enterJoint(config, true, changes));
+        const joint = tryChange(() => enterJoint(config, true, changes));
         fc.pre(typeof joint !== "string");
-        expect(allMeet(config, joint.config)).toBe(true);
-        expect(allMeet(joint.config, leaveJoint(joint.config).config)).toBe(true);
+        expect(doQuorumsIntersect(config, joint.config)).toBe(true);
+        expect(doQuorumsIntersect(joint.config, leaveJoint(joint.config).config)).toBe(true);
       }),
       { numRuns: 200 },
     );
@@ -191,8 +191,10 @@ describe("safety: successive configurations have no disjoint quorums", () => {
 
   test("a simple change of several voters would allow disjoint quorums, and is rejected", () => {
     const config = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
-    expect(allMeet(config, { ...EMPTY_CONF_STATE, voters: [1n, 4n, 5n] })).toBe(false);
-    expect(outcomeOf(() => simple(config, parseChanges("r2 r3 v4 v5")))).toContain("more than one voter");
+    expect(doQuorumsIntersect(config, { ...EMPTY_CONF_STATE, voters: [1n, 4n, 5n] })).toBe(false);
+    expect(tryChange(() => applySimpleChange(config, parseChanges("r2 r3 v4 v5")))).toContain(
+      "more than one voter",
+    );
   });
 });
 
@@ -216,13 +218,13 @@ describe("applying a configuration change", () => {
 
   test("throws InvariantError if the input configuration is invalid", () => {
     const broken = { ...config, learners: [2n] };
-    expect(() => simple(broken, parseChanges("v3"))).toThrow(InvariantError);
+    expect(() => applySimpleChange(broken, parseChanges("v3"))).toThrow(InvariantError);
   });
 });
 
 describe("restoring a stored configuration", () => {
   /** Restores a configuration as etcd does, by replaying the changes that lead to it from an empty group. */
-  function replayed(stored: ConfState): ConfState {
+  function replayChanges(stored: ConfState): ConfState {
     const list = (type: ConfChangeType, ids: readonly bigint[]): ConfChangeSingle[] =>
       ids.map((nodeId) => ({ type, nodeId }));
     const incoming = [
@@ -231,7 +233,10 @@ describe("restoring a stored configuration", () => {
       ...list("addLearnerNode", stored.learnersNext),
     ];
     const oneByOne = (changes: readonly ConfChangeSingle[]): ConfState =>
-      changes.reduce<ConfState>((config, change) => simple(config, [change]).config, EMPTY_CONF_STATE);
+      changes.reduce<ConfState>(
+        (config, change) => applySimpleChange(config, [change]).config,
+        EMPTY_CONF_STATE,
+      );
     if (stored.votersOutgoing.length === 0) return oneByOne(incoming);
     const outgoing = oneByOne(list("addNode", stored.votersOutgoing));
     const removals = list("removeNode", stored.votersOutgoing);
@@ -251,30 +256,30 @@ describe("restoring a stored configuration", () => {
   test("matches etcd's replay of changes, and rejects states that a replay cannot reproduce", () => {
     fc.assert(
       fc.property(fc.oneof(anyState, settled), (stored) => {
-        const replay = failing(() => replayed(stored));
-        const expected = replay !== undefined && equivalent(replay, stored) ? replay : undefined;
-        expect(failing(() => restore(stored).config)).toEqual(expected);
+        const replay = tryConfig(() => replayChanges(stored));
+        const expected = replay !== undefined && isEquivalent(replay, stored) ? replay : undefined;
+        expect(tryConfig(() => restoreConfig(stored).config)).toEqual(expected);
       }),
       { numRuns: 5000 },
     );
   });
 
-  function failing(run: () => ConfState): ConfState | undefined {
-    const outcome = outcomeOf(() => ({ config: run(), added: new Set() }));
+  function tryConfig(run: () => ConfState): ConfState | undefined {
+    const outcome = tryChange(() => ({ config: run(), added: new Set() }));
     return typeof outcome === "string" ? undefined : outcome.config;
   }
 
   test("accepts every joint configuration, and reports all its members as added", () => {
     fc.assert(
       fc.property(settled, changeList, fc.boolean(), (config, changes, autoLeave) => {
-        const joint = outcomeOf(() => enterJoint(config, autoLeave, changes));
+        const joint = tryChange(() => enterJoint(config, autoLeave, changes));
         fc.pre(typeof joint !== "string");
         const reversed = {
           ...joint.config,
           voters: joint.config.voters.toReversed(),
           learners: joint.config.learners.toReversed(),
         };
-        const restored = restore(reversed);
+        const restored = restoreConfig(reversed);
         expect(restored.config).toEqual(joint.config);
         const { voters, votersOutgoing, learners } = joint.config;
         expect(restored.added).toEqual(new Set([...voters, ...votersOutgoing, ...learners]));
@@ -291,11 +296,11 @@ describe("restoring a stored configuration", () => {
     ["autoLeave outside a joint configuration", { voters: [1n], autoLeave: true }, "cannot be left"],
     ["a non-voter in learnersNext", { voters: [1n], learnersNext: [2n] }, "2 is to become a learner"],
   ])("rejects %s", (_, stored, reason) => {
-    expect(() => restore({ ...EMPTY_CONF_STATE, ...stored })).toThrow(RefusedError);
-    expect(() => restore({ ...EMPTY_CONF_STATE, ...stored })).toThrow(reason);
+    expect(() => restoreConfig({ ...EMPTY_CONF_STATE, ...stored })).toThrow(RefusedError);
+    expect(() => restoreConfig({ ...EMPTY_CONF_STATE, ...stored })).toThrow(reason);
   });
 
   test("accepts the empty configuration of a node that has not joined yet", () => {
-    expect(restore(EMPTY_CONF_STATE)).toEqual({ config: EMPTY_CONF_STATE, added: new Set() });
+    expect(restoreConfig(EMPTY_CONF_STATE)).toEqual({ config: EMPTY_CONF_STATE, added: new Set() });
   });
 });

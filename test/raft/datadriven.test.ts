@@ -1,7 +1,13 @@
 import { describe, expect, test } from "vitest";
-import { type Directive, type Environment, parseScript, runScript, valueOf } from "./support/datadriven.ts";
+import {
+  type Directive,
+  type Environment,
+  getArgValue,
+  parseScript,
+  runScript,
+} from "./support/datadriven.ts";
 
-const directiveOf = (line: string): Directive => {
+const parseDirective = (line: string): Directive => {
   const [step] = parseScript("a.txt", `${line}\n----\n`).steps;
   if (step === undefined) throw new Error("no command");
   return step.directive;
@@ -13,7 +19,7 @@ const echo: Environment = {
   commands: ["echo", "fail"],
   start: () => (directive) => {
     if (directive.command === "fail") throw new Error("as it was told");
-    return `${directive.input}${valueOf(directive, "end") ?? ""}`.replaceAll("|", "\n");
+    return `${directive.input}${getArgValue(directive, "end") ?? ""}`.replaceAll("|", "\n");
   },
 };
 
@@ -27,7 +33,7 @@ describe("the script parser", () => {
     ["cmd e=(a + (b, c), d)", ["e=a + (b, c)/d"]],
     ['cmd 1 "foo"', ["1", '"foo"']],
   ])("parses the arguments of %j", (line, expected) => {
-    const args = directiveOf(line).args.map(({ key, values }) =>
+    const args = parseDirective(line).args.map(({ key, values }) =>
       values.length === 0 ? key : `${key}=${values.join("/")}`,
     );
     expect(args).toEqual(expected);
@@ -42,7 +48,7 @@ describe("the script parser", () => {
   test.each([
     ["cmd a=(1", "a.txt:1: a parenthesis is not closed"],
     ["cmd =1", "a.txt:1: an argument has no name"],
-  ])("rejects %j", (line, message) => expect(() => directiveOf(line)).toThrow(message));
+  ])("rejects %j", (line, message) => expect(() => parseDirective(line)).toThrow(message));
 
   test("rejects a script that ends inside a command or an output", () => {
     expect(() => parseScript("a.txt", "\ncmd\ninput\n")).toThrow("a.txt:2: no ---- follows cmd");
@@ -50,9 +56,9 @@ describe("the script parser", () => {
   });
 
   test("getArgValue returns a single value or undefined, and rejects a list", () => {
-    expect(valueOf(directiveOf("cmd a=1"), "a")).toBe("1");
-    expect(valueOf(directiveOf("cmd"), "a")).toBeUndefined();
-    expect(() => valueOf(directiveOf("cmd a=(1,2)"), "a")).toThrow("a takes one value");
+    expect(getArgValue(parseDirective("cmd a=1"), "a")).toBe("1");
+    expect(getArgValue(parseDirective("cmd"), "a")).toBeUndefined();
+    expect(() => getArgValue(parseDirective("cmd a=(1,2)"), "a")).toThrow("a takes one value");
   });
 });
 

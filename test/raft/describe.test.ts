@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
-import { confChangeProposal } from "#raft/conf-entry.ts";
+import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { hex } from "#raft/describe.ts";
-import { APPEND_THREAD, APPLY_THREAD, EntryType, MessageType, message, proposal } from "#raft/message.ts";
+import { APPEND_THREAD, APPLY_THREAD, EntryType, MessageType, proposal, raftMessage } from "#raft/message.ts";
 import { bytes, Member } from "./support/members.ts";
 import { describeEntry, describeHardState, describeMessage, describeReady } from "./support/script-text.ts";
 
@@ -22,7 +22,7 @@ describe("describeEntry", () => {
     { change: confChangeV2([]), text: "0/0 EntryConfChangeV2" },
     { change: confChangeV2([{ type: "removeNode", nodeId: 1n }]), text: "0/0 EntryConfChangeV2 r1" },
   ])("shows a configuration change as $text", ({ change, text }) =>
-    expect(describeEntry(confChangeProposal(change))).toBe(text),
+    expect(describeEntry(toConfChangeEntry(change))).toBe(text),
   );
 
   test("describes an undecodable configuration change without throwing", () => {
@@ -34,8 +34,8 @@ describe("describeEntry", () => {
 
 test("describeMessage prints ids in hex, names the storage threads and indents nested parts", () => {
   expect(hex(0xbe21e09352c3c38n)).toBe("be21e09352c3c38");
-  const response = message(MessageType.storageApplyResp, APPLY_THREAD, 10n, 0);
-  const order = message(MessageType.storageApply, 10n, APPEND_THREAD, 0, {
+  const response = raftMessage(MessageType.storageApplyResp, APPLY_THREAD, 10n, 0);
+  const order = raftMessage(MessageType.storageApply, 10n, APPEND_THREAD, 0, {
     vote: 3n,
     commit: 4,
     entries: [proposal(bytes("a")), proposal(bytes("b"))],

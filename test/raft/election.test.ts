@@ -172,17 +172,17 @@ describe("paper, 5.4.1: a member votes only for a candidate whose log is at leas
 
 describe("thesis, 9.6: pre-vote", () => {
   test("a pre-vote changes neither term nor vote on either member", () => {
-    const asker = new Member(1n, {}, { preVote: true });
-    asker.node.campaign();
-    expect(asker.work()).toMatchObject([
+    const candidate = new Member(1n, {}, { preVote: true });
+    candidate.node.campaign();
+    expect(candidate.work()).toMatchObject([
       { type: preVote, to: 2n, term: 1 },
       { type: preVote, to: 3n, term: 1 },
     ]);
-    expect(asker.node.raft).toMatchObject({ role: "preCandidate", term: 0, vote: NONE });
-    const asked = new Member(2n, {}, { preVote: true });
-    asked.receive(preVote, 1n, 1);
-    expect(asked.work()).toMatchObject([{ type: preVoteResp, to: 1n, term: 1, reject: false }]);
-    expect(asked.node.raft).toMatchObject({ role: "follower", term: 0, vote: NONE });
+    expect(candidate.node.raft).toMatchObject({ role: "preCandidate", term: 0, vote: NONE });
+    const voter = new Member(2n, {}, { preVote: true });
+    voter.receive(preVote, 1n, 1);
+    expect(voter.work()).toMatchObject([{ type: preVoteResp, to: 1n, term: 1, reject: false }]);
+    expect(voter.node.raft).toMatchObject({ role: "follower", term: 0, vote: NONE });
   });
 
   test("a pre-candidate starts the election once a majority grants its pre-vote", () => {

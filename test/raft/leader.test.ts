@@ -27,7 +27,7 @@ function change(
   group.settle();
 }
 
-const configOf = (group: Group, id: bigint): object => group.get(id).node.status().config;
+const getConfig = (group: Group, id: bigint): object => group.get(id).node.status().config;
 
 describe("thesis, 4.1: single-member configuration changes", () => {
   test("an added member receives the log, and counts towards the quorum once the change is applied", () => {
@@ -35,7 +35,7 @@ describe("thesis, 4.1: single-member configuration changes", () => {
     group.propose(1n, "a");
     group.get(1n).node.proposeConfChange(confChangeV1("addNode", 4n));
     group.settle();
-    for (const id of FOUR) expect(configOf(group, id)).toMatchObject({ voters: FOUR });
+    for (const id of FOUR) expect(getConfig(group, id)).toMatchObject({ voters: FOUR });
     expect(group.appliedBy(4n)).toEqual(["a"]);
     group.isolate(3n, 4n);
     group.propose(1n, "b");
@@ -79,8 +79,8 @@ describe("thesis, 4.1: single-member configuration changes", () => {
 
   test("entries proposed together with a rejected change keep their indexes", () => {
     const leader = new Member(1n).elect(2n);
-    const refused = proposal(NO_BYTES, EntryType.confChangeV2);
-    leader.receive(prop, 2n, 0, { entries: [proposal(bytes("a")), refused, proposal(bytes("b"))] });
+    const rejected = proposal(NO_BYTES, EntryType.confChangeV2);
+    leader.receive(prop, 2n, 0, { entries: [proposal(bytes("a")), rejected, proposal(bytes("b"))] });
     leader.receive(appResp, 2n, 1, { index: 1 });
     expect(leader.work().flatMap((m) => (m.to === 2n ? m.entries : []))).toMatchObject([
       { index: 2, data: bytes("a") },
@@ -110,14 +110,14 @@ describe("thesis, 4.2.1: learners", () => {
   test("receive the log, but campaign only after their promotion", () => {
     const group = makeGroup(FOUR, THREE);
     change(group, 1n, "auto", addLearner(4n));
-    expect(configOf(group, 4n)).toMatchObject({ voters: THREE, learners: [4n] });
+    expect(getConfig(group, 4n)).toMatchObject({ voters: THREE, learners: [4n] });
     group.propose(1n, "a");
     expect(group.appliedBy(4n)).toEqual(["a"]);
     group.get(4n).tick(50);
     group.settle();
     expect(group.get(1n).node.raft).toMatchObject({ role: "leader", term: 1 });
     change(group, 1n, "auto", add(4n));
-    expect(configOf(group, 4n)).toMatchObject({ voters: FOUR, learners: [] });
+    expect(getConfig(group, 4n)).toMatchObject({ voters: FOUR, learners: [] });
     group.elect(4n);
     expect(group.get(4n).node.raft.role).toBe("leader");
   });
@@ -129,7 +129,7 @@ describe("thesis, 4.2.2: a leader that is removed", () => {
     change(group, 1n, "auto", remove(1n));
     expect(group.get(1n).node.raft.role).toBe("leader");
     expect(group.get(1n).node.propose([bytes("a")])).toBe("dropped");
-    expect(configOf(group, 2n)).toMatchObject({ voters: [2n, 3n] });
+    expect(getConfig(group, 2n)).toMatchObject({ voters: [2n, 3n] });
     group.elect(2n);
     group.propose(2n, "b");
     expect(group.appliedBy(3n)).toEqual(["b"]);
@@ -160,7 +160,7 @@ describe("thesis, 4.3: joint configurations", () => {
   test("entries and elections need a majority of both halves", () => {
     const group = makeGroup(FIVE, THREE);
     change(group, 1n, "jointExplicit", ...replace);
-    expect(configOf(group, 5n)).toMatchObject({ voters: [1n, 4n, 5n], votersOutgoing: THREE });
+    expect(getConfig(group, 5n)).toMatchObject({ voters: [1n, 4n, 5n], votersOutgoing: THREE });
     group.isolate(2n, 3n);
     group.propose(1n, "a");
     group.elect(4n);
@@ -177,7 +177,7 @@ describe("thesis, 4.3: joint configurations", () => {
     change(group, 1n, "auto", add(2n));
     expect(group.get(1n).changes).toHaveLength(1);
     change(group, 1n, "auto");
-    expect(configOf(group, 4n)).toMatchObject({ voters: [1n, 4n, 5n], votersOutgoing: [] });
+    expect(getConfig(group, 4n)).toMatchObject({ voters: [1n, 4n, 5n], votersOutgoing: [] });
   });
 
   test("leaving is rejected if the configuration is not joint", () => {
@@ -192,7 +192,7 @@ describe("thesis, 4.3: joint configurations", () => {
       const group = makeGroup(FIVE, THREE);
       change(group, 1n, transition, ...replace);
       for (const id of [1n, 4n, 5n]) {
-        expect(configOf(group, id)).toMatchObject({
+        expect(getConfig(group, id)).toMatchObject({
           voters: [1n, 4n, 5n],
           votersOutgoing: [],
           autoLeave: false,
@@ -206,11 +206,11 @@ describe("thesis, 4.3: joint configurations", () => {
     group.loses = (m) =>
       m.entries.some((entry) => entry.type === EntryType.confChangeV2 && entry.data.length === 0);
     change(group, 1n, "jointImplicit", add(4n), add(5n));
-    expect(configOf(group, 2n)).toMatchObject({ votersOutgoing: THREE });
+    expect(getConfig(group, 2n)).toMatchObject({ votersOutgoing: THREE });
     group.isolate(1n);
     group.elect(2n);
     group.propose(2n, "a");
-    expect(configOf(group, 2n)).toMatchObject({ voters: FIVE, votersOutgoing: [] });
+    expect(getConfig(group, 2n)).toMatchObject({ voters: FIVE, votersOutgoing: [] });
   });
 });
 

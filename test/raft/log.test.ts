@@ -4,16 +4,16 @@ import { RaftLog } from "#raft/log.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { entrySize, NO_BYTES } from "#raft/message.ts";
 import { COMPACTED, UNAVAILABLE } from "#raft/storage.ts";
-import { entriesOf } from "./support/members.ts";
+import { buildEntries } from "./support/members.ts";
 import { SILENT } from "./support/silent-logger.ts";
 
 /**
  * Builds a log whose entries have these terms, from index 1 on. The first `stored` entries are stable, and the first
  * `compacted` are compacted.
  */
-function logOf(terms: readonly number[], stored = terms.length, compacted = 0): RaftLog {
+function buildLog(terms: readonly number[], stored = terms.length, compacted = 0): RaftLog {
   const storage = new MemoryStorage();
-  const entries = entriesOf(...terms);
+  const entries = buildEntries(...terms);
   storage.append(entries.slice(0, stored));
   if (compacted > 0) storage.compact(compacted);
   const log = new RaftLog(storage, SILENT, Infinity);
@@ -22,7 +22,7 @@ function logOf(terms: readonly number[], stored = terms.length, compacted = 0): 
 }
 
 describe("reading the log", () => {
-  const log = logOf([1, 1, 2, 2, 3], 3, 1);
+  const log = buildLog([1, 1, 2, 2, 3], 3, 1);
 
   test("term() covers stable entries, unstable entries and the last compacted entry", () => {
     expect([1, 2, 3, 4, 5].map((index) => log.term(index))).toEqual([1, 1, 2, 2, 3]);
@@ -59,13 +59,13 @@ describe("reading the log", () => {
         const compacted = Math.min(b, stored);
         const lo = Math.max(compacted + 1, Math.min(c, all.length));
         const hi = Math.max(lo, Math.min(d, all.length + 1));
-        const entries = entriesOf(...all).slice(lo - 1, hi - 1);
+        const entries = buildEntries(...all).slice(lo - 1, hi - 1);
         let size = 0;
         const expected = entries.filter((entry, place) => {
           size += entrySize(entry);
           return place === 0 || size <= bytes;
         });
-        const made = logOf(all, stored, compacted);
+        const made = buildLog(all, stored, compacted);
         expect(made.slice(lo, hi, bytes)).toEqual(expected);
       }),
     );
@@ -82,12 +82,12 @@ describe("the search for log conflicts (paper, 5.3)", () => {
   ])(
     "in terms $terms, from index $index with term at most $term, finds $found",
     ({ terms, index, term, found }) => {
-      expect(logOf(terms).findConflictByTerm(index, term)).toEqual(found);
+      expect(buildLog(terms).findConflictByTerm(index, term)).toEqual(found);
     },
   );
 
   test("stops at the compacted prefix, which may match", () => {
-    expect(logOf([5, 5, 5], 3, 2).findConflictByTerm(3, 4)).toEqual({ index: 1, term: 0 });
+    expect(buildLog([5, 5, 5], 3, 2).findConflictByTerm(3, 4)).toEqual({ index: 1, term: 0 });
   });
 
   test.each([
@@ -96,24 +96,24 @@ describe("the search for log conflicts (paper, 5.3)", () => {
     { entries: [2], conflict: 1 },
     { entries: [1, 1, 2, 2], conflict: 4 },
   ])("findConflict returns $conflict for entries with terms $entries", ({ entries, conflict }) => {
-    expect(logOf([1, 1, 2]).findConflict(entriesOf(...entries))).toBe(conflict);
+    expect(buildLog([1, 1, 2]).findConflict(buildEntries(...entries))).toBe(conflict);
   });
 });
 
 describe("applied <= applying <= committed <= last", () => {
   test("the commit index never decreases or passes the last index", () => {
-    const log = logOf([1, 1]);
+    const log = buildLog([1, 1]);
     log.commitTo(2);
     log.commitTo(1);
     expect(log.committed).toBe(2);
     expect(() => log.commitTo(3)).toThrow("tocommit(3) is out of range [lastIndex(2)]");
-    expect(() => log.append(entriesOf(1))).toThrow(
+    expect(() => log.append(buildEntries(1))).toThrow(
       "append at 1 would replace committed entries [committed(2)]",
     );
   });
 
   test("the applied index never decreases or passes the commit index", () => {
-    const log = logOf([1, 1]);
+    const log = buildLog([1, 1]);
     expect(() => log.appliedTo(1, 0)).toThrow("applied(1) is out of range [prevApplied(0), committed(0)]");
     log.commitTo(2);
     log.appliedTo(2, 0);
@@ -122,7 +122,7 @@ describe("applied <= applying <= committed <= last", () => {
   });
 
   test("unstable entries are returned for applying only if the caller allows it", () => {
-    const log = logOf([1, 1, 1], 1);
+    const log = buildLog([1, 1, 1], 1);
     log.commitTo(3);
     expect(log.nextCommitted(false).map(({ index }) => index)).toEqual([1]);
     expect(log.nextCommitted(true).map(({ index }) => index)).toEqual([1, 2, 3]);
@@ -130,8 +130,8 @@ describe("applied <= applying <= committed <= last", () => {
 
   test("entries being applied stay within the size limit", () => {
     const storage = new MemoryStorage();
-    storage.append(entriesOf(1, 1, 1));
-    const [entry] = entriesOf(1);
+    storage.append(buildEntries(1, 1, 1));
+    const [entry] = buildEntries(1);
     const size = entry === undefined ? 0 : entrySize(entry);
     const log = new RaftLog(storage, SILENT, 2 * size);
     log.commitTo(3);

@@ -4,12 +4,12 @@ import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { NO_BYTES } from "#raft/message.ts";
 import { COMPACTED, UNAVAILABLE } from "#raft/storage.ts";
-import { entriesOf } from "./support/members.ts";
+import { buildEntries } from "./support/members.ts";
 
 let storage: MemoryStorage;
 beforeEach(() => {
   storage = new MemoryStorage();
-  storage.append(entriesOf(1, 1, 2, 2, 3));
+  storage.append(buildEntries(1, 1, 2, 2, 3));
 });
 
 const log = (): string[] => {
@@ -39,17 +39,17 @@ test("a new MemoryStorage is empty", () => {
 
 describe("appending", () => {
   test("replaces stored entries from the first appended index on", () => {
-    storage.append(entriesOf(1, 1, 4).slice(2));
+    storage.append(buildEntries(1, 1, 4).slice(2));
     expect(log()).toEqual(["1/1", "1/2", "4/3"]);
   });
 
   test("skips compacted entries, rejects a gap, and does not mutate slices returned earlier", () => {
     const given = storage.entries(3, 6, Infinity);
     storage.compact(2);
-    storage.append(entriesOf(1, 1, 5));
+    storage.append(buildEntries(1, 1, 5));
     expect(log()).toEqual(["5/3"]);
-    expect(given).toEqual(entriesOf(1, 1, 2, 2, 3).slice(2));
-    expect(() => storage.append(entriesOf(1, 1, 1, 1, 1).slice(4))).toThrow(
+    expect(given).toEqual(buildEntries(1, 1, 2, 2, 3).slice(2));
+    expect(() => storage.append(buildEntries(1, 1, 1, 1, 1).slice(4))).toThrow(
       "append at 5 leaves a gap after the last index 3",
     );
   });

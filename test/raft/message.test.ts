@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
-  countWithin,
+  countEntriesWithin,
   entriesSize,
   entrySize,
   isLocalType,
@@ -36,8 +36,8 @@ describe("entry sizes match etcd's encoding (raftpb.Entry.Size)", () => {
     { max: 54, count: 3 },
     { max: Infinity, count: 3 },
   ])("a limit of $max bytes admits $count entries (always at least one)", ({ max, count }) => {
-    expect(countWithin(entries, 0, 3, max)).toBe(count);
-    expect(countWithin(entries, 3, 3, max)).toBe(0);
+    expect(countEntriesWithin(entries, 0, 3, max)).toBe(count);
+    expect(countEntriesWithin(entries, 3, 3, max)).toBe(0);
   });
 });
 

@@ -14,9 +14,9 @@ function member(match: number, next: number, window = 256): Progress {
 describe("a follower's progress in StateProbe", () => {
   test("pauses after one append with entries, until it is acknowledged", () => {
     const progress = member(0, 4);
-    progress.sentEntries(0, 0);
+    progress.recordSentEntries(0, 0);
     expect(progress.isPaused()).toBe(false);
-    progress.sentEntries(2, 10);
+    progress.recordSentEntries(2, 10);
     expect(progress.describe()).toBe("StateProbe match=0 next=4 paused");
     expect(progress.acknowledge(3)).toBe(true);
     expect(progress.describe()).toBe("StateProbe match=3 next=4");
@@ -24,7 +24,7 @@ describe("a follower's progress in StateProbe", () => {
 
   test("a rejection moves next back to the hint, but never to match or below", () => {
     const progress = member(2, 10);
-    progress.sentEntries(1, 1);
+    progress.recordSentEntries(1, 1);
     expect(progress.reject(9, 5)).toBe(true);
     expect(progress.describe()).toBe("StateProbe match=2 next=6");
     expect(progress.reject(5, 0)).toBe(true);
@@ -60,9 +60,9 @@ describe("a follower's progress in StateReplicate", () => {
     const progress = member(3, 9, 2);
     progress.becomeReplicate();
     expect(progress.next).toBe(4);
-    progress.sentEntries(3, 30);
+    progress.recordSentEntries(3, 30);
     expect(progress.describe()).toBe("StateReplicate match=3 next=7 inflight=1");
-    progress.sentEntries(1, 10);
+    progress.recordSentEntries(1, 10);
     expect(progress.describe()).toBe("StateReplicate match=3 next=8 paused inflight=2[full]");
     progress.acknowledge(6);
     progress.inflights.freeUpTo(6);
@@ -72,16 +72,16 @@ describe("a follower's progress in StateReplicate", () => {
   test("pauses again after an empty append while the window is full", () => {
     const progress = member(0, 1, 1);
     progress.becomeReplicate();
-    progress.sentEntries(1, 1);
+    progress.recordSentEntries(1, 1);
     progress.flowPaused = false;
-    progress.sentEntries(0, 0);
+    progress.recordSentEntries(0, 0);
     expect(progress.isPaused()).toBe(true);
   });
 
   test("a rejection resets next to match + 1, unless its index was already acknowledged", () => {
     const progress = member(5, 6);
     progress.becomeReplicate();
-    progress.sentEntries(4, 4);
+    progress.recordSentEntries(4, 4);
     expect(progress.reject(5, 2)).toBe(false);
     expect(progress.next).toBe(10);
     expect(progress.reject(9, 7)).toBe(true);
@@ -101,10 +101,10 @@ describe("a follower's progress in StateSnapshot", () => {
   test("is paused, has an empty inflight window and allows no appends", () => {
     const progress = member(0, 1, 1);
     progress.becomeReplicate();
-    progress.sentEntries(1, 1);
+    progress.recordSentEntries(1, 1);
     progress.becomeSnapshot(11);
     expect(progress.describe()).toBe("StateSnapshot match=0 next=12 paused pendingSnap=11");
-    expect(() => progress.sentEntries(1, 1)).toThrow(InvariantError);
+    expect(() => progress.recordSentEntries(1, 1)).toThrow(InvariantError);
   });
 });
 
@@ -113,30 +113,30 @@ describe("the commit index sent to a follower", () => {
     const progress = member(3, 6);
     expect(progress.canBumpCommit(0)).toBe(false);
     expect(progress.canBumpCommit(4)).toBe(true);
-    progress.sentCommitIndex(5);
+    progress.recordSentCommit(5);
     // The member already knows that everything it was sent is committed, so a higher commit index would not help it.
     expect(progress.canBumpCommit(9)).toBe(false);
     progress.becomeReplicate();
-    progress.sentEntries(3, 3);
+    progress.recordSentEntries(3, 3);
     expect(progress.canBumpCommit(6)).toBe(true);
     expect(progress.canBumpCommit(5)).toBe(false);
   });
 
   test("is rolled back when the appends that carried it are rejected or lost", () => {
-    const refused = member(2, 9);
-    refused.sentCommitIndex(8);
-    refused.reject(8, 4);
-    expect(refused.sentCommit).toBe(4);
+    const rejected = member(2, 9);
+    rejected.recordSentCommit(8);
+    rejected.reject(8, 4);
+    expect(rejected.sentCommit).toBe(4);
     const replicating = member(2, 3);
     replicating.becomeReplicate();
-    replicating.sentEntries(6, 6);
-    replicating.sentCommitIndex(8);
+    replicating.recordSentEntries(6, 6);
+    replicating.recordSentCommit(8);
     replicating.reject(8, 4);
     expect(replicating.sentCommit).toBe(2);
     const unreachable = member(2, 3);
     unreachable.becomeReplicate();
-    unreachable.sentEntries(6, 6);
-    unreachable.sentCommitIndex(8);
+    unreachable.recordSentEntries(6, 6);
+    unreachable.recordSentCommit(8);
     unreachable.becomeProbe();
     expect(unreachable.sentCommit).toBe(2);
     const behind = member(0, 1);

@@ -15,12 +15,12 @@ const indexes = fc.array(fc.option(fc.integer({ min: 0, max: 12 }), { nil: undef
 });
 const votes = fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 10, maxLength: 10 });
 
-const isMajority = (count: number, of: readonly number[]): boolean => count * 2 > of.length;
+const isMajority = (count: number, members: readonly number[]): boolean => count * 2 > members.length;
 
 /** Figure 2, leaders: the largest N with a majority of matchIndex >= N, found by trying every N. */
-function committedByCount(of: readonly number[], acked: readonly (number | undefined)[]): number {
+function committedByCount(members: readonly number[], acked: readonly (number | undefined)[]): number {
   for (let n = 12; n > 0; n--) {
-    if (isMajority(of.filter((voter) => (acked[voter] ?? 0) >= n).length, of)) return n;
+    if (isMajority(members.filter((voter) => (acked[voter] ?? 0) >= n).length, members)) return n;
   }
   return 0;
 }
@@ -44,9 +44,9 @@ function outcomesByCount(
 describe("quorum results match a brute-force count", () => {
   test("for the commit index of a majority", () => {
     fc.assert(
-      fc.property(voters, indexes, (of, acked) => {
-        const committed = majorityCommitted(of, (voter) => acked[voter]);
-        expect(committed).toBe(of.length === 0 ? Infinity : committedByCount(of, acked));
+      fc.property(voters, indexes, (members, acked) => {
+        const committed = majorityCommitted(members, (voter) => acked[voter]);
+        expect(committed).toBe(members.length === 0 ? Infinity : committedByCount(members, acked));
       }),
       { numRuns: 2000 },
     );
@@ -95,10 +95,10 @@ describe("quorum properties", () => {
   // §5.4.1: a committed entry is on a majority, which intersects every majority that elects a leader.
   test("the commit index never decreases while acknowledged indexes only grow", () => {
     fc.assert(
-      fc.property(voters, indexes, voters, (of, acked, heard) => {
-        const more = acked.map((index, voter) => (heard.includes(voter) ? (index ?? 0) + 1 : index));
-        const before = majorityCommitted(of, (voter) => acked[voter]);
-        expect(majorityCommitted(of, (voter) => more[voter])).toBeGreaterThanOrEqual(before);
+      fc.property(voters, indexes, voters, (members, acked, advanced) => {
+        const more = acked.map((index, voter) => (advanced.includes(voter) ? (index ?? 0) + 1 : index));
+        const before = majorityCommitted(members, (voter) => acked[voter]);
+        expect(majorityCommitted(members, (voter) => more[voter])).toBeGreaterThanOrEqual(before);
       }),
     );
   });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { MessageType, NONE } from "#raft/message.ts";
 import { Raft } from "#raft/raft.ts";
-import { configOf, FIVE, Member, storageOf, THREE } from "./support/members.ts";
+import { buildConfig, buildStorage, FIVE, Member, THREE } from "./support/members.ts";
 
 const { app, appResp, heartbeat, heartbeatResp, vote, voteResp } = MessageType;
 
@@ -112,7 +112,7 @@ describe("invalid Raft options are rejected", () => {
     },
     { change: { readOnly: "leaseBased" as const }, failure: "lease-based reads require checkQuorum" },
   ])("$failure", ({ change, failure }) => {
-    expect(() => new Raft(configOf(1n, storageOf({}), change))).toThrow(failure);
+    expect(() => new Raft(buildConfig(1n, buildStorage({}), change))).toThrow(failure);
   });
 });
 

@@ -9,7 +9,7 @@ import {
   entrySize,
   type Message,
   MessageType,
-  message,
+  raftMessage,
   type Snapshot,
 } from "#raft/message.ts";
 import {
@@ -70,7 +70,7 @@ const anyMessage: fc.Arbitrary<Message> = fc
       context: data,
     }),
   })
-  .map(({ type, from, to, term, fields }) => message(type, from, to, term, fields));
+  .map(({ type, from, to, term, fields }) => raftMessage(type, from, to, term, fields));
 
 /** Bytes that etcd wrote. */
 describe("encoding matches etcd's bytes", () => {
@@ -107,12 +107,15 @@ describe("encoding matches etcd's bytes", () => {
   });
 
   test("for a stream's keep-alive heartbeat and a heartbeat between members", () => {
-    const idle = message(MessageType.heartbeat, 0n, 0n, 0);
+    const idle = raftMessage(MessageType.heartbeat, 0n, 0n, 0);
     const idleBytes = plain("080810001800200028003000 4000 4a0a12080a0228001000180050005800");
     expect(hex(encodeMessage(idle))).toBe(idleBytes);
     expect(encodeMessage(idle)).toHaveLength(30);
     expect(decodeMessage(bytes(idleBytes))).toEqual(idle);
-    const beat = message(MessageType.heartbeat, 3n, 2n, 2, { commit: 6, context: bytes("0000000000000007") });
+    const beat = raftMessage(MessageType.heartbeat, 3n, 2n, 2, {
+      commit: 6,
+      context: bytes("0000000000000007"),
+    });
     expect(hex(encodeMessage(beat))).toBe(
       plain("080810021803200228003000 4006 4a0a12080a0228001000180050005800 62080000000000000007"),
     );
@@ -165,7 +168,7 @@ describe("invalid input", () => {
   });
 
   test("encoding a storage thread's message throws InvariantError", () => {
-    expect(() => encodeMessage(message(MessageType.storageAppend, 1n, 2n, 1))).toThrow(InvariantError);
+    expect(() => encodeMessage(raftMessage(MessageType.storageAppend, 1n, 2n, 1))).toThrow(InvariantError);
   });
 
   test("a corrupted or truncated message either decodes or throws RefusedError", () => {

@@ -5,13 +5,13 @@ import {
   type Entry,
   type Message,
   MessageType,
-  message,
   NO_BYTES,
   NONE,
+  raftMessage,
   TERM_MAX,
 } from "#raft/message.ts";
 import { RawNode } from "#raft/raw-node.ts";
-import { bytes, configOf, entriesOf, Member, storageOf, THREE } from "./support/members.ts";
+import { buildConfig, buildEntries, buildStorage, bytes, Member, THREE } from "./support/members.ts";
 
 const { app, appResp, heartbeat, storageAppend, storageAppendResp, storageApply, vote, voteResp } =
   MessageType;
@@ -47,7 +47,7 @@ describe("thesis, 3.8 and 10.2.1: durability and message order", () => {
 
   test("an append is acknowledged once it is durable", () => {
     const follower = new Member(2n);
-    follower.receive(app, 1n, 1, { entries: entriesOf(1) });
+    follower.receive(app, 1n, 1, { entries: buildEntries(1) });
     const ready = follower.node.ready();
     expect(ready).toMatchObject({
       messages: [],
@@ -60,7 +60,7 @@ describe("thesis, 3.8 and 10.2.1: durability and message order", () => {
 
   test("a commit index alone need not be synced", () => {
     const follower = new Member(2n);
-    follower.receive(app, 1n, 1, { entries: entriesOf(1) });
+    follower.receive(app, 1n, 1, { entries: buildEntries(1) });
     follower.work();
     follower.receive(heartbeat, 1n, 1, { commit: 1 });
     expect(follower.node.ready()).toMatchObject({ mustSync: false, hardState: { commit: 1 }, entries: [] });
@@ -85,12 +85,12 @@ describe("asynchronous storage writes", () => {
     work: () => Message[];
     append: (from: bigint, term: number, terms: number[]) => void;
   } {
-    const node = new RawNode(configOf(2n, storageOf({ voters: THREE }), { asyncStorageWrites: true }));
+    const node = new RawNode(buildConfig(2n, buildStorage({ voters: THREE }), { asyncStorageWrites: true }));
     return {
       node,
       work: () => (node.hasReady() ? [...node.ready().messages] : []),
       append: (from, term, terms) =>
-        void node.step(message(app, from, 2n, term, { entries: entriesOf(...terms) })),
+        void node.step(raftMessage(app, from, 2n, term, { entries: buildEntries(...terms) })),
     };
   }
 
@@ -116,7 +116,7 @@ describe("asynchronous storage writes", () => {
     const { node, work, append } = makeFollower();
     append(1n, 1, [1]);
     const [order] = work();
-    node.step(message(heartbeat, 1n, 2n, 1, { commit: 1 }));
+    node.step(raftMessage(heartbeat, 1n, 2n, 1, { commit: 1 }));
     expect(work().filter((m) => m.to === APPLY_THREAD)).toEqual([]);
     for (const response of order?.responses ?? []) if (response.to === 2n) node.step(response);
     expect(node.raft.log.unstable.length).toBe(0);
@@ -154,12 +154,12 @@ describe("asynchronous storage writes", () => {
   });
 
   test("a completed apply makes room for the next committed entries", () => {
-    const storage = storageOf({
+    const storage = buildStorage({
       voters: [1n],
       terms: [1, 1, 1],
       hardState: { term: 1, vote: 1n, commit: 3 },
     });
-    const node = new RawNode(configOf(1n, storage, { asyncStorageWrites: true, applyingBytesMax: 1 }));
+    const node = new RawNode(buildConfig(1n, storage, { asyncStorageWrites: true, applyingBytesMax: 1 }));
     const applied: number[] = [];
     while (node.hasReady()) {
       for (const order of node.ready().messages) {

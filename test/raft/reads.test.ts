@@ -15,7 +15,7 @@ function makeLeader(...voters: readonly bigint[]): Member {
   return leader;
 }
 
-const readsOf = (member: Member): string[] =>
+const formatReads = (member: Member): string[] =>
   member.reads.map(({ index, context }) => `${text(context)}@${index}`);
 
 describe("thesis, 6.4: linearizable reads", () => {
@@ -30,10 +30,10 @@ describe("thesis, 6.4: linearizable reads", () => {
     leader.receive(heartbeatResp, 2n, 1, { context });
     leader.receive(heartbeatResp, 2n, 1, { context });
     leader.work();
-    expect(readsOf(leader)).toEqual([]);
+    expect(formatReads(leader)).toEqual([]);
     leader.receive(heartbeatResp, 3n, 1, { context });
     leader.work();
-    expect(readsOf(leader)).toEqual(["a@1"]);
+    expect(formatReads(leader)).toEqual(["a@1"]);
   });
 
   test("confirming a read also confirms earlier reads, but not later ones", () => {
@@ -44,11 +44,11 @@ describe("thesis, 6.4: linearizable reads", () => {
     });
     leader.receive(heartbeatResp, 2n, 1, { context: contexts[1] ?? NO_BYTES });
     leader.work();
-    expect(readsOf(leader)).toEqual(["a@1", "b@1"]);
+    expect(formatReads(leader)).toEqual(["a@1", "b@1"]);
     leader.receive(heartbeatResp, 2n, 1, { context: contexts[0] ?? NO_BYTES });
     leader.receive(heartbeatResp, 3n, 1, { context: contexts[2] ?? NO_BYTES });
     leader.work();
-    expect(readsOf(leader)).toEqual(["a@1", "b@1", "c@1"]);
+    expect(formatReads(leader)).toEqual(["a@1", "b@1", "c@1"]);
   });
 
   test("periodic heartbeats also confirm reads, which makes up for a lost round", () => {
@@ -60,7 +60,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     group.isolate();
     group.get(1n).tick(1);
     group.settle();
-    expect(readsOf(group.get(1n))).toEqual(["a@1"]);
+    expect(formatReads(group.get(1n))).toEqual(["a@1"]);
   });
 
   test("a deposed leader that does not know it yet serves no read", () => {
@@ -77,7 +77,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     group.settle();
     group.get(1n).tick(1);
     group.settle();
-    expect(readsOf(group.get(1n))).toEqual([]);
+    expect(formatReads(group.get(1n))).toEqual([]);
   });
 
   test("a read waits until the leader has committed an entry in its term (step 1)", () => {
@@ -89,7 +89,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(asked).toHaveLength(2);
     leader.receive(heartbeatResp, 2n, 1, { context: asked[0]?.context ?? NO_BYTES });
     leader.work();
-    expect(readsOf(leader)).toEqual(["a@1"]);
+    expect(formatReads(leader)).toEqual(["a@1"]);
   });
 
   test("the number of unconfirmed reads is bounded", () => {
@@ -110,8 +110,8 @@ describe("thesis, 6.4: linearizable reads", () => {
     group.propose(1n, "x");
     group.get(3n).node.readIndex(bytes("a"));
     group.settle();
-    expect(readsOf(group.get(3n))).toEqual(["a@2"]);
-    expect(readsOf(group.get(1n))).toEqual([]);
+    expect(formatReads(group.get(3n))).toEqual(["a@2"]);
+    expect(formatReads(group.get(1n))).toEqual([]);
   });
 
   test("the leader's response carries the request's context", () => {
@@ -137,7 +137,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     single.work();
     single.node.readIndex(bytes("a"));
     expect(single.work()).toEqual([]);
-    expect(readsOf(single)).toEqual(["a@1"]);
+    expect(formatReads(single)).toEqual(["a@1"]);
   });
 
   test("the only voter serves reads only after a commit in its term: a crash may lose its commit index", () => {
@@ -149,7 +149,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     expect(single.node.raft.role).toBe("leader");
     single.node.readIndex(bytes("a"));
     single.work();
-    expect(readsOf(single)).toEqual(["a@3"]);
+    expect(formatReads(single)).toEqual(["a@3"]);
   });
 
   test("a leader demoted to learner needs confirmation from the only voter, which may lead by now", () => {
@@ -166,7 +166,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     group.propose(1n, "newer");
     group.get(2n).node.readIndex(bytes("stale"));
     group.settle();
-    expect(readsOf(group.get(2n))).toEqual([]);
+    expect(formatReads(group.get(2n))).toEqual([]);
   });
 
   test("with lease-based reads, a leader serves a read at once, relying on checkQuorum (6.4.1)", () => {
@@ -175,7 +175,7 @@ describe("thesis, 6.4: linearizable reads", () => {
     leader.work();
     leader.node.readIndex(bytes("a"));
     expect(leader.work()).toEqual([]);
-    expect(readsOf(leader)).toEqual(["a@1"]);
+    expect(formatReads(leader)).toEqual(["a@1"]);
   });
 
   test("in a joint configuration, a read needs confirmation from both majorities (4.3)", () => {
@@ -197,11 +197,11 @@ describe("thesis, 6.4: linearizable reads", () => {
     group.isolate(2n, 3n);
     group.get(1n).node.readIndex(bytes("a"));
     group.settle();
-    expect(readsOf(group.get(1n))).toEqual([]);
+    expect(formatReads(group.get(1n))).toEqual([]);
     group.isolate(2n);
     group.get(1n).tick(1);
     group.settle();
-    expect(readsOf(group.get(1n))).toEqual(["a@2"]);
+    expect(formatReads(group.get(1n))).toEqual(["a@2"]);
   });
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
 import { MessageType, NO_BYTES, NONE, type Snapshot } from "#raft/message.ts";
-import { bytes, entriesOf, FIVE, Group, Member, THREE, text } from "./support/members.ts";
+import { buildEntries, bytes, FIVE, Group, Member, THREE, text } from "./support/members.ts";
 
 const { app, appResp, heartbeat, heartbeatResp, snap } = MessageType;
 
@@ -77,7 +77,7 @@ describe("paper, 5.3: log replication", () => {
 
   test("a follower commits only up to the last index known to match (figure 2, AppendEntries 5)", () => {
     const follower = new Member(2n, { terms: [1, 1, 1] });
-    follower.receive(app, 1n, 1, { index: 1, logTerm: 1, entries: entriesOf(1, 1).slice(1), commit: 3 });
+    follower.receive(app, 1n, 1, { index: 1, logTerm: 1, entries: buildEntries(1, 1).slice(1), commit: 3 });
     expect(follower.node.raft.log.committed).toBe(2);
     follower.receive(app, 1n, 1, { index: 3, logTerm: 1, commit: 1 });
     expect(follower.node.raft.log.committed).toBe(2);
@@ -95,7 +95,7 @@ describe("paper, 5.3: log replication", () => {
 
   test("a follower deletes a conflicting entry and all entries after it (AppendEntries 3)", () => {
     const follower = new Member(2n, { terms: [1, 1, 2, 2] });
-    const entries = entriesOf(1, 1, 3).slice(1);
+    const entries = buildEntries(1, 1, 3).slice(1);
     follower.receive(app, 1n, 3, { index: 1, logTerm: 1, entries });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 3, reject: false }]);
     expect(follower.log()).toEqual(["1/1", "1/2", "3/3"]);
@@ -104,20 +104,20 @@ describe("paper, 5.3: log replication", () => {
 
   test("a delayed append does not delete later entries (AppendEntries 3, 4)", () => {
     const follower = new Member(2n, { terms: [1, 1, 1] });
-    follower.receive(app, 1n, 1, { index: 0, logTerm: 0, entries: entriesOf(1) });
+    follower.receive(app, 1n, 1, { index: 0, logTerm: 0, entries: buildEntries(1) });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 1, reject: false }]);
     expect(follower.log()).toEqual(["1/1", "1/2", "1/3"]);
   });
 
   test("an append below the commit index is acknowledged with the commit index", () => {
     const follower = new Member(2n, { terms: [1, 1, 1], hardState: { term: 1, vote: NONE, commit: 2 } });
-    follower.receive(app, 1n, 1, { index: 0, logTerm: 0, entries: entriesOf(1) });
+    follower.receive(app, 1n, 1, { index: 0, logTerm: 0, entries: buildEntries(1) });
     expect(follower.work()).toMatchObject([{ type: appResp, index: 2, reject: false }]);
   });
 
   test("a committed entry is never replaced", () => {
     const follower = new Member(2n, { terms: [1, 1], hardState: { term: 1, vote: NONE, commit: 2 } });
-    const entries = entriesOf(1, 2).slice(1);
+    const entries = buildEntries(1, 2).slice(1);
     expect(() => follower.node.raft.log.maybeAppend(1, 1, entries, 2)).toThrow(
       "entry 2 conflicts with a committed entry [committed(2)]",
     );
@@ -152,14 +152,14 @@ describe("paper, 5.3: log replication", () => {
     const ofTerm = (term: number): number[] => Array.from({ length: 50 }, () => term);
     group.members.set(1n, new Member(1n, { terms: [1, ...ofTerm(3)], hardState }));
     group.members.set(2n, new Member(2n, { terms: [1, ...ofTerm(2), ...ofTerm(2)], hardState }));
-    let refusals = 0;
+    let rejections = 0;
     group.loses = (m) => {
-      if (m.type === appResp && m.reject) refusals += 1;
+      if (m.type === appResp && m.reject) rejections += 1;
       return false;
     };
     group.elect(1n);
     expect(group.get(2n).log()).toEqual(group.get(1n).log());
-    expect(refusals).toBeLessThanOrEqual(2);
+    expect(rejections).toBeLessThanOrEqual(2);
   });
 });
 

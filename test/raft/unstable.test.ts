@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, NO_BYTES } from "#raft/message.ts";
 import { Unstable } from "#raft/unstable.ts";
-import { entriesOf } from "./support/members.ts";
+import { buildEntries } from "./support/members.ts";
 import { SILENT } from "./support/silent-logger.ts";
 
 const snapshot = { index: 4, term: 2, confState: EMPTY_CONF_STATE, data: NO_BYTES };
@@ -12,7 +12,7 @@ const ids = (entries: readonly Entry[]): string[] => entries.map(({ term, index 
 let unstable: Unstable;
 beforeEach(() => {
   unstable = new Unstable(3, SILENT);
-  unstable.truncateAndAppend(entriesOf(1, 1, 1, 1, 1).slice(2));
+  unstable.truncateAndAppend(buildEntries(1, 1, 1, 1, 1).slice(2));
 });
 
 const all = (): string[] => ids(unstable.slice(unstable.offset, unstable.offset + unstable.length, Infinity));
@@ -33,7 +33,7 @@ describe("unstable entries", () => {
 
   test("are returned again if they are replaced while being written", () => {
     unstable.acceptInProgress();
-    unstable.truncateAndAppend(entriesOf(1, 1, 1, 2).slice(3));
+    unstable.truncateAndAppend(buildEntries(1, 1, 1, 2).slice(3));
     expect(all()).toEqual(["1/3", "2/4"]);
     expect(ids(unstable.nextEntries())).toEqual(["2/4"]);
   });
@@ -50,25 +50,25 @@ describe("unstable entries", () => {
 
 describe("appending to the unstable log", () => {
   test("extends it, truncates it or replaces it, depending on the first index", () => {
-    unstable.truncateAndAppend(entriesOf(1, 1, 1, 1, 1, 2).slice(5));
+    unstable.truncateAndAppend(buildEntries(1, 1, 1, 1, 1, 2).slice(5));
     expect(all()).toEqual(["1/3", "1/4", "1/5", "2/6"]);
-    unstable.truncateAndAppend(entriesOf(1, 1, 1, 3).slice(3));
+    unstable.truncateAndAppend(buildEntries(1, 1, 1, 3).slice(3));
     expect(all()).toEqual(["1/3", "3/4"]);
-    unstable.truncateAndAppend(entriesOf(1, 4).slice(1));
+    unstable.truncateAndAppend(buildEntries(1, 4).slice(1));
     expect(all()).toEqual(["4/2"]);
     expect([unstable.offset, unstable.offsetInProgress]).toEqual([2, 2]);
   });
 
   test("rejects gaps, and does not mutate entries returned earlier", () => {
     const handedOut = unstable.nextEntries();
-    unstable.truncateAndAppend(entriesOf(1, 1, 1, 3).slice(3));
+    unstable.truncateAndAppend(buildEntries(1, 1, 1, 3).slice(3));
     expect(ids(handedOut)).toEqual(["1/3", "1/4", "1/5"]);
-    expect(() => unstable.truncateAndAppend(entriesOf(1, 1, 1, 1, 1, 1).slice(5))).toThrow(
+    expect(() => unstable.truncateAndAppend(buildEntries(1, 1, 1, 1, 1, 1).slice(5))).toThrow(
       "append at 6 leaves a gap after the unstable log's end 5",
     );
-    expect(() => unstable.truncateAndAppend([...entriesOf(1, 1, 1, 1), ...entriesOf(1)].slice(2))).toThrow(
-      "entry 1 appended instead of 5",
-    );
+    expect(() =>
+      unstable.truncateAndAppend([...buildEntries(1, 1, 1, 1), ...buildEntries(1)].slice(2)),
+    ).toThrow("entry 1 appended instead of 5");
     expect(() => unstable.slice(2, 4, Infinity)).toThrow("unstable slice [2, 4) is outside [3, 5)");
   });
 });

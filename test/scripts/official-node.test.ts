@@ -6,13 +6,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { write } from "#scripts/package/files.ts";
 import { getOfficialNode, type OfficialNode, unpackOfficialNode } from "#scripts/package/official-node.ts";
 import { serveHttp } from "#test/cli/support/command.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const NAME = "node-v99.0.0-linux-x64";
 
 /** Serves an archive with the layout of an official one. */
 async function publish(status = 200): Promise<{ node: OfficialNode; file: string; target: string }> {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   for (const path of ["bin/node", "LICENSE"]) write(join(folder, NAME, path), `the ${path}`);
   const file = join(folder, "copy.tar.gz");
   execFileSync("tar", ["-czf", file, "-C", folder, NAME]);

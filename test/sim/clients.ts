@@ -10,7 +10,7 @@ import {
   LEAVE_JOINT,
 } from "#raft/conf.ts";
 import type { Environment, Member } from "./member.ts";
-import { payload } from "./payload.ts";
+import { encodePayload } from "./payload.ts";
 
 const EVENT = { propose: 101, read: 102, change: 103, transfer: 104, compact: 105, rareCall: 106 } as const;
 
@@ -36,23 +36,24 @@ export class Clients {
 
   tick(): void {
     const { random, scenario } = this.#world;
-    if (random.chance(scenario.proposals)) this.#with((member) => this.propose(member));
-    if (random.chance(scenario.reads)) this.#with((member) => this.read(member));
-    if (random.chance(scenario.changes)) this.#with((member) => this.change(member, this.#anyChange()));
-    if (random.chance(scenario.transfers)) this.#with((member) => this.#transfer(member));
-    if (random.chance(scenario.snapshots)) this.#with((member) => this.#compact(member));
-    if (random.chance(scenario.oddities)) this.#with((member) => this.#rareCall(member));
+    if (random.chance(scenario.proposals)) this.#withMember((member) => this.propose(member));
+    if (random.chance(scenario.reads)) this.#withMember((member) => this.read(member));
+    if (random.chance(scenario.changes))
+      this.#withMember((member) => this.change(member, this.#drawChange()));
+    if (random.chance(scenario.transfers)) this.#withMember((member) => this.#transfer(member));
+    if (random.chance(scenario.snapshots)) this.#withMember((member) => this.#compact(member));
+    if (random.chance(scenario.oddities)) this.#withMember((member) => this.#makeRareCall(member));
   }
 
   /** Sends proposals to a member. Returns the number of the last one, or undefined if the member did not accept it. */
   propose(member: Member): number | undefined {
     const { random, observer } = this.#world;
     const count = random.below(4) === 0 ? random.between(2, 5) : 1;
-    const data = Array.from({ length: count }, () => payload(++this.#numbers, random.below(24)));
+    const data = Array.from({ length: count }, () => encodePayload(++this.#numbers, random.below(24)));
     for (let number = this.#numbers - count + 1; number <= this.#numbers; number++)
-      observer.proposed(member, number);
+      observer.onProposal(member, number);
     const result = member.node.propose(data);
-    if (result === "dropped") observer.reached("proposals dropped");
+    if (result === "dropped") observer.countState("proposals dropped");
     this.#note(
       EVENT.propose,
       member,
@@ -65,9 +66,9 @@ export class Clients {
   /** Starts a linearizable read, and returns its number. */
   read(member: Member): number {
     const number = ++this.#numbers;
-    this.#world.observer.readAsked(number);
+    this.#world.observer.onReadRequest(number);
     this.#note(EVENT.read, member, number, () => `is asked for read ${number}`);
-    member.node.readIndex(payload(number));
+    member.node.readIndex(encodePayload(number));
     return number;
   }
 
@@ -76,14 +77,14 @@ export class Clients {
     this.#note(EVENT.change, member, 0, () => `is given ${describeConfChange(change)}: ${result}`);
   }
 
-  #with(act: (member: Member) => void): void {
+  #withMember(act: (member: Member) => void): void {
     const member = pickMember(this.#world, this.#members);
     if (member === undefined) return;
     act(member);
     if (member.isUp) this.#world.observer.observe(member);
   }
 
-  #anyChange(): ConfChange {
+  #drawChange(): ConfChange {
     const { random } = this.#world;
     const single = (): ConfChangeSingle => ({
       type: random.pick<ConfChangeType>(["addNode", "addNode", "addLearnerNode", "removeNode"]),
@@ -117,7 +118,7 @@ export class Clients {
   }
 
   /** Makes one of the rare calls that are legal at any time. */
-  #rareCall(member: Member): void {
+  #makeRareCall(member: Member): void {
     const { random } = this.#world;
     const what = random.below(3);
     const { id } = random.pick(this.#members);

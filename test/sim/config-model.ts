@@ -10,7 +10,7 @@ export interface Membership {
   readonly autoLeave: boolean;
 }
 
-export function membershipOf(state: ConfState): Membership {
+export function toMembership(state: ConfState): Membership {
   return {
     incoming: new Set(state.voters),
     outgoing: new Set(state.votersOutgoing),
@@ -20,7 +20,7 @@ export function membershipOf(state: ConfState): Membership {
   };
 }
 
-export function confStateOf(membership: Membership): ConfState {
+export function toConfState(membership: Membership): ConfState {
   const { incoming, outgoing, learners, demoted, autoLeave } = membership;
   return {
     voters: [...incoming],
@@ -32,7 +32,7 @@ export function confStateOf(membership: Membership): ConfState {
 }
 
 /** Returns the membership after a change, or undefined if the change is invalid. All members skip an invalid change. */
-export function changed(before: Membership, change: ConfChange): Membership | undefined {
+export function applyChange(before: Membership, change: ConfChange): Membership | undefined {
   const { changes, transition } = asV2(change);
   const isJoint = before.outgoing.size > 0;
   if (changes.length === 0 && transition === "auto") {
@@ -61,17 +61,17 @@ export function changed(before: Membership, change: ConfChange): Membership | un
   return { incoming, outgoing, learners, demoted, autoLeave: entersJoint && transition !== "jointExplicit" };
 }
 
-export function sameMembership(a: Membership, b: Membership): boolean {
+export function isSameMembership(a: Membership, b: Membership): boolean {
   return (
     a.autoLeave === b.autoLeave &&
-    same(a.incoming, b.incoming) &&
-    same(a.outgoing, b.outgoing) &&
-    same(a.learners, b.learners) &&
-    same(a.demoted, b.demoted)
+    isSameSet(a.incoming, b.incoming) &&
+    isSameSet(a.outgoing, b.outgoing) &&
+    isSameSet(a.learners, b.learners) &&
+    isSameSet(a.demoted, b.demoted)
   );
 }
 
-function same(a: ReadonlySet<bigint>, b: ReadonlySet<bigint>): boolean {
+function isSameSet(a: ReadonlySet<bigint>, b: ReadonlySet<bigint>): boolean {
   return a.size === b.size && [...a].every((id) => b.has(id));
 }
 

@@ -7,7 +7,7 @@ const entry = (index: number, term = 1): Entry => ({ type: EntryType.normal, ter
 const state = (commit: number): HardState => ({ term: 1, vote: 1n, commit });
 
 /** Returns a disk on which entries 1 and 2 are synced. Entries 3 to 8 and their hard state are only in its cache. */
-function halfSynced(kept: HardState[] = []): Disk {
+function createHalfSyncedDisk(kept: HardState[] = []): Disk {
   const disk = new Disk((each) => kept.push(each));
   disk.write({ hardState: state(1), entries: [entry(1), entry(2)], snapshot: undefined });
   disk.sync();
@@ -20,7 +20,7 @@ test("a power loss keeps synced writes, and later writes up to the first lost on
   const ends = new Set<number>();
   let reordered = 0;
   for (let seed = 1; seed <= 200; seed++) {
-    const disk = halfSynced();
+    const disk = createHalfSyncedDisk();
     const report = disk.crash(true, new Random(seed));
     reordered += report.reordered;
     const last = disk.view.lastIndex();
@@ -36,7 +36,7 @@ test("a power loss keeps synced writes, and later writes up to the first lost on
 
 test("a process crash without power loss keeps unsynced writes", () => {
   const kept: HardState[] = [];
-  const disk = halfSynced(kept);
+  const disk = createHalfSyncedDisk(kept);
   expect(disk.crash(false, new Random(1))).toEqual({ lost: 0, reordered: 0 });
   expect(disk.view.lastIndex()).toBe(8);
   expect(kept.map(({ commit }) => commit)).toEqual([1, 2]);

@@ -32,11 +32,11 @@ export class Disk {
   /** The state that survives any crash. */
   readonly durable = new MemoryStorage();
   /** Called with each hard state that has become durable. */
-  readonly #kept: (state: HardState) => void;
+  readonly #onPersisted: (state: HardState) => void;
   #pending: DiskRecord[] = [];
 
   constructor(kept: (state: HardState) => void) {
-    this.#kept = kept;
+    this.#onPersisted = kept;
   }
 
   get isSynced(): boolean {
@@ -54,7 +54,7 @@ export class Disk {
   }
 
   sync(): void {
-    for (const record of this.#pending) this.#keep(record);
+    for (const record of this.#pending) this.#persist(record);
     this.#pending = [];
   }
 
@@ -67,10 +67,10 @@ export class Disk {
       const isLost = losesPower && random.chance(lossPermille);
       if (isLost) lost++;
       else if (lost > 0) reordered++;
-      else this.#keep(record);
+      else this.#persist(record);
     }
     this.#pending = [];
-    this.view = this.#recovered();
+    this.view = this.#recover();
     return { lost, reordered };
   }
 
@@ -88,12 +88,12 @@ export class Disk {
     this.#pending.push(record);
   }
 
-  #keep(record: DiskRecord): void {
+  #persist(record: DiskRecord): void {
     put(this.durable, record);
-    if (record.hardState !== undefined) this.#kept(record.hardState);
+    if (record.hardState !== undefined) this.#onPersisted(record.hardState);
   }
 
-  #recovered(): MemoryStorage {
+  #recover(): MemoryStorage {
     const { durable } = this;
     const storage = new MemoryStorage();
     const snapshot = durable.snapshot();

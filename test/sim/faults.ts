@@ -44,7 +44,7 @@ export interface FaultyWorld {
 /** Members are numbered from 1. */
 export interface Links {
   cut(from: number, to: number): void;
-  mend(): void;
+  heal(): void;
 }
 
 export class Faults<P extends string> {
@@ -71,29 +71,31 @@ export class Faults<P extends string> {
   }
 
   /** Decides whether this fault hits a message. */
-  meets(kind: FaultKind): boolean {
-    const isMet = this.#world.random.chance(this.#world.scenario.faults[kind]);
-    if (isMet) this.injected.add(kind);
-    return isMet;
+  shouldInject(kind: FaultKind): boolean {
+    const isHit = this.#world.random.chance(this.#world.scenario.faults[kind]);
+    if (isHit) this.injected.add(kind);
+    return isHit;
   }
 
   /** Starts and ends faults. */
   tick(): void {
-    if (this.#isCut && this.#world.random.chance(120)) this.#mend();
-    if (this.meets("partition")) this.#partition();
-    if (this.meets("oneWay")) this.#cutOneWay();
-    if (this.meets("crash")) this.#strike("crash", (member) => this.#plannedCrash(member, false));
-    if (this.meets("powerLoss")) this.#losePower();
-    if (this.meets("clockPause"))
-      this.#strike("clockPause", (member, until) => (member.clockPausedUntil = until));
-    if (this.meets("freeze")) this.#strike("freeze", (member, until) => (member.frozenUntil = until));
-    if (this.meets("slowDisk")) this.#strike("slowDisk", (member, until) => (member.diskSlowUntil = until));
-    if (this.meets("fullDisk")) this.#strike("fullDisk", (member, until) => (member.diskFullUntil = until));
+    if (this.#isCut && this.#world.random.chance(120)) this.#healNetwork();
+    if (this.shouldInject("partition")) this.#partition();
+    if (this.shouldInject("oneWay")) this.#cutOneWay();
+    if (this.shouldInject("crash")) this.#inject("crash", (member) => this.#planCrash(member, false));
+    if (this.shouldInject("powerLoss")) this.#losePower();
+    if (this.shouldInject("clockPause"))
+      this.#inject("clockPause", (member, until) => (member.clockPausedUntil = until));
+    if (this.shouldInject("freeze")) this.#inject("freeze", (member, until) => (member.frozenUntil = until));
+    if (this.shouldInject("slowDisk"))
+      this.#inject("slowDisk", (member, until) => (member.diskSlowUntil = until));
+    if (this.shouldInject("fullDisk"))
+      this.#inject("fullDisk", (member, until) => (member.diskFullUntil = until));
   }
 
   /** Heals all faults. Every member restarts, and clocks keep only their normal drift. */
   end(): void {
-    this.#mend();
+    this.#healNetwork();
     for (const member of this.#members) {
       member.frozenUntil = 0;
       member.clockPausedUntil = 0;
@@ -105,9 +107,9 @@ export class Faults<P extends string> {
     }
   }
 
-  #mend(): void {
+  #healNetwork(): void {
     this.#isCut = false;
-    this.#network.mend();
+    this.#network.heal();
     this.#note(EVENT.mend, 0, () => "the network is whole");
   }
 
@@ -128,7 +130,7 @@ export class Faults<P extends string> {
   }
 
   #cut(isCut: (from: number, to: number) => boolean): void {
-    this.#network.mend();
+    this.#network.heal();
     this.#isCut = true;
     const cuts: string[] = [];
     for (let from = 0; from < this.#members.length; from++) {
@@ -143,12 +145,11 @@ export class Faults<P extends string> {
 
   #losePower(): void {
     // Occasionally all members lose power together.
-    if (this.#world.random.below(6) > 0)
-      this.#strike("powerLoss", (member) => this.#plannedCrash(member, true));
-    else for (const member of this.#members) if (member.isUp) this.#plannedCrash(member, true);
+    if (this.#world.random.below(6) > 0) this.#inject("powerLoss", (member) => this.#planCrash(member, true));
+    else for (const member of this.#members) if (member.isUp) this.#planCrash(member, true);
   }
 
-  #plannedCrash(member: FaultTarget<P>, losesPower: boolean): void {
+  #planCrash(member: FaultTarget<P>, losesPower: boolean): void {
     const { random } = this.#world;
     member.plannedCrash = {
       at: random.pick(this.#crashPoints),
@@ -157,7 +158,7 @@ export class Faults<P extends string> {
     };
   }
 
-  #strike(kind: FaultKind, act: (member: FaultTarget<P>, until: number) => void): void {
+  #inject(kind: FaultKind, act: (member: FaultTarget<P>, until: number) => void): void {
     const { random, now, scenario } = this.#world;
     const member = random.pick(this.#members);
     if (!member.isUp) return;

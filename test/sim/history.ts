@@ -54,7 +54,7 @@ export class History {
   }
 }
 
-export function sameEntry(a: Entry, b: Entry): boolean {
+export function isSameEntry(a: Entry, b: Entry): boolean {
   if (a === b) return true;
   return (
     a.index === b.index &&

@@ -5,19 +5,19 @@
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { describeConfChange, describeConfig, EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { APPEND_THREAD, type Entry, isLocalThread, type Message, type NodeId } from "#raft/message.ts";
 import type { Raft } from "#raft/raft.ts";
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready } from "#raft/ready.ts";
 import { SILENT } from "../raft/support/silent-logger.ts";
 import type { Violation } from "./checkers/checker.ts";
-import { changed, confStateOf, type Membership, membershipOf, sameMembership } from "./config-model.ts";
+import { applyChange, isSameMembership, type Membership, toConfState, toMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";
 import type { Crash, FaultTarget } from "./faults.ts";
 import { applyToState } from "./history.ts";
 import type { Observer } from "./observer.ts";
-import { numberIn, payload, proposalIn } from "./payload.ts";
+import { decodePayload, encodePayload, readProposalNumber } from "./payload.ts";
 import type { Random } from "./random.ts";
 import { type Scenario, TICK } from "./scenario.ts";
 import type { Trace } from "./trace.ts";
@@ -59,7 +59,7 @@ export class Member implements FaultTarget<CrashPoint> {
   machine: Machine;
   isUp = true;
   /** A member that was removed and switched off does not come back. */
-  isRetired = false;
+  isRemoved = false;
   /** The process is paused until this time. */
   frozenUntil = 0;
   clockPausedUntil = 0;
@@ -83,9 +83,9 @@ export class Member implements FaultTarget<CrashPoint> {
   constructor(id: NodeId, world: Environment) {
     this.id = id;
     this.#world = world;
-    this.disk = new Disk((state) => world.observer.kept(this, state));
+    this.disk = new Disk((state) => world.observer.onPersisted(this, state));
     this.#nextTick = 1 + world.random.below(TICK);
-    this.machine = { applied: 0, state: 0, membership: membershipOf(EMPTY_CONF_STATE) };
+    this.machine = { applied: 0, state: 0, membership: toMembership(EMPTY_CONF_STATE) };
     this.node = this.#boot();
   }
 
@@ -99,7 +99,7 @@ export class Member implements FaultTarget<CrashPoint> {
 
   /** Makes this member a founder by giving it the initial snapshot. */
   found(index: number, membership: Membership): void {
-    const snapshot = { index, term: 1, confState: confStateOf(membership), data: payload(0) };
+    const snapshot = { index, term: 1, confState: toConfState(membership), data: encodePayload(0) };
     this.disk.write({ hardState: { term: 1, vote: 0n, commit: index }, entries: [], snapshot });
     this.disk.sync();
     this.node = this.#boot();
@@ -115,18 +115,18 @@ export class Member implements FaultTarget<CrashPoint> {
       log.committed,
       () => `starts in term ${term}, vote ${vote}, ${log.describe()}`,
     );
-    this.#world.observer.started(this);
+    this.#world.observer.onStart(this);
   }
 
   /** Discards all memory. With `losesPower`, unsynced writes may also be lost. */
   crash(losesPower: boolean, downFor: number): void {
     // A write under way has reached the disk's cache in part, or not at all.
     const under =
-      this.#writing !== undefined ? [this.#writing.work] : (this.#appending?.work.map(writeOf) ?? []);
+      this.#writing !== undefined ? [this.#writing.work] : (this.#appending?.work.map(toDiskWrite) ?? []);
     if (this.#world.now >= this.diskFullUntil) for (const write of under) this.disk.write(write);
     const { lost, reordered } = this.disk.crash(losesPower, this.#world.random);
-    if (lost > 0) this.#world.observer.reached("recoveries that cut the log");
-    this.#world.observer.tore(lost, reordered);
+    if (lost > 0) this.#world.observer.countState("recoveries that cut the log");
+    this.#world.observer.countTornRecords(lost, reordered);
     this.#note(
       EVENT.crash,
       lost,
@@ -148,18 +148,18 @@ export class Member implements FaultTarget<CrashPoint> {
   run(): void {
     const { now } = this.#world;
     if (!this.isUp) {
-      if (now >= this.#restartAt && !this.isRetired) this.start();
+      if (now >= this.#restartAt && !this.isRemoved) this.start();
       return;
     }
-    if (now < this.frozenUntil || this.#meets("now")) return;
+    if (now < this.frozenUntil || this.#crashIfPlanned("now")) return;
     if (now >= this.#nextTick) this.#tickClock();
     for (const { to, result } of this.#reports.splice(0)) {
       this.node.reportSnapshot(to, result);
       this.#world.observer.observe(this);
     }
-    if (this.#writing !== undefined && now >= this.#writing.done && this.#diskWorks())
+    if (this.#writing !== undefined && now >= this.#writing.done && this.#isDiskWritable())
       this.#finishWrite(this.#writing.work);
-    if (this.isUp && this.#appending !== undefined && now >= this.#appending.done && this.#diskWorks()) {
+    if (this.isUp && this.#appending !== undefined && now >= this.#appending.done && this.#isDiskWritable()) {
       this.#finishAppends(this.#appending.work);
     }
     if (this.isUp && this.#applying !== undefined && now >= this.#applying.done)
@@ -184,8 +184,8 @@ export class Member implements FaultTarget<CrashPoint> {
     const { commit } = this.disk.durable.initialState().hardState;
     // Recovery would skip a snapshot beyond the stored commit index.
     if (applied <= this.disk.durable.snapshot().index || applied > commit) return;
-    this.disk.compact(applied, confStateOf(membership), payload(state >>> 0), applied - keep);
-    this.#world.observer.reached("snapshots taken");
+    this.disk.compact(applied, toConfState(membership), encodePayload(state >>> 0), applied - keep);
+    this.#world.observer.countState("snapshots taken");
   }
 
   #boot(): RawNode {
@@ -193,8 +193,8 @@ export class Member implements FaultTarget<CrashPoint> {
     const snapshot = this.disk.view.snapshot();
     this.machine = {
       applied: snapshot.index,
-      state: snapshot.index === 0 ? 0 : numberIn(snapshot.data) | 0,
-      membership: membershipOf(snapshot.confState),
+      state: snapshot.index === 0 ? 0 : decodePayload(snapshot.data) | 0,
+      membership: toMembership(snapshot.confState),
     };
     return new RawNode({
       id: this.id,
@@ -237,16 +237,16 @@ export class Member implements FaultTarget<CrashPoint> {
       const wrote = first === undefined ? "" : `, writes ${first}-${ready.entries.at(-1)?.index}`;
       return `ready as ${role} of term ${term} [${log.describe()}]${wrote}`;
     });
-    observer.wrote(this, ready.entries);
-    for (const state of ready.readStates) observer.readAnswered(this, numberIn(state.context), state);
+    observer.onWrite(this, ready.entries);
+    for (const state of ready.readStates) observer.onReadResponse(this, decodePayload(state.context), state);
     for (const m of ready.messages) {
       if (!isLocalThread(m.to)) this.#world.send(m);
       else if (m.to === APPEND_THREAD) this.#appends.push(m);
       else this.#applies.push(m);
     }
-    if (this.#meets("sent") || scenario.asyncStorageWrites) return;
-    this.#writing = { work: ready, done: now + this.#writeTime() };
-    if (this.#writing.done === now && this.#diskWorks()) this.#finishWrite(ready);
+    if (this.#crashIfPlanned("sent") || scenario.asyncStorageWrites) return;
+    this.#writing = { work: ready, done: now + this.#drawWriteTime() };
+    if (this.#writing.done === now && this.#isDiskWritable()) this.#finishWrite(ready);
   }
 
   /** Completes a `Ready` in synchronous mode, then calls `advance`. */
@@ -254,14 +254,14 @@ export class Member implements FaultTarget<CrashPoint> {
     this.#store(ready);
     this.#note(EVENT.write, ready.entries.length, ready.mustSync ? 1 : 0, () => "wrote");
     this.#writing = { work: { ...ready, hardState: undefined, entries: [], snapshot: undefined }, done: 0 };
-    if (this.#meets("written")) return;
+    if (this.#crashIfPlanned("written")) return;
     if (ready.mustSync || ready.snapshot !== undefined) this.disk.sync();
-    if (this.#meets("synced")) return;
+    if (this.#crashIfPlanned("synced")) return;
     this.#restore(ready);
     for (const m of ready.messagesAfterSync) this.#world.send(m);
-    if (this.#meets("answered")) return;
+    if (this.#crashIfPlanned("answered")) return;
     this.#apply(ready.committed);
-    if (this.#meets("applied")) return;
+    if (this.#crashIfPlanned("applied")) return;
     this.#writing = undefined;
     this.node.advance();
     this.#world.observer.observe(this);
@@ -272,7 +272,7 @@ export class Member implements FaultTarget<CrashPoint> {
     if (this.#appending === undefined && this.#appends.length > 0) {
       // Several writes may share one sync.
       const work = this.#appends.splice(0, random.between(1, 3));
-      this.#appending = { work, done: now + this.#writeTime() };
+      this.#appending = { work, done: now + this.#drawWriteTime() };
     }
     if (this.#applying === undefined) {
       const work = this.#applies.shift();
@@ -281,25 +281,25 @@ export class Member implements FaultTarget<CrashPoint> {
   }
 
   #finishAppends(orders: readonly Message[]): void {
-    const writes = orders.map(writeOf);
+    const writes = orders.map(toDiskWrite);
     for (const write of writes) this.#store(write);
     this.#note(EVENT.write, orders.length, 0, () => `wrote ${orders.length} orders`);
     this.#appending = { work: [], done: 0 };
-    if (this.#meets("written")) return;
+    if (this.#crashIfPlanned("written")) return;
     const owes = orders.some(({ responses }) => responses.length > 0);
     if (owes || writes.some(({ entries, snapshot }) => entries.length > 0 || snapshot !== undefined))
       this.disk.sync();
-    if (this.#meets("synced")) return;
+    if (this.#crashIfPlanned("synced")) return;
     for (const write of writes) this.#restore(write);
     this.#appending = undefined;
     for (const { responses } of orders) this.#respond(responses);
-    this.#meets("answered");
+    this.#crashIfPlanned("answered");
   }
 
   #finishApply(order: Message): void {
     this.#applying = undefined;
     this.#apply(order.entries);
-    if (this.#meets("applied")) return;
+    if (this.#crashIfPlanned("applied")) return;
     this.#respond(order.responses);
   }
 
@@ -313,7 +313,7 @@ export class Member implements FaultTarget<CrashPoint> {
   #store(write: DiskWrite): void {
     const first = write.entries[0];
     if (first !== undefined && first.index <= this.disk.view.lastIndex())
-      this.#world.observer.reached("logs truncated");
+      this.#world.observer.countState("logs truncated");
     this.disk.write(write);
   }
 
@@ -321,8 +321,8 @@ export class Member implements FaultTarget<CrashPoint> {
   #restore({ snapshot }: DiskWrite): void {
     if (snapshot === undefined || snapshot.index <= this.machine.applied) return;
     const { index, confState, data } = snapshot;
-    this.machine = { applied: index, state: numberIn(data) | 0, membership: membershipOf(confState) };
-    this.#world.observer.restored(this, snapshot);
+    this.machine = { applied: index, state: decodePayload(data) | 0, membership: toMembership(confState) };
+    this.#world.observer.onRestore(this, snapshot);
   }
 
   #apply(entries: readonly Entry[]): void {
@@ -332,7 +332,7 @@ export class Member implements FaultTarget<CrashPoint> {
       // A snapshot has overtaken this entry.
       if (entry.index <= machine.applied) continue;
       if (entry.index !== machine.applied + 1) {
-        throw observer.violation(`${this.id} was to apply ${entry.index} after ${machine.applied}`);
+        throw observer.createViolation(`${this.id} was to apply ${entry.index} after ${machine.applied}`);
       }
       machine.applied = entry.index;
       machine.state = applyToState(machine.state, entry);
@@ -343,44 +343,45 @@ export class Member implements FaultTarget<CrashPoint> {
         machine.state,
         () => `applied ${entry.index} of term ${entry.term}`,
       );
-      observer.applied(this, entry);
-      const proposal = proposalIn(entry);
-      if (proposal !== undefined) observer.appliedProposal(this, proposal, entry.index);
+      observer.onApply(this, entry);
+      const proposal = readProposalNumber(entry);
+      if (proposal !== undefined) observer.onProposalApplied(this, proposal, entry.index);
     }
   }
 
   /** All members skip an invalid change, as in etcd. */
   #applyChange(entry: Entry): void {
-    const change = confChangeIn(entry);
+    const change = decodeConfChangeEntry(entry);
     if (change === undefined) return;
     const { observer } = this.#world;
     const before = this.machine.membership;
-    const expected = changed(before, change);
+    const expected = applyChange(before, change);
     if (expected !== undefined) this.machine.membership = expected;
     try {
       const config = this.node.applyConfChange(change);
       // With a snapshot on its way to the disk, the core is ahead of the state machine.
       if (this.raft.log.hasSnapshotPending()) return;
-      if (expected === undefined || !sameMembership(membershipOf(config), expected)) {
-        throw this.#differs(before, describeConfChange(change), describeConfig(config));
+      if (expected === undefined || !isSameMembership(toMembership(config), expected)) {
+        throw this.#createMismatch(before, describeConfChange(change), describeConfig(config));
       }
-      observer.changed(this, before, expected);
+      observer.onMembershipChange(this, before, expected);
       observer.observe(this);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      if (expected !== undefined) throw this.#differs(before, describeConfChange(change), error.message);
-      observer.reached("membership changes passed over");
+      if (expected !== undefined)
+        throw this.#createMismatch(before, describeConfChange(change), error.message);
+      observer.countState("membership changes passed over");
     }
   }
 
-  #differs(before: Membership, change: string, result: string): Violation {
-    return this.#world.observer.violation(
-      `${this.id} made of ${describeConfig(confStateOf(before))} by ${change}: ${result}; the model says otherwise`,
+  #createMismatch(before: Membership, change: string, result: string): Violation {
+    return this.#world.observer.createViolation(
+      `${this.id} made of ${describeConfig(toConfState(before))} by ${change}: ${result}; the model says otherwise`,
     );
   }
 
   /** Crashes the member if a crash is planned at this point, and returns whether it did. */
-  #meets(point: CrashPoint): boolean {
+  #crashIfPlanned(point: CrashPoint): boolean {
     if (this.plannedCrash?.at !== point) return false;
     const { losesPower, downFor } = must(this.plannedCrash, () => "no plannedCrash");
     this.crash(losesPower, downFor);
@@ -388,11 +389,11 @@ export class Member implements FaultTarget<CrashPoint> {
   }
 
   /** False while the disk is full: writes are tried again until there is room. */
-  #diskWorks(): boolean {
+  #isDiskWritable(): boolean {
     return this.#world.now >= this.diskFullUntil;
   }
 
-  #writeTime(): number {
+  #drawWriteTime(): number {
     const { now, random, scenario } = this.#world;
     if (scenario.leaseReads) return 0;
     return now < this.diskSlowUntil ? random.between(2 * TICK, 8 * TICK) : random.below(3);
@@ -405,7 +406,7 @@ export class Member implements FaultTarget<CrashPoint> {
 }
 
 /** Extracts the write from a storageAppend message. A term of 0 means no hard state. */
-function writeOf(m: Message): DiskWrite {
+function toDiskWrite(m: Message): DiskWrite {
   const { term, vote, commit, entries, snapshot } = m;
   return { hardState: term === 0 ? undefined : { term, vote, commit }, entries, snapshot };
 }

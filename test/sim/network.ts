@@ -1,16 +1,16 @@
 /** Messages in flight. Each arrives at its own due time, so they can be reordered. */
 
 /** The maximum latency, in units of time. */
-export const TRAVEL_MAX = 255;
+export const LATENCY_MAX = 255;
 
 /** Messages beyond this number are dropped, which bounds a storm of duplicates. */
-const UNDERWAY_MAX = 2000;
+const IN_FLIGHT_MAX = 2000;
 
 export class Network<T> {
-  readonly #slots: T[][] = Array.from({ length: TRAVEL_MAX + 1 }, () => []);
+  readonly #slots: T[][] = Array.from({ length: LATENCY_MAX + 1 }, () => []);
   readonly #cuts: boolean[];
   readonly #members: number;
-  #underway = 0;
+  #inFlight = 0;
 
   constructor(members: number) {
     this.#members = members;
@@ -19,18 +19,18 @@ export class Network<T> {
 
   /** Queues a message for the time `due`. Returns false if too many are in flight. */
   send(m: T, due: number): boolean {
-    if (this.#underway >= UNDERWAY_MAX) return false;
-    this.#slots[due % (TRAVEL_MAX + 1)]?.push(m);
-    this.#underway++;
+    if (this.#inFlight >= IN_FLIGHT_MAX) return false;
+    this.#slots[due % (LATENCY_MAX + 1)]?.push(m);
+    this.#inFlight++;
     return true;
   }
 
   /** Removes and returns the messages that are due. */
-  arrivals(now: number): readonly T[] {
-    const place = now % (TRAVEL_MAX + 1);
-    const arrived = this.#slots[place] ?? [];
-    if (arrived.length > 0) this.#slots[place] = [];
-    this.#underway -= arrived.length;
+  takeArrivals(now: number): readonly T[] {
+    const slot = now % (LATENCY_MAX + 1);
+    const arrived = this.#slots[slot] ?? [];
+    if (arrived.length > 0) this.#slots[slot] = [];
+    this.#inFlight -= arrived.length;
     return arrived;
   }
 
@@ -42,7 +42,7 @@ export class Network<T> {
     this.#cuts[from * (this.#members + 1) + to] = true;
   }
 
-  mend(): void {
+  heal(): void {
     this.#cuts.fill(false);
   }
 }

@@ -50,107 +50,107 @@ export class Observer {
     ];
   }
 
-  reached(state: State): void {
+  countState(state: State): void {
     this.states.add(state);
   }
 
-  tore(lost: number, reordered: number): void {
+  countTornRecords(lost: number, reordered: number): void {
     this.torn.lost += lost;
     this.torn.reordered += reordered;
   }
 
-  violation(message: string): Violation {
+  createViolation(message: string): Violation {
     return new Violation("state-machine-safety", message);
   }
 
   /** Call after a member has handled an event. */
   observe(member: Member): void {
     const { raft } = member;
-    const seen = this.#seenOf(member);
+    const seen = this.#getSeen(member);
     const { term, role, log } = raft;
     if (role !== seen.role || term !== seen.term) {
       this.#countRole(member, seen);
       const isElected = role === "leader";
       seen.role = role;
       seen.term = term;
-      if (isElected) for (const checker of this.#checkers) checker.elected?.(member);
+      if (isElected) for (const checker of this.#checkers) checker.onElected?.(member);
     }
     if (log.committed !== seen.commit) {
       const from = seen.commit;
       seen.commit = log.committed;
       if (log.committed > from) {
         if (role === "leader") this.#countCommits(member, from);
-        for (const checker of this.#checkers) checker.committed?.(member, from);
+        for (const checker of this.#checkers) checker.onCommit?.(member, from);
       }
     }
-    for (const checker of this.#checkers) checker.stepped?.(member);
+    for (const checker of this.#checkers) checker.onStep?.(member);
   }
 
-  started(member: Member): void {
+  onStart(member: Member): void {
     const { term, role, log } = member.raft;
     this.#seen.set(member.id, { term, role, commit: log.committed });
-    for (const checker of this.#checkers) checker.started?.(member);
+    for (const checker of this.#checkers) checker.onStart?.(member);
   }
 
-  wrote(member: Member, entries: readonly Entry[]): void {
-    if (entries.length > 0) for (const checker of this.#checkers) checker.wrote?.(member, entries);
+  onWrite(member: Member, entries: readonly Entry[]): void {
+    if (entries.length > 0) for (const checker of this.#checkers) checker.onWrite?.(member, entries);
   }
 
-  sent(m: Message): void {
-    for (const checker of this.#checkers) checker.sent?.(m);
+  onSend(m: Message): void {
+    for (const checker of this.#checkers) checker.onSend?.(m);
   }
 
-  kept(member: Member, state: HardState): void {
-    for (const checker of this.#checkers) checker.kept?.(member, state);
+  onPersisted(member: Member, state: HardState): void {
+    for (const checker of this.#checkers) checker.onPersisted?.(member, state);
   }
 
-  applied(member: Member, entry: Entry): void {
-    for (const checker of this.#checkers) checker.applied?.(member, entry);
+  onApply(member: Member, entry: Entry): void {
+    for (const checker of this.#checkers) checker.onApply?.(member, entry);
   }
 
-  restored(member: Member, snapshot: Snapshot): void {
-    this.reached("snapshots restored");
-    for (const checker of this.#checkers) checker.restored?.(member, snapshot);
+  onRestore(member: Member, snapshot: Snapshot): void {
+    this.countState("snapshots restored");
+    for (const checker of this.#checkers) checker.onRestore?.(member, snapshot);
   }
 
   /** Records that a client of this member has made a proposal. */
-  proposed(member: Member, proposal: number): void {
+  onProposal(member: Member, proposal: number): void {
     this.#proposers.set(proposal, member.id);
   }
 
   /** Acknowledges the proposal if this member's client waits for it. */
-  appliedProposal(member: Member, proposal: number, index: number): void {
+  onProposalApplied(member: Member, proposal: number, index: number): void {
     if (this.#proposers.get(proposal) !== member.id) return;
     this.#proposers.delete(proposal);
-    this.reached("proposals acknowledged");
-    for (const checker of this.#checkers) checker.acknowledged?.(proposal, index);
+    this.countState("proposals acknowledged");
+    for (const checker of this.#checkers) checker.onAcknowledged?.(proposal, index);
   }
 
-  readAsked(read: number): void {
-    for (const checker of this.#checkers) checker.readAsked?.(read);
+  onReadRequest(read: number): void {
+    for (const checker of this.#checkers) checker.onReadRequest?.(read);
   }
 
-  readAnswered(member: Member, read: number, state: ReadState): void {
-    this.reached("reads answered");
-    if (member.raft.role !== "leader") this.reached("reads answered to a follower");
-    if (this.#leaseReads) this.reached("reads answered by lease");
-    for (const checker of this.#checkers) checker.readAnswered?.(member, read, state);
+  onReadResponse(member: Member, read: number, state: ReadState): void {
+    this.countState("reads answered");
+    if (member.raft.role !== "leader") this.countState("reads answered to a follower");
+    if (this.#leaseReads) this.countState("reads answered by lease");
+    for (const checker of this.#checkers) checker.onReadResponse?.(member, read, state);
   }
 
-  changed(member: Member, before: Membership, after: Membership): void {
-    this.reached("membership changes");
-    if (after.outgoing.size > 0) this.reached("joint configurations entered");
-    if (before.outgoing.size > 0) this.reached("joint configurations left");
-    for (const id of before.learners) if (after.incoming.has(id)) this.reached("learners promoted");
-    if (this.#seenOf(member).role === "leader" && !after.incoming.has(member.id))
-      this.reached("leaders removed");
+  onMembershipChange(member: Member, before: Membership, after: Membership): void {
+    this.countState("membership changes");
+    if (after.outgoing.size > 0) this.countState("joint configurations entered");
+    if (before.outgoing.size > 0) this.countState("joint configurations left");
+    for (const id of before.learners) if (after.incoming.has(id)) this.countState("learners promoted");
+    if (this.#getSeen(member).role === "leader" && !after.incoming.has(member.id))
+      this.countState("leaders removed");
   }
 
-  settled(group: readonly Member[]): void {
-    for (const checker of this.#checkers) checker.settled?.(group);
+  onSettled(group: readonly Member[]): void {
+    for (const checker of this.#checkers) checker.onSettled?.(group);
   }
 
-  #seenOf(member: Member): Seen {
+  #getSeen(member: Member): Seen {
     let seen = this.#seen.get(member.id);
     if (seen === undefined) {
       seen = { term: member.raft.term, role: "follower", commit: member.raft.log.committed };
@@ -162,26 +162,26 @@ export class Observer {
   #countRole({ id, raft }: Member, before: Seen): void {
     const { role, term } = raft;
     if (role === "leader") {
-      this.reached("elections won");
+      this.countState("elections won");
       const handsOver = this.#view.members.some((member) => member.isUp && member.raft.transferee === id);
-      if (handsOver) this.reached("transfers completed");
+      if (handsOver) this.countState("transfers completed");
     }
-    if (role === "candidate") this.reached("candidates");
-    if (role === "preCandidate") this.reached("pre-candidates");
-    if (role === "follower" && before.role === "candidate") this.reached("elections lost");
-    if (role !== "leader" && before.role === "leader") this.reached("leaders that stepped down");
-    if (term > 10 && before.term <= 10) this.reached("terms of over ten");
+    if (role === "candidate") this.countState("candidates");
+    if (role === "preCandidate") this.countState("pre-candidates");
+    if (role === "follower" && before.role === "candidate") this.countState("elections lost");
+    if (role !== "leader" && before.role === "leader") this.countState("leaders that stepped down");
+    if (term > 10 && before.term <= 10) this.countState("terms of over ten");
   }
 
   #countCommits({ raft }: Member, from: number): void {
     const { log, term } = raft;
     this.states.add("entries committed", log.committed - from);
     if (log.termOrZero(from + 1) < term)
-      this.reached("entries of an earlier term committed by a later leader");
+      this.countState("entries of an earlier term committed by a later leader");
     for (const member of raft.tracker.members) {
-      if (member.state === "probe") this.reached("members probed");
-      if (member.state === "snapshot") this.reached("members behind a snapshot");
-      if (member.inflights.isFull()) this.reached("windows filled");
+      if (member.state === "probe") this.countState("members probed");
+      if (member.state === "snapshot") this.countState("members behind a snapshot");
+      if (member.inflights.isFull()) this.countState("windows filled");
     }
   }
 }

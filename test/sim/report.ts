@@ -1,6 +1,6 @@
 /** Summarizes many runs in a table. */
 import { EventCounts } from "./coverage.ts";
-import type { Outcome } from "./run.ts";
+import type { SimResult } from "./run.ts";
 import { FAULT_KINDS } from "./scenario.ts";
 
 /** The totals of many runs. `S` is the type of the names of the counted states. */
@@ -21,7 +21,7 @@ export class Report<S extends string> {
     this.states = new EventCounts(states);
   }
 
-  add({ failure, steps, faults, states, torn, restTicks, isStranded }: Outcome<S>): void {
+  add({ failure, steps, faults, states, torn, restTicks, isStranded }: SimResult<S>): void {
     if (failure === undefined) this.passed++;
     else this.failed++;
     this.steps += steps;
@@ -33,24 +33,24 @@ export class Report<S extends string> {
     this.#reordered += torn?.reordered ?? 0;
   }
 
-  text(): string {
+  format(): string {
     const faults = {
       ...this.faults.counts,
       ...(this.#lost > 0 && { "records lost": this.#lost, "records after a lost one": this.#reordered }),
     };
     return [
-      `${count(this.steps)} steps; at rest at most ${this.restTicksMost} ticks after the faults`,
-      ...(this.stranded > 0 ? [`${count(this.stranded)} groups unable to converge, as in etcd`] : []),
+      `${formatCount(this.steps)} steps; at rest at most ${this.restTicksMost} ticks after the faults`,
+      ...(this.stranded > 0 ? [`${formatCount(this.stranded)} groups unable to converge, as in etcd`] : []),
       "faults injected",
-      ...rows(faults),
+      ...formatRows(faults),
       "states reached",
-      ...rows(this.states.counts),
+      ...formatRows(this.states.counts),
     ].join("\n");
   }
 }
 
-const count = (value: number): string => value.toLocaleString("en");
+const formatCount = (value: number): string => value.toLocaleString("en");
 
-function rows(counts: Readonly<Record<string, number>>): string[] {
-  return Object.entries(counts).map(([name, value]) => `${count(value).padStart(14)}  ${name}`);
+function formatRows(counts: Readonly<Record<string, number>>): string[] {
+  return Object.entries(counts).map(([name, value]) => `${formatCount(value).padStart(14)}  ${name}`);
 }

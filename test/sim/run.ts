@@ -5,7 +5,7 @@ import { Violation } from "./checkers/checker.ts";
 import type { State } from "./coverage.ts";
 import { World } from "./world.ts";
 
-export interface Failure {
+export interface SimFailure {
   /** Name of the checker, or `invariant` for an assertion of the core. */
   readonly checker: string;
   readonly message: string;
@@ -13,12 +13,12 @@ export interface Failure {
 }
 
 /** The result of one run. `S` is the type of the names of the counted states. */
-export interface Outcome<S extends string = State> {
+export interface SimResult<S extends string = State> {
   readonly seed: number;
   readonly steps: number;
   /** A hash of all events, which is equal for identical runs. */
   readonly hash: string;
-  readonly failure: Failure | undefined;
+  readonly failure: SimFailure | undefined;
   readonly faults: Readonly<Record<string, number>>;
   readonly states: Readonly<Record<S, number>>;
   /** How many records the disks lost, and how many survived although an earlier record was lost. */
@@ -35,15 +35,15 @@ export interface Outcome<S extends string = State> {
  * Simulates the Raft core for one seed.
  * @param keptLines How many of the last events to keep as text.
  */
-export function runSeed(seed: number, keptLines = 0): Outcome {
+export function runSeed(seed: number, keptLines = 0): SimResult {
   const world = new World(seed, keptLines);
-  let failure: Failure | undefined;
+  let failure: SimFailure | undefined;
   let restTicks = 0;
   try {
     world.runWithFaults();
     restTicks = world.settle();
   } catch (error) {
-    failure = failureOf(error);
+    failure = toFailure(error);
   }
   const { trace, faults, observer } = world;
   return {
@@ -61,7 +61,7 @@ export function runSeed(seed: number, keptLines = 0): Outcome {
 }
 
 /** Treats any exception as a failure, since a buggy core may throw anything. */
-export function failureOf(error: unknown): Failure {
+export function toFailure(error: unknown): SimFailure {
   if (!(error instanceof Error)) return { checker: "crash", message: String(error), stack: "" };
   const { message, stack = "" } = error;
   if (error instanceof Violation) return { checker: error.checker, message, stack };

@@ -55,17 +55,17 @@ export interface Scenario {
   readonly oddities: number;
 }
 
-export function scenarioOf(random: Random): Scenario {
+export function drawScenario(random: Random): Scenario {
   const members = random.between(3, 7);
-  const often = (most: number): number => (random.below(2) === 0 ? 0 : random.between(1, most));
+  const drawFrequency = (most: number): number => (random.below(2) === 0 ? 0 : random.between(1, most));
   const only = random.below(6) === 0 ? random.pick(FAULT_KINDS) : undefined;
   const isCalm = random.below(12) === 0;
-  const rateOf = (kind: FaultKind): number => {
-    const rate = often(FAULTS[kind]);
+  const drawRate = (kind: FaultKind): number => {
+    const rate = drawFrequency(FAULTS[kind]);
     if (isCalm || (only !== undefined && only !== kind)) return 0;
     return only === kind ? FAULTS[kind] : rate;
   };
-  const faults = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, rateOf(kind)])) as Record<
+  const faults = Object.fromEntries(FAULT_KINDS.map((kind) => [kind, drawRate(kind)])) as Record<
     FaultKind,
     number
   >;
@@ -83,13 +83,13 @@ export function scenarioOf(random: Random): Scenario {
     tight: random.below(2) === 0,
     tightProposals: random.below(4) === 0,
     faults,
-    drift: isCalm ? 0 : often(5),
+    drift: isCalm ? 0 : drawFrequency(5),
     travel: random.pick([1, 3, 8]),
     proposals: random.between(100, 900),
     reads: random.below(3) === 0 ? 0 : random.between(50, 500),
-    changes: leaseReads ? 0 : often(80),
-    transfers: leaseReads ? 0 : often(60),
-    snapshots: often(150),
-    oddities: leaseReads ? 0 : often(20),
+    changes: leaseReads ? 0 : drawFrequency(80),
+    transfers: leaseReads ? 0 : drawFrequency(60),
+    snapshots: drawFrequency(150),
+    oddities: leaseReads ? 0 : drawFrequency(20),
   };
 }

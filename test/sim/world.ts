@@ -11,10 +11,10 @@ import { isIn, isMajority, type Membership } from "./config-model.ts";
 import { Faults } from "./faults.ts";
 import { FIRST_INDEX, History } from "./history.ts";
 import { CRASH_POINTS, type CrashPoint, type Environment, Member } from "./member.ts";
-import { Network, TRAVEL_MAX } from "./network.ts";
+import { LATENCY_MAX, Network } from "./network.ts";
 import { Observer } from "./observer.ts";
 import { Random } from "./random.ts";
-import { type Scenario, scenarioOf, TICK } from "./scenario.ts";
+import { drawScenario, type Scenario, TICK } from "./scenario.ts";
 import { Trace } from "./trace.ts";
 
 const EVENT = { send: 301, lose: 302, arrive: 303, retire: 304 } as const;
@@ -41,7 +41,7 @@ export class World implements Environment {
   /** @param keptLines How many of the last events to keep as text. */
   constructor(seed: number, keptLines: number) {
     this.random = new Random(seed);
-    this.scenario = scenarioOf(this.random);
+    this.scenario = drawScenario(this.random);
     this.trace = new Trace(keptLines);
     const { members, voters } = this.scenario;
     const ids = Array.from({ length: members }, (_, at) => BigInt(at + 1));
@@ -70,7 +70,7 @@ export class World implements Environment {
   runWithFaults(): void {
     const end = this.scenario.ticks * TICK;
     while (this.now < end) {
-      this.#pass();
+      this.#advance();
       if (this.now % TICK === 0) {
         this.faults.tick();
         this.#clients.tick();
@@ -92,14 +92,14 @@ export class World implements Environment {
     const end = start + REST_TIMEOUTS_MAX * this.scenario.electionTicks * TICK;
     let wanted: number | undefined;
     while (this.now < end) {
-      this.#pass();
+      this.#advance();
       if (this.now % TICK > 0) continue;
       this.#operate();
       if (wanted === undefined || this.now % (4 * this.scenario.electionTicks * TICK) === 0)
         wanted = this.#probe() ?? wanted;
-      const group = wanted === undefined ? undefined : this.#groupAtRest(wanted);
+      const group = wanted === undefined ? undefined : this.#findConvergedGroup(wanted);
       if (group !== undefined) {
-        this.observer.settled(group);
+        this.observer.onSettled(group);
         return (this.now - start) / TICK;
       }
     }
@@ -117,22 +117,22 @@ export class World implements Environment {
 
   send(m: Message): void {
     const { random, scenario, now, faults } = this;
-    this.observer.sent(m);
-    if (this.#isFaulty && faults.meets("dropped")) {
-      this.#lose(m);
+    this.observer.onSend(m);
+    if (this.#isFaulty && faults.shouldInject("dropped")) {
+      this.#dropMessage(m);
       return;
     }
     const delay =
-      this.#isFaulty && faults.meets("delayed") ? random.between(1, TRAVEL_MAX - scenario.travel) : 0;
+      this.#isFaulty && faults.shouldInject("delayed") ? random.between(1, LATENCY_MAX - scenario.travel) : 0;
     const due = now + delay + random.between(1, scenario.travel);
-    if (!this.#network.send(m, due)) this.#lose(m);
-    if (this.#isFaulty && faults.meets("duplicated"))
-      this.#network.send(m, now + random.between(1, TRAVEL_MAX));
+    if (!this.#network.send(m, due)) this.#dropMessage(m);
+    if (this.#isFaulty && faults.shouldInject("duplicated"))
+      this.#network.send(m, now + random.between(1, LATENCY_MAX));
   }
 
-  #pass(): void {
+  #advance(): void {
     this.now++;
-    for (const m of this.#network.arrivals(this.now)) this.#deliver(m);
+    for (const m of this.#network.takeArrivals(this.now)) this.#deliver(m);
     for (const member of this.members) member.run();
   }
 
@@ -140,12 +140,12 @@ export class World implements Environment {
     const { now, trace } = this;
     const to = this.members[Number(m.to) - 1];
     if (to === undefined || !to.isUp || this.#network.isCut(Number(m.from), Number(m.to))) {
-      this.#lose(m);
+      this.#dropMessage(m);
       return;
     }
     if (now < to.frozenUntil) {
       // The message waits in the buffers of a paused process.
-      if (!this.#network.send(m, now + this.random.between(1, TICK))) this.#lose(m);
+      if (!this.#network.send(m, now + this.random.between(1, TICK))) this.#dropMessage(m);
       return;
     }
     trace.event(now, EVENT.arrive * 8 + Number(m.to), m.type, m.index, () => `  ${describeMessage(m)}`);
@@ -153,7 +153,7 @@ export class World implements Environment {
     if (m.type === MessageType.snap) this.members[Number(m.from) - 1]?.reportSnapshot(m.to, "finished");
   }
 
-  #lose(m: Message): void {
+  #dropMessage(m: Message): void {
     const { now, trace } = this;
     trace.event(now, EVENT.lose * 8 + Number(m.to), m.type, m.index, () => `  lost: ${describeMessage(m)}`);
     if (m.type === MessageType.snap) this.members[Number(m.from) - 1]?.reportSnapshot(m.to, "failed");
@@ -161,7 +161,7 @@ export class World implements Environment {
 
   /** Sends the leader a proposal and a read. @returns The index that all members must apply. */
   #probe(): number | undefined {
-    const leader = this.#leader();
+    const leader = this.#findLeader();
     if (leader === undefined || !leader.raft.hasCommittedInTerm()) return undefined;
     const proposal = this.#clients.propose(leader);
     this.observer.observe(leader);
@@ -169,7 +169,7 @@ export class World implements Environment {
     return leader.raft.log.lastIndex();
   }
 
-  #leader(): Member | undefined {
+  #findLeader(): Member | undefined {
     const leading = this.members.filter(({ isUp, raft }) => isUp && raft.role === "leader");
     return leading.toSorted((a, b) => b.raft.term - a.raft.term)[0];
   }
@@ -179,7 +179,7 @@ export class World implements Environment {
     const { history } = this;
     const membership = history.membershipAt(history.lastChange);
     if (membership === undefined) return;
-    const leader = this.#leader();
+    const leader = this.#findLeader();
     if (membership.outgoing.size > 0 && !membership.autoLeave && leader !== undefined) {
       this.#clients.change(leader, LEAVE_JOINT);
       this.observer.observe(leader);
@@ -190,15 +190,15 @@ export class World implements Environment {
       !isIn(membership, id) || machine.applied >= history.lastChange;
     // Old messages may still deliver another change.
     const isSteady =
-      this.now > this.#faultsEnd + 2 * TRAVEL_MAX &&
+      this.now > this.#faultsEnd + 2 * LATENCY_MAX &&
       leader?.raft.hasCommittedInTerm() === true &&
       // A removed leader accepts no proposals and may never commit its own. etcd also shuts it down.
       (leader.machine.applied === leader.raft.log.lastIndex() || !isIn(leader.machine.membership, leader.id));
     if (!isSteady || !this.members.every(knows)) return;
     for (const member of this.members) {
-      if (isIn(membership, member.id) || member.isRetired) continue;
+      if (isIn(membership, member.id) || member.isRemoved) continue;
       this.trace.event(this.now, EVENT.retire, Number(member.id), 0, () => `${member.id} is switched off`);
-      member.isRetired = true;
+      member.isRemoved = true;
       if (member.isUp) member.crash(false, 0);
     }
   }
@@ -220,14 +220,14 @@ export class World implements Environment {
     };
     const canWin = (member: Member): boolean =>
       isMajority(member.machine.membership, (id) => wouldVote(id, member));
-    const waitsForStranger = ({ machine }: Member): boolean =>
+    const needsRemovedVoter = ({ machine }: Member): boolean =>
       this.members.some(
         (member) =>
           (machine.membership.incoming.has(member.id) || machine.membership.outgoing.has(member.id)) &&
           member.isUp &&
           !isVoter(member),
       );
-    return voters.length > 0 && !voters.some(canWin) && voters.some(waitsForStranger);
+    return voters.length > 0 && !voters.some(canWin) && voters.some(needsRemovedVoter);
   }
 
   /**
@@ -237,7 +237,7 @@ export class World implements Environment {
    */
   #learnerIsAhead(): boolean {
     const { preVote, checkQuorum } = this.scenario;
-    const leader = this.#leader();
+    const leader = this.#findLeader();
     if (preVote || checkQuorum || leader === undefined) return false;
     const { learners } = leader.machine.membership;
     return this.members.some(
@@ -249,8 +249,8 @@ export class World implements Environment {
    * Returns the members of the configuration if they all have the same state and have applied the entry at index
    * `wanted`. Otherwise returns undefined.
    */
-  #groupAtRest(wanted: number): readonly Member[] | undefined {
-    const leader = this.#leader();
+  #findConvergedGroup(wanted: number): readonly Member[] | undefined {
+    const leader = this.#findLeader();
     if (leader === undefined || leader.machine.membership.outgoing.size > 0) return undefined;
     const { log } = leader.raft;
     if (log.committed < wanted || log.committed !== log.lastIndex()) return undefined;

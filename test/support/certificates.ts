@@ -46,8 +46,8 @@ export function makeAuthority(): TestAuthority {
       const alternatives = names === "" ? "" : `subjectAltName=${names}\n`;
       writeFileSync(file("ext"), `extendedKeyUsage=serverAuth,clientAuth\n${alternatives}`);
       const signing = ["-CA", file("ca.pem"), "-CAkey", file("ca.key"), "-CAcreateserial"];
-      const sign = (...life: string[]): Buffer =>
-        openssl("x509", "-req", "-in", csr, ...signing, ...life, "-extfile", file("ext"), "-out", cert);
+      const sign = (...validity: string[]): Buffer =>
+        openssl("x509", "-req", "-in", csr, ...signing, ...validity, "-extfile", file("ext"), "-out", cert);
       try {
         sign("-days", String(days));
       } catch (error) {

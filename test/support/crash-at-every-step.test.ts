@@ -4,14 +4,14 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
 import { crashAtEveryStep } from "./crash-at-every-step.ts";
-import { folderStorage } from "./folder-storage.ts";
-import { temporaryFolder } from "./temporary-folder.ts";
+import { createFolderStorage } from "./folder-storage.ts";
+import { createTemporaryFolder } from "./temporary-folder.ts";
 
 function replaceFile(run: (path: string) => unknown): Promise<string[]> {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   writeFileSync(join(folder, "file"), "old");
   return crashAtEveryStep({
-    storage: folderStorage(folder),
+    storage: createFolderStorage(folder),
     run: () => run(join(folder, "file")),
     model: () => ["old", "new"],
     crashed: { reading: (copy) => readFileSync(join(copy, "file"), "utf8") },
@@ -38,7 +38,7 @@ test.each([
   { sql: ["BEGIN", "INSERT INTO rows VALUES (1)", "INSERT INTO rows VALUES (2)", "COMMIT"], isSafe: true },
   { sql: ["INSERT INTO rows VALUES (1)", "INSERT INTO rows VALUES (2)"], isSafe: false },
 ])("each SQLite transaction is a step: $sql", async ({ sql, isSafe }) => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const database = new Database(join(folder, "db"));
   database.exec("PRAGMA journal_mode = WAL; CREATE TABLE rows (id)");
   const countRows = (copy: string): unknown => {
@@ -49,7 +49,7 @@ test.each([
   };
   const [result] = await Promise.allSettled([
     crashAtEveryStep({
-      storage: folderStorage(folder),
+      storage: createFolderStorage(folder),
       run: () => sql.map((statement) => database.prepare(statement).run()),
       model: () => [0, 2],
       crashed: { counting: countRows },

@@ -3,9 +3,9 @@
  * model allows. docs/internals/crashes.md lists the work that is tested in this way.
  */
 import { expect } from "vitest";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 
-/** Where the work keeps its data, for example `folderStorage`. */
+/** Where the work keeps its data, for example `createFolderStorage`. */
 export interface Storage<Copy> {
   /** Records what a crash would leave at this moment, and returns a function that makes a new copy of that state. */
   freeze(): () => Copy;
@@ -84,7 +84,7 @@ async function check<State>(
   try {
     state = await read();
   } catch (cause) {
-    throw new Error(`${what} failed: ${messageOf(cause)}`, { cause });
+    throw new Error(`${what} failed: ${getErrorMessage(cause)}`, { cause });
   }
   if (allowed.length === 1) expect(state, `${what} is wrong`).toEqual(allowed[0]);
   else expect(allowed, `${what} is wrong`).toContainEqual(state);

@@ -9,7 +9,7 @@ import { dirname, join, relative } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import Database from "better-sqlite3";
 import type { Storage } from "./crash-at-every-step.ts";
-import { temporaryFolder } from "./temporary-folder.ts";
+import { createTemporaryFolder } from "./temporary-folder.ts";
 
 interface FileImage {
   readonly bytes: Buffer;
@@ -20,7 +20,7 @@ interface FileImage {
 type FolderImage = ReadonlyMap<string, FileImage | "folder">;
 
 /** Returns the storage for a folder. Each copy is the path of a new folder. */
-export function folderStorage(folder: string): Storage<string> {
+export function createFolderStorage(folder: string): Storage<string> {
   let isReading = false;
   let last: FolderImage = new Map();
   const read = (): FolderImage => {
@@ -88,9 +88,9 @@ function watchOperations(after: () => void): () => void {
   const statements: object = Object.getPrototypeOf(probe.prepare("SELECT 1"));
   probe.close();
   const restorers = [
-    ...SYNC_WRITES.map((name) => follow(fs, name, after)),
-    ...["exec", "pragma", "close"].map((name) => follow(Database.prototype, name, afterTransaction)),
-    follow(statements, "run", afterTransaction),
+    ...SYNC_WRITES.map((name) => hookMethod(fs, name, after)),
+    ...["exec", "pragma", "close"].map((name) => hookMethod(Database.prototype, name, afterTransaction)),
+    hookMethod(statements, "run", afterTransaction),
   ];
   syncBuiltinESMExports();
   hook.enable();
@@ -102,7 +102,7 @@ function watchOperations(after: () => void): () => void {
 }
 
 /** Makes a method call `after` with its receiver whenever it returns. @returns a function that restores the method. */
-function follow(owner: object, name: string, after: (receiver: never) => void): () => void {
+function hookMethod(owner: object, name: string, after: (receiver: never) => void): () => void {
   const original: (...args: unknown[]) => unknown = Reflect.get(owner, name);
   Reflect.set(owner, name, function followed(this: never, ...args: unknown[]) {
     const result = original.apply(this, args);
@@ -150,7 +150,7 @@ function readFolder(folder: string): FolderImage {
 }
 
 function writeCopy(image: FolderImage): string {
-  const copy = temporaryFolder();
+  const copy = createTemporaryFolder();
   for (const [name, file] of image) {
     const path = join(copy, name);
     fs.mkdirSync(file === "folder" ? path : dirname(path), { recursive: true });

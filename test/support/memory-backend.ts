@@ -3,19 +3,19 @@ import { assert } from "#lib/assert.ts";
 import type { EnvironmentError } from "#lib/errors.ts";
 import {
   type Backend,
+  type BackendBucket,
   type BackendView,
   type BboltStream,
   BUCKETS,
-  type Bucket,
   type BucketEntry,
   type RevisionId,
   type StoredRevision,
 } from "#node/storage/backend.ts";
-import { bboltFileOf } from "#node/storage/bbolt-contents.ts";
+import { buildBboltFile } from "#node/storage/bbolt-contents.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#node/storage/consistent-index.ts";
-import type { Contents, RevisionSize } from "#node/storage/contents.ts";
-import { hashKvOf, hashOf } from "#node/storage/hashes.ts";
-import { compareRevisions, uint64Bytes } from "#node/storage/revision-key.ts";
+import type { BackendContents, RevisionSize } from "#node/storage/contents.ts";
+import { computeBackendHash, computeKvHash } from "#node/storage/hashes.ts";
+import { compareRevisions, encodeUint64 } from "#node/storage/revision-key.ts";
 
 /** The assumed overhead of an item in a file, besides its key and value. */
 const ITEM_BYTES = 16;
@@ -25,7 +25,7 @@ export class MemoryBackend implements Backend {
   readonly failed: Promise<EnvironmentError> = new Promise(() => {});
   /** Sorted by revision. */
   #revisions: StoredRevision[] = [];
-  readonly #buckets = new Map<Bucket, Map<string, Uint8Array>>();
+  readonly #buckets = new Map<BackendBucket, Map<string, Uint8Array>>();
   #size = 0;
   #sizeInUse = 0;
   #consistent = { index: 0, term: 0 };
@@ -55,7 +55,7 @@ export class MemoryBackend implements Backend {
       () => `revision ${main}/${sub} is put after ${last?.main}/${last?.sub}`,
     );
     this.#revisions.push({ main, sub, isTombstone, value });
-    this.#allocated(REVISION_KEY_BYTES + value.length);
+    this.#countAllocated(REVISION_KEY_BYTES + value.length);
   }
 
   getRevision(main: number, sub: number): Uint8Array | undefined {
@@ -69,7 +69,7 @@ export class MemoryBackend implements Backend {
       const found = this.#revisions[this.#search(main, sub)];
       if (found?.main !== main || found.sub !== sub || gone.has(found)) continue;
       gone.add(found);
-      this.#freed(REVISION_KEY_BYTES + found.value.length);
+      this.#countFreed(REVISION_KEY_BYTES + found.value.length);
     }
     if (gone.size > 0) this.#revisions = this.#revisions.filter((revision) => !gone.has(revision));
   }
@@ -84,11 +84,11 @@ export class MemoryBackend implements Backend {
     }
   }
 
-  get(bucket: Bucket, key: string): Uint8Array | undefined {
+  get(bucket: BackendBucket, key: string): Uint8Array | undefined {
     return this.#buckets.get(bucket)?.get(key);
   }
 
-  put(bucket: Bucket, key: string, value: Uint8Array): void {
+  put(bucket: BackendBucket, key: string, value: Uint8Array): void {
     assert(key !== "", () => `an item in the bucket ${bucket} has no key`);
     let items = this.#buckets.get(bucket);
     if (items === undefined) {
@@ -96,26 +96,26 @@ export class MemoryBackend implements Backend {
       this.#buckets.set(bucket, items);
     }
     const before = items.get(key);
-    if (before !== undefined) this.#freed(key.length + before.length);
+    if (before !== undefined) this.#countFreed(key.length + before.length);
     items.set(key, value);
-    this.#allocated(key.length + value.length);
+    this.#countAllocated(key.length + value.length);
     if (bucket === "meta") this.#consistent = readConsistentIndex(this);
   }
 
-  delete(bucket: Bucket, key: string): void {
+  delete(bucket: BackendBucket, key: string): void {
     const before = this.get(bucket, key);
     if (before === undefined) return;
     this.#buckets.get(bucket)?.delete(key);
-    this.#freed(key.length + before.length);
+    this.#countFreed(key.length + before.length);
   }
 
-  entries(bucket: Bucket): readonly BucketEntry[] {
+  entries(bucket: BackendBucket): readonly BucketEntry[] {
     return [...(this.#buckets.get(bucket) ?? [])].toSorted(([a], [b]) => (a < b ? -1 : 1));
   }
 
   setConsistentIndex(index: number, term: number): void {
-    this.put("meta", CONSISTENT_INDEX, uint64Bytes(index));
-    this.put("meta", TERM, uint64Bytes(term));
+    this.put("meta", CONSISTENT_INDEX, encodeUint64(index));
+    this.put("meta", TERM, encodeUint64(term));
   }
 
   commit(): void {
@@ -164,27 +164,27 @@ export class MemoryBackend implements Backend {
     return low;
   }
 
-  #allocated(bytes: number): void {
+  #countAllocated(bytes: number): void {
     this.#changes += 1;
     this.#sizeInUse += bytes + ITEM_BYTES;
     this.#size = Math.max(this.#size, this.#sizeInUse);
   }
 
-  #freed(bytes: number): void {
+  #countFreed(bytes: number): void {
     this.#changes += 1;
     this.#sizeInUse -= bytes + ITEM_BYTES;
   }
 }
 
-class MemoryView implements BackendView, Contents {
+class MemoryView implements BackendView, BackendContents {
   readonly #revisions: readonly StoredRevision[];
-  readonly #entries: ReadonlyMap<Bucket, readonly BucketEntry[]>;
+  readonly #entries: ReadonlyMap<BackendBucket, readonly BucketEntry[]>;
 
   readonly #onClose: () => void;
 
   constructor(
     revisions: readonly StoredRevision[],
-    entries: ReadonlyMap<Bucket, readonly BucketEntry[]>,
+    entries: ReadonlyMap<BackendBucket, readonly BucketEntry[]>,
     onClose: () => void,
   ) {
     this.#onClose = onClose;
@@ -201,21 +201,21 @@ class MemoryView implements BackendView, Contents {
       yield { main, sub, isTombstone, valueBytes: value.length };
   }
 
-  entries(bucket: Bucket): readonly BucketEntry[] {
+  entries(bucket: BackendBucket): readonly BucketEntry[] {
     return this.#entries.get(bucket) ?? [];
   }
 
-  bboltFile(): Promise<BboltStream> {
-    const { size, chunks } = bboltFileOf(this);
+  streamBboltFile(): Promise<BboltStream> {
+    const { size, chunks } = buildBboltFile(this);
     return Promise.resolve({ size, chunks: toAsync(chunks()) });
   }
 
   hash(): Promise<number> {
-    return Promise.resolve(hashOf(this));
+    return Promise.resolve(computeBackendHash(this));
   }
 
   hashKv(revision: number, compactRevision: number, isCompaction = false): Promise<number> {
-    return Promise.resolve(hashKvOf(this, revision, compactRevision, isCompaction));
+    return Promise.resolve(computeKvHash(this, revision, compactRevision, isCompaction));
   }
 
   close(): void {

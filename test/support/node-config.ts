@@ -5,7 +5,7 @@ import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 /** Parses flags of the form `--name=value`. */
-export function nodeConfig(...flags: readonly string[]): NodeConfig {
+export function buildNodeConfig(...flags: readonly string[]): NodeConfig {
   const command = readNodeConfig(flags, {}, silentLogger, () => undefined);
   if (command.type !== "run") throw new Error(`not a configuration: ${flags.join(" ")}`);
   return command.config;

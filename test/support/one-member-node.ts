@@ -123,7 +123,7 @@ export function createOneMemberNode(
       self: () => `{"name":"${name}"}`,
       leader: () =>
         node.leader === MEMBER_ID ? `{"leader":"${MEMBER_ID.toString(16)}","followers":{}}` : undefined,
-      store: () => store.stats(),
+      store: () => store.renderStats(),
     },
     expire: () => store.deleteExpired(now()),
   };

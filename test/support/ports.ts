@@ -15,7 +15,7 @@ let claimed: Promise<number> | undefined;
 let given = 0;
 
 /** Returns a free TCP port that this process has not returned recently. */
-export async function freePort(): Promise<number> {
+export async function getFreePort(): Promise<number> {
   claimed ??= claimBlock();
   const first = await claimed;
   for (let tried = 1; tried < BLOCK_PORTS; tried++) {
@@ -34,11 +34,11 @@ export async function freePort(): Promise<number> {
 /**
  * Returns the first of `count` consecutive free ports. The port after a `getFreePort()` may belong to another process.
  */
-export async function freePorts(count: number): Promise<number> {
-  let first = await freePort();
+export async function getFreePorts(count: number): Promise<number> {
+  let first = await getFreePort();
   let last = first;
   while (last - first + 1 < count) {
-    const next = await freePort();
+    const next = await getFreePort();
     if (next !== last + 1) first = next;
     last = next;
   }

@@ -5,7 +5,7 @@ const ERASE = "\u001b[J";
 /**
  * Returns the lines on the screen. Each update in the output moves the cursor up by some lines and erases from there.
  */
-export function screenOf(written: string): readonly string[] {
+export function renderScreen(written: string): readonly string[] {
   const lines: string[] = [];
   for (const piece of written.replaceAll("\r\n", "\n").split("\r").slice(1)) {
     const [before = "", text = ""] = piece.split(ERASE);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 const folders: string[] = [];
 
-export function temporaryFolder(): string {
+export function createTemporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-test-"));
   folders.push(folder);
   return folder;

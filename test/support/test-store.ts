@@ -15,13 +15,13 @@ const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
 export const STORE = ENDPOINT === "" ? "sqlite" : "etcd";
 
 /** Selects an expected value that depends on the store. SQLite has one sequence of indexes, and etcd has one per token. */
-export function byStore<T>(values: Readonly<Record<typeof STORE, T>>): T {
+export function selectByStore<T>(values: Readonly<Record<typeof STORE, T>>): T {
   return values[STORE];
 }
 
 /** Returns the flags for `quorate serve`. */
-export function storeFlags(folder: string): string[] {
-  return byStore({
+export function getStoreFlags(folder: string): string[] {
+  return selectByStore({
     sqlite: [`--data=${folder}`],
     etcd: ["--store=etcd", `--store-endpoints=${ENDPOINT}`, `--store-prefix=${folder}/`],
   });
@@ -47,21 +47,21 @@ export async function openTestRegistry(
     return new LocalRegistry(store, logger);
   }
   const { EtcdRegistry } = await import("#discovery/registry/etcd/etcd-registry.ts");
-  const { patientKeyspace } = await import("./patient-keyspace.ts");
+  const { openSingleMemberKeyspace: patientKeyspace } = await import("./single-member-keyspace.ts");
   const keyspace = patientKeyspace(ENDPOINT);
   intercept.etcd?.(keyspace);
   return EtcdRegistry.open({ keyspace, prefix: `${folder}/`, timers: PATIENT_TIMERS });
 }
 
 /** The registry's time limits are this many times longer, so that a busy machine does not look like an outage. */
-const PATIENCE = 30;
+const TIMEOUT_FACTOR = 30;
 /** Keep the real timers, so that a test that stops the clock does not stop the store. */
 const { setTimeout, clearTimeout, performance } = globalThis;
 
 const PATIENT_TIMERS: Timers = {
   now: () => performance.now(),
   after(ms, run) {
-    const timer = setTimeout(run, ms === RETRY_MS ? ms : ms * PATIENCE);
+    const timer = setTimeout(run, ms === RETRY_MS ? ms : ms * TIMEOUT_FACTOR);
     return () => clearTimeout(timer);
   },
   nextTurn: () => nextTurn(),

@@ -8,7 +8,7 @@ import { MemoryBackend } from "./memory-backend.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };
 
-export function copyOf(backend: Backend): MemoryBackend {
+export function copyBackend(backend: Backend): MemoryBackend {
   const copy = new MemoryBackend();
   for (const { main, sub, isTombstone, value } of backend.revisions(0))
     copy.putRevision(main, sub, isTombstone, value);
@@ -28,6 +28,6 @@ export function openV3(
   checkpoints: Pick<LessorOptions, "checkpointMs" | "isCheckpointKept"> = NO_CHECKPOINTS,
 ): V3Machine {
   return runToEnd(
-    V3Machine.opening(backend, { ...V3_OPTIONS, leases: { ...V3_OPTIONS.leases, ...checkpoints } }),
+    V3Machine.openInSteps(backend, { ...V3_OPTIONS, leases: { ...V3_OPTIONS.leases, ...checkpoints } }),
   );
 }

@@ -5,7 +5,7 @@ import { type ClientOptions, WebSocket } from "ws";
 export interface WebSocketClient {
   readonly socket: WebSocket;
   /** Waits for at least `count` messages, and returns all messages so far. */
-  readonly received: (count: number) => Promise<readonly string[]>;
+  readonly waitForMessages: (count: number) => Promise<readonly string[]>;
   /** Resolves with the close code. */
   readonly closed: Promise<number>;
 }
@@ -22,9 +22,9 @@ export async function connectWebSocket(url: string, options: ConnectOptions = {}
   socket.on("message", (message: Buffer) => messages.push(message.toString()));
   const closed = once(socket, "close").then(([code]) => code as number);
   await once(socket, "open");
-  const received = async (count: number): Promise<readonly string[]> => {
+  const waitForMessages = async (count: number): Promise<readonly string[]> => {
     while (messages.length < count) await once(socket, "message");
     return messages;
   };
-  return { socket, received, closed };
+  return { socket, waitForMessages, closed };
 }

@@ -6,14 +6,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/process-identity.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "../support/lab/binaries.ts";
-import { allHealthy, type Member, READY, startMember } from "../support/lab/etcd.ts";
+import { type Member, READY, startMember, waitUntilHealthy } from "../support/lab/etcd.ts";
 import { eventually } from "../support/lab/eventually.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
 import { Quorate } from "../support/lab/quorate.ts";
-import { shared } from "../support/lab/shared.ts";
+import { shareAcrossTests } from "../support/lab/shared.ts";
 
 const PLANTED = `process.on("SIGUSR2", () => { throw new Error("a planted bug"); });`;
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
 /** Returns the command for a cluster of one. @param shell A script that runs the agent as "$@". */
 async function wrap(
@@ -36,7 +36,7 @@ function shadowProgram(lab: Lab, name: string, script: string): string {
 }
 
 async function findChild(lab: Lab, { program }: Member): Promise<number> {
-  await program.says(READY);
+  await program.waitForOutput(READY);
   return Number(await lab.ok("pgrep", ["-P", `${program.pid}`, "-f", "--", "--data-dir"]));
 }
 
@@ -47,11 +47,11 @@ test("an agent survives an exception and a second agent, and its member dies whe
   const first = await startMember(lab, etcd, { name: "a", flags: [], env });
   const child = await findChild(lab, first);
   first.program.kill("SIGUSR2");
-  await first.program.says(/a planted bug/);
+  await first.program.waitForOutput(/a planted bug/);
   const second = await startMember(lab, etcd, { ...first, flags: [] });
-  expect(await second.program.ends()).toMatchObject({ code: 1 });
+  expect(await second.program.waitForExit()).toMatchObject({ code: 1 });
   expect(second.program.output).toContain("in use by another `quorate join`");
-  await allHealthy([first]);
+  await waitUntilHealthy([first]);
 
   first.program.kill("SIGKILL");
   await eventually("the member has ended", () =>
@@ -68,12 +68,12 @@ test("without setpriv, the next agent stops the orphan, and exits with its own m
   context.onTestFinished(() => void (identifyProcess(orphan) && process.kill(orphan, "SIGKILL")));
   first.program.kill("SIGKILL");
   const second = await startMember(lab, etcd, { ...first, flags: [] });
-  await second.program.says(/stopping a member that has outlived its agent/);
-  await second.program.says(READY);
+  await second.program.waitForOutput(/stopping a member that has outlived its agent/);
+  await second.program.waitForOutput(READY);
   expect(identifyProcess(orphan)).toBeUndefined();
 
   second.program.kill("SIGHUP");
-  expect(await second.program.ends()).toEqual({ code: 129, signal: null });
+  expect(await second.program.waitForExit()).toEqual({ code: 129, signal: null });
 });
 
 test.for(["etcd", "node"])(
@@ -83,7 +83,7 @@ test.for(["etcd", "node"])(
     const program = kind === "etcd" ? [plain.etcd] : ["quorate", "node"];
     const etcd = await wrap(lab, plain, program, 'exec "$@" >/dev/full 2>&1');
     const member = await startMember(lab, etcd, { name: "a", flags: [] });
-    await allHealthy([member]);
+    await waitUntilHealthy([member]);
     expect(await member.program.stop()).toEqual({ code: 0, signal: null });
   },
 );
@@ -98,7 +98,7 @@ test("a node sees no secret, reports readiness for its agent, and stops cleanly 
   const { program } = member;
   const child = await findChild(lab, member);
   expect(readFileSync(`/proc/${child}/environ`, "utf8")).not.toMatch(/QUORATE_DISCOVERY|WATCHDOG/);
-  await program.says(/successfully notified/);
+  await program.waitForOutput(/successfully notified/);
   await eventually(
     "the agent pings",
     async () => (await readFile(calls, "utf8")).includes("WATCHDOG") || undefined,
@@ -131,7 +131,7 @@ test.for([
       "b",
       "--peer-urls=http://127.0.0.1:1",
     ]);
-    await program.says(/stepped down to follower/);
+    await program.waitForOutput(/stepped down to follower/);
 
     process.kill(child, "SIGSTOP");
     program.kill("SIGSTOP");
@@ -142,7 +142,7 @@ test.for([
     expect(identifyProcess(child)).toBeDefined();
 
     process.kill(child, "SIGSTOP");
-    expect(await program.ends()).toEqual({ code: 137, signal: null });
+    expect(await program.waitForExit()).toEqual({ code: 137, signal: null });
     expect(program.output).toContain("the member has stopped answering its agent");
   },
 );

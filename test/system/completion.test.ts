@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { SCRIPTS } from "#cli/commands/completion.ts";
 import { write } from "#scripts/package/files.ts";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 const PATH = `${join(import.meta.dirname, "../../bin")}:${process.env["PATH"]}`;
@@ -51,7 +51,7 @@ test.for([
 ] as const)(
   "%s completes commands, values and files with the %s script",
   async ([name, , shell, setup], context) => {
-    const [lab] = openLab(context, both(findProgram(name), findProgram("script")));
+    const [lab] = openLab(context, requireBoth(findProgram(name), findProgram("script")));
     write(join(lab.dir, "work/only.pem"), "");
     write(join(lab.dir, "functions/_quorate"), SCRIPTS.zsh);
     // After the Tab, Ctrl-A returns to the start, where `echo` is inserted.

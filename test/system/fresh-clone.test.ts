@@ -3,20 +3,20 @@ import { chmodSync, globSync, mkdirSync, realpathSync, renameSync } from "node:f
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ROOT, run } from "../cli/support/command.ts";
-import { both, findProgram } from "../support/lab/binaries.ts";
+import { findProgram, requireBoth } from "../support/lab/binaries.ts";
 import { openLab } from "../support/lab/lab.ts";
-import { LONG_PATIENCE_MS } from "../support/lab/program.ts";
+import { LONG_WAIT_TIMEOUT_MS } from "../support/lab/program.ts";
 
 /** The oldest Node that can set up a clone. */
 const OLD_NODE = `node-${process.platform}-${process.arch}@18`;
 const LIST_AUTHORITIES = 'tls.getCACertificates("system").toSorted().join("")';
 
 test("bin/quorate sets up a fresh clone under Node 18 with conda-forge's Node, which survives a move", async (context) => {
-  const [lab, [npm]] = openLab(context, both(findProgram("npm"), findProgram("micromamba")));
+  const [lab, [npm]] = openLab(context, requireBoth(findProgram("npm"), findProgram("micromamba")));
   const old = join(lab.dir, "old");
   mkdirSync(old);
   const pack = ["pack", OLD_NODE, "--prefer-offline", "--ignore-scripts", "--pack-destination", old];
-  await lab.ok(npm, pack, { patienceMs: LONG_PATIENCE_MS });
+  await lab.ok(npm, pack, { patienceMs: LONG_WAIT_TIMEOUT_MS });
   const archives = globSync(join(old, "*.tgz"));
   await lab.ok("tar", ["-xzf", ...archives, "-C", old, "--strip-components=2", "package/bin/node"]);
   const env = { PATH: `${old}:${process.env["PATH"]}`, npm_execpath: "" };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { toMemberCommand } from "#test/interop/agent/under-join.ts";
-import { both, ETCDS, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { ETCDS, etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -41,12 +41,12 @@ function listUrlFlags(n: number, scheme: string): string[] {
 }
 
 async function expectExit(program: Program, message: RegExp): Promise<void> {
-  await program.says(message);
-  expect((await program.ends()).code).toBeGreaterThan(0);
+  await program.waitForOutput(message);
+  expect((await program.waitForExit()).code).toBeGreaterThan(0);
 }
 
 async function openSite(context: TestContext, size: number, found = etcd35) {
-  const [lab, [etcd]] = openLab(context, both(found, namespaces));
+  const [lab, [etcd]] = openLab(context, requireBoth(found, namespaces));
   const place = await openNamespace(lab, { addresses: ADDRESSES, nameserver: "127.0.0.1" });
   const service = await Quorate.start(lab, { place });
   const token = { QUORATE_JOIN_URL: await service.newSignedToken(size) };
@@ -64,7 +64,7 @@ async function openSite(context: TestContext, size: number, found = etcd35) {
     (await lab.run(QUORATE, args, { place, env: token })).output;
   /** Founds a cluster of one, and opens a vacancy. */
   const startFirst = async (settings?: Settings): Promise<void> => {
-    await start(1, settings).says(READY);
+    await start(1, settings).waitForOutput(READY);
     await eventually("the cluster has reported", async () => {
       const state = await service.curl(`${toPageUrl(token.QUORATE_JOIN_URL)}?signed`);
       return "report" in JSON.parse(state) || undefined;
@@ -103,12 +103,12 @@ test("a weaker machine joins only with the flag, and status names it", async (co
     ETCDCTL_KEY: `${lab.dir}/root/key.pem`,
   };
   const allowed = start(2, { etcd: open, env, flags: ["--allow-less-protection"] });
-  await allowed.says(PROMOTED);
+  await allowed.waitForOutput(PROMOTED);
   const proxy = { etcd: listClientFlags(3, "http"), env, flags: ["--discovery-fallback=proxy"] };
   await expectExit(start(3, proxy), /plain text, but m1 demands/);
   expect(await operate("status", "--json")).toContain('"less-protection-allowed"');
   await allowed.stop();
-  await start(2, { etcd: open }).says(READY);
+  await start(2, { etcd: open }).waitForOutput(READY);
   expect(await operate("status", "--json")).toContain('"less-protection"');
 });
 
@@ -118,13 +118,13 @@ test.for(["newcomer", "founder"])("a %s that could not work takes no slot", asyn
     context,
     isFounder ? 2 : 1,
   );
-  await (isFounder ? start(1).says(/1 of 2 founders/) : startFirst());
+  await (isFounder ? start(1).waitForOutput(/1 of 2 founders/) : startFirst());
   const readMembers = async (): Promise<unknown> =>
     isFounder ? (await service.status(token.QUORATE_JOIN_URL)).members : operate("ctl", "member", "list");
   const members = await readMembers();
 
   const hidden = start(2, { etcd: listPeerFlags(2, "https", "10.8.0.2") });
-  await hidden.says(
+  await hidden.waitForOutput(
     /no peer reaches this machine: m1 cannot reach https:\/\/10.8.0.2:2380 \(no route to host\)/,
   );
   await hidden.stop();
@@ -144,7 +144,9 @@ test.for(["newcomer", "founder"])("a %s that could not work takes no slot", asyn
   await expectExit(start(2, { etcd: listUrlFlags(2, "http") }), /plain text, but m1 demands/);
   expect(await readMembers()).toEqual(members);
 
-  await start(2, { env: { ...proxied, NO_PROXY: "10.9.0.0/24" } }).says(isFounder ? READY : PROMOTED);
+  await start(2, { env: { ...proxied, NO_PROXY: "10.9.0.0/24" } }).waitForOutput(
+    isFounder ? READY : PROMOTED,
+  );
 });
 
 test("a machine with the defaults is told how to join a plain cluster, and ignores HTTPS_PROXY there", async (context) => {
@@ -153,7 +155,7 @@ test("a machine with the defaults is told how to join a plain cluster, and ignor
   await expectExit(start(2), /m1 uses plain text.*--listen-peer-urls/s);
   const etcd = listUrlFlags(2, "http");
   await expectExit(start(2, { etcd, env: { HTTP_PROXY: "10.9.0.3:3128" } }), /proxy in HTTP_PROXY/);
-  await start(2, { etcd, env: { HTTPS_PROXY: "10.9.0.3:3128" } }).says(PROMOTED);
+  await start(2, { etcd, env: { HTTPS_PROXY: "10.9.0.3:3128" } }).waitForOutput(PROMOTED);
   expect(await operate("ctl", "member", "list")).toContain("m2, http://10.9.0.2:2380");
 });
 
@@ -184,7 +186,7 @@ test.for(ADOPTED)(
       `--data-dir=${lab.dir}/m1`,
       ...listFlags(1, isMutual),
     ];
-    await lab.start("m1", etcd.etcd, args, { place }).says(READY);
+    await lab.start("m1", etcd.etcd, args, { place }).waitForOutput(READY);
     const env = { ETCDCTL_CACERT: ca, ETCDCTL_CERT: cert, ETCDCTL_KEY: key };
     const adopt = ["adopt", `--server=${service.url}`, "--endpoints=https://10.9.0.1:2379"];
     const output = await lab.ok(QUORATE, adopt, { place, env });
@@ -195,7 +197,7 @@ test.for(ADOPTED)(
       await expectExit(start(2), /m1 uses mutual TLS with an operator's CA.*--peer-trusted-ca-file/s);
       await expectExit(start(2, { etcd: listFlags(2, false), env }), /without client authentication, but m1/);
     }
-    await start(2, { etcd: listFlags(2, isMutual), env }).says(PROMOTED);
+    await start(2, { etcd: listFlags(2, isMutual), env }).waitForOutput(PROMOTED);
     const list = ["--endpoints=https://10.9.0.1:2379", "member", "list"];
     expect(await lab.ok(QUORATE, ["ctl", ...list], { place, env })).toContain("https://10.9.0.2:2380");
   },
@@ -204,12 +206,12 @@ test.for(ADOPTED)(
 test("founders name a founder that they cannot reach, and it keeps its slot under a new name and address", async (context) => {
   const { start, operate } = await openSite(context, 3);
   const hidden = start(1, { etcd: listPeerFlags(1, "https", "10.8.0.1") });
-  await hidden.says(/1 of 3 founders/);
+  await hidden.waitForOutput(/1 of 3 founders/);
   const second = start(2);
-  await second.says(/m2 cannot reach m1 at 10.8.0.1:2384.*2 of 3 founders/s);
+  await second.waitForOutput(/m2 cannot reach m1 at 10.8.0.1:2384.*2 of 3 founders/s);
   await hidden.stop();
   const renamed = start(1, { env: { ETCD_NAME: "renamed" } });
-  await renamed.says(/2 of 3 founders have registered: m2, renamed/);
-  await Promise.all([renamed, second, start(3)].map((program) => program.says(READY)));
+  await renamed.waitForOutput(/2 of 3 founders have registered: m2, renamed/);
+  await Promise.all([renamed, second, start(3)].map((program) => program.waitForOutput(READY)));
   expect(await operate("ctl", "member", "list")).toContain("renamed, https://10.9.0.1:2380");
 });

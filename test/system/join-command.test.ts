@@ -7,29 +7,29 @@ import { identifyProcess } from "#agent/member/process/process-identity.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { PASS_TRIAL } from "../interop/agent/under-join.ts";
-import { both, type EtcdBinaries, etcd34, etcd35, QUORATE } from "../support/lab/binaries.ts";
+import { type EtcdBinaries, etcd34, etcd35, QUORATE, requireBoth } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {
-  allReady,
   etcdctl,
-  memberNames,
+  listMemberNames,
   READY,
   REGISTERED,
   startAgain,
-  startLoner,
   startMember,
+  startSingleMember,
+  waitUntilReady,
 } from "../support/lab/etcd.ts";
-import { eventually, onceAccepted } from "../support/lab/eventually.ts";
+import { eventually, retryUntilAccepted } from "../support/lab/eventually.ts";
 import { openLab } from "../support/lab/lab.ts";
 import { namespaces } from "../support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "../support/lab/quorate.ts";
-import { shared } from "../support/lab/shared.ts";
-import { freePort } from "../support/ports.ts";
+import { shareAcrossTests } from "../support/lab/shared.ts";
+import { getFreePort } from "../support/ports.ts";
 
 const PROMOTED = /promoted the learner/;
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
-function wrapped(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBinaries {
+function wrapInJoin(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBinaries {
   return {
     ...etcd,
     etcd: QUORATE,
@@ -37,7 +37,7 @@ function wrapped(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBinar
   };
 }
 
-async function reported(joinUrl: string): Promise<void> {
+async function waitForReport(joinUrl: string): Promise<void> {
   const read = async (): Promise<string> => (await fetch(`${withoutSecret(joinUrl)}?signed`)).text();
   await eventually("the cluster has reported", async () => (await read()).includes('"report":') || undefined);
 }
@@ -48,22 +48,22 @@ test.for(["open", "signed"])(
     const [lab, plain] = openLab(context, etcd34);
     const service = await sharedService(lab);
     const url = await (kind === "open" ? service.newToken("size=2") : service.newSignedToken(2));
-    const etcd = wrapped(plain, url);
+    const etcd = wrapInJoin(plain, url);
     const crashed = await startMember(lab, etcd, { name: "a", flags: [] });
-    await crashed.program.says(kind === "open" ? REGISTERED : /1 of 2 founders have registered/);
+    await crashed.program.waitForOutput(kind === "open" ? REGISTERED : /1 of 2 founders have registered/);
     await crashed.program.stop("SIGKILL");
     const b = await startMember(lab, etcd, { name: "b", flags: [] });
-    await b.program.says(/"starting etcd"/);
+    await b.program.waitForOutput(/"starting etcd"/);
     const a = await startAgain(lab, etcd, crashed, { flags: [] });
-    await allReady([a, b]);
+    await waitUntilReady([a, b]);
     const child = await lab.ok("pgrep", ["-P", `${a.program.pid}`]);
     expect(readlinkSync(`/proc/${child}/exe`)).toBe(realpathSync(plain.etcd));
 
-    const proxy = await startMember(lab, wrapped(plain, url, "--discovery-fallback=proxy"), {
+    const proxy = await startMember(lab, wrapInJoin(plain, url, "--discovery-fallback=proxy"), {
       name: "c",
       flags: [],
     });
-    await proxy.program.says(/ready to proxy/);
+    await proxy.program.waitForOutput(/ready to proxy/);
     await eventually(
       "the proxy forwards",
       async () => (await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
@@ -73,16 +73,16 @@ test.for(["open", "signed"])(
     await expect.poll(() => identifyProcess(Number(child))).toBeUndefined();
     rmSync(join(a.dataDir, "member/wal"), { recursive: true });
     const empty = await startAgain(lab, etcd, a, { flags: [] });
-    await empty.program.says(kind === "open" ? /quorate adopt/ : /cannot reach the cluster/);
+    await empty.program.waitForOutput(kind === "open" ? /quorate adopt/ : /cannot reach the cluster/);
     expect(empty.program.output).not.toContain("starting etcd");
   },
 );
 
 test("join as process 1 stays etcd's parent, and works with a configuration file", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, namespaces));
   const url = await (await sharedService(lab)).newSignedToken(1);
-  const peer = `http://127.0.0.1:${await freePort()}`;
-  const client = `http://127.0.0.1:${await freePort()}`;
+  const peer = `http://127.0.0.1:${await getFreePort()}`;
+  const client = `http://127.0.0.1:${await getFreePort()}`;
   const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   writeFileSync(join(lab.dir, "etcd.yaml"), `name: a\ndiscovery: ${url}\n${urls}`);
   const container = lab.start("container", "unshare", [
@@ -95,11 +95,11 @@ test("join as process 1 stays etcd's parent, and works with a configuration file
     etcd.etcd,
     "--config-file=etcd.yaml",
   ]);
-  await reported(url);
+  await waitForReport(url);
   const first = await lab.ok("pgrep", ["-P", `${container.pid}`]);
   expect(await lab.ok("pgrep", ["-c", "-P", first])).toBe("1");
   process.kill(Number(first), "SIGTERM");
-  expect(await container.ends()).toEqual({ code: 0, signal: null });
+  expect(await container.waitForExit()).toEqual({ code: 0, signal: null });
   expect(container.output).toContain("closed etcd server");
 });
 
@@ -112,22 +112,22 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   const flags = [...files.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]), "--bcrypt-cost=4"];
   const tls = [`--cacert=${authority.ca}`, `--cert=${cert}`, `--key=${key}`];
   const options = { flags, scheme: "https", env: { ETCDCTL_USER: "root:secret" } } as const;
-  const etcd = wrapped(plain, url, ...tls);
+  const etcd = wrapInJoin(plain, url, ...tls);
   const start = (name: string): ReturnType<typeof startMember> =>
     startMember(lab, etcd, { ...options, name });
   const [a, b, c] = await Promise.all([start("a"), start("b"), start("c")]);
-  await allReady([a, b, c]);
-  await reported(url);
+  await waitUntilReady([a, b, c]);
+  await waitForReport(url);
   const ctl = (line: string): Promise<string> =>
     etcdctl(lab, plain, [a.clientUrl], "3", ...tls, ...line.split(" "));
   await ctl("user add root:secret");
   await ctl("auth enable");
   await c.program.stop("SIGKILL");
   // A dry run does not wait for the election that follows if c was the leader.
-  await onceAccepted(/leader changed/, () => ctl("--user=root:secret get key"));
+  await retryUntilAccepted(/leader changed/, () => ctl("--user=root:secret get key"));
 
-  const dry = await startMember(lab, wrapped(plain, url, ...tls, "--dry-run"), { ...options, name: "d" });
-  await dry.program.says(/^Decision: .*\bc \(\w+\)/);
+  const dry = await startMember(lab, wrapInJoin(plain, url, ...tls, "--dry-run"), { ...options, name: "d" });
+  await dry.program.waitForOutput(/^Decision: .*\bc \(\w+\)/);
   expect(existsSync(dry.dataDir)).toBe(false);
 
   // This script pauses the agent, so that it cannot promote its member.
@@ -135,25 +135,25 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
   writeFileSync(script, `#!/bin/sh\n${PASS_TRIAL}\nkill -STOP $PPID\nexec ${plain.etcd} "$@"\n`, {
     mode: 0o755,
   });
-  const learner = await startMember(lab, wrapped({ ...plain, etcd: script }, url, ...tls), {
+  const learner = await startMember(lab, wrapInJoin({ ...plain, etcd: script }, url, ...tls), {
     ...options,
     name: "d",
   });
-  await learner.program.says(READY);
+  await learner.program.waitForOutput(READY);
   await learner.program.stop("SIGKILL");
-  const unreachable = url.replace(/:\d+/, `:${await freePort()}`);
-  const d = await startMember(lab, wrapped(plain, unreachable, ...tls), {
+  const unreachable = url.replace(/:\d+/, `:${await getFreePort()}`);
+  const d = await startMember(lab, wrapInJoin(plain, unreachable, ...tls), {
     ...options,
     ...learner,
   });
-  await d.program.says(PROMOTED);
+  await d.program.waitForOutput(PROMOTED);
   expect((await ctl("--user=root:secret member list")).match(/, [abd], .*false$/gm)).toHaveLength(3);
   expect(learner.program.output + d.program.output).not.toContain("secret");
 });
 
 test("join neither follows a report to another cluster nor sends it the password", async (context) => {
   const [lab, plain] = openLab(context, etcd34);
-  const other = await startLoner(lab, plain, "other");
+  const other = await startSingleMember(lab, plain, "other");
   const service = await sharedService(lab);
   const { ca } = await makeAuthority(lab);
   const clusterId = (await fetch(`${other.peerUrl}/members`)).headers.get("x-etcd-cluster-id") ?? "";
@@ -175,18 +175,20 @@ test("join neither follows a report to another cluster nor sends it the password
   const [outdated, url] = await Promise.all([reportAs("1"), reportAs(clusterId)]);
   const trusting = ["--user=root:secret", `--cacert=${ca}`];
   const [misled, withPassword, withPeerTls] = await Promise.all([
-    startMember(lab, wrapped(plain, outdated), { name: "a", flags: [] }),
-    startMember(lab, wrapped(plain, url, ...trusting), { name: "b", flags: [] }),
-    startMember(lab, wrapped(plain, url, ...trusting), {
+    startMember(lab, wrapInJoin(plain, outdated), { name: "a", flags: [] }),
+    startMember(lab, wrapInJoin(plain, url, ...trusting), { name: "b", flags: [] }),
+    startMember(lab, wrapInJoin(plain, url, ...trusting), {
       name: "c",
       scheme: "https",
       flags: ["--auto-tls", "--peer-auto-tls"],
     }),
   ]);
-  await misled.program.says(new RegExp(`belongs to cluster ${clusterId}, not to the token's cluster`));
-  await withPassword.program.says(/has no TLS for the password/);
-  await withPeerTls.program.says(/has no TLS, unlike this machine's peer URL/);
+  await misled.program.waitForOutput(
+    new RegExp(`belongs to cluster ${clusterId}, not to the token's cluster`),
+  );
+  await withPassword.program.waitForOutput(/has no TLS for the password/);
+  await withPeerTls.program.waitForOutput(/has no TLS, unlike this machine's peer URL/);
   const metrics = await (await fetch(`${other.clientUrl}/metrics`)).text();
   expect(metrics).toMatch(/^grpc_server_started_total\{grpc_method="Authenticate".* 0$/m);
-  expect(await memberNames(lab, plain, other)).toEqual(["other"]);
+  expect(await listMemberNames(lab, plain, other)).toEqual(["other"]);
 });

@@ -1,7 +1,7 @@
 /** Link-local IPv6 URLs with a zone, between two network namespaces that share one link. */
 import { expect, test } from "vitest";
-import { both, etcd35, quorateNode } from "../support/lab/binaries.ts";
-import { allReady, startMember } from "../support/lab/etcd.ts";
+import { etcd35, quorateNode, requireBoth } from "../support/lab/binaries.ts";
+import { startMember, waitUntilReady } from "../support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { Quorate } from "../support/lab/quorate.ts";
@@ -14,7 +14,7 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
   const holder = lab.start("right", "unshare", ["--net", "sh", "-c", "echo ready; exec sleep infinity"], {
     place: left,
   });
-  await holder.says(/ready/);
+  await holder.waitForOutput(/ready/);
   const right: Place = {
     wrap: (command, args) => left.wrap("nsenter", [`--target=${holder.pid}`, "--net", command, ...args]),
   };
@@ -37,7 +37,7 @@ async function openLink(lab: Lab): Promise<readonly [left: Place, right: Place]>
 }
 
 test("etcd and quorate form a cluster over link-local addresses, and ctl reaches both", async (context) => {
-  const [lab, [, [etcd, node]]] = openLab(context, both(namespaces, both(etcd35, quorateNode)));
+  const [lab, [, [etcd, node]]] = openLab(context, requireBoth(namespaces, requireBoth(etcd35, quorateNode)));
   const [left, right] = await openLink(lab);
   const quorate = (line: string): Promise<string> => lab.ok(node.etcd, line.split(" "), { place: right });
   const service = await Quorate.start(lab, { place: left, host: LEFT });
@@ -53,7 +53,7 @@ test("etcd and quorate form a cluster over link-local addresses, and ctl reaches
     advertised: RIGHT,
     flags,
   });
-  await allReady([ours, theirs]);
+  await waitUntilReady([ours, theirs]);
 
   expect(await quorate(`ctl --endpoints=${ours.clientUrl} put k v`)).toBe("OK");
   expect(await quorate(`ctl --dial-timeout=60s --discovery=${token} --endpoints= endpoint status`)).toContain(
@@ -67,5 +67,7 @@ test("etcd and quorate form a cluster over link-local addresses, and ctl reaches
 
   const v3Token = /^http.*\/(\w+)$/m.exec(await quorate(`new --size=1 --server=${service.url}`))?.[1];
   const v3Flags = [`--discovery-token=${v3Token}`, `--discovery-endpoints=${service.url}`];
-  await allReady([await startMember(lab, node, { name: "v3", place: right, host: RIGHT, flags: v3Flags })]);
+  await waitUntilReady([
+    await startMember(lab, node, { name: "v3", place: right, host: RIGHT, flags: v3Flags }),
+  ]);
 });

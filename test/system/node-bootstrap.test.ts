@@ -3,41 +3,52 @@
  * The other tests cover static lists.
  */
 import { describe, expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "../support/lab/binaries.ts";
 import {
-  allReady,
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  type Found,
+  quorateNode,
+  requireBoth,
+} from "../support/lab/binaries.ts";
+import {
   etcdctl,
   type Member,
   PATIENT,
   PROXY_READY,
   READY,
-  startLoner,
   startMember,
+  startSingleMember,
+  waitUntilReady,
 } from "../support/lab/etcd.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { prepareCustomToken, Quorate } from "../support/lab/quorate.ts";
-import { shared } from "../support/lab/shared.ts";
+import { shareAcrossTests } from "../support/lab/shared.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
 const NAMES = ["m1", "m2", "m3"];
 
 /** Reads a key through this member. Without `--no-sync`, etcdctl would ask a random member. */
-function quorumRead(lab: Lab, etcd: EtcdBinaries, { clientUrl }: Member, key: string): Promise<string> {
+function readWithQuorum(lab: Lab, etcd: EtcdBinaries, { clientUrl }: Member, key: string): Promise<string> {
   return etcdctl(lab, etcd, [clientUrl], "2", "--no-sync", "get", "--quorum", key);
 }
 
 /** Puts a value through the first member and gets it from all. Returns the sorted names that all of them list. */
-async function namesIn(lab: Lab, etcd: EtcdBinaries, members: readonly Member[]): Promise<string[]> {
+async function checkAndListNames(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  members: readonly Member[],
+): Promise<string[]> {
   const first = members[0]?.clientUrl ?? "";
   await etcdctl(lab, etcd, [first], "2", "set", "/greeting", `from ${first}`);
   // A member list is local, and is current only after a quorum read from the same member.
   for (const member of members)
-    expect(await quorumRead(lab, etcd, member, "/greeting")).toBe(`from ${first}`);
+    expect(await readWithQuorum(lab, etcd, member, "/greeting")).toBe(`from ${first}`);
   const lists = await Promise.all(
     members.map(async ({ clientUrl }) =>
-      listed(await etcdctl(lab, etcd, [clientUrl], "2", "member", "list")),
+      parseNames(await etcdctl(lab, etcd, [clientUrl], "2", "member", "list")),
     ),
   );
   for (const list of lists) expect(list).toEqual(lists[0]);
@@ -45,12 +56,12 @@ async function namesIn(lab: Lab, etcd: EtcdBinaries, members: readonly Member[])
 }
 
 /** Returns the sorted names in the output of `etcdctl member list`. */
-function listed(text: string): string[] {
+function parseNames(text: string): string[] {
   return [...text.matchAll(/name=(\S+)/g)].flatMap(([, name]) => name ?? []).toSorted();
 }
 
 /** Starts five nodes with a token of size 3, and returns the names of those that became members. */
-async function tokenStory(
+async function bootstrapWithToken(
   lab: Lab,
   etcd: EtcdBinaries,
   discovery: string,
@@ -61,18 +72,18 @@ async function tokenStory(
   const members = await Promise.all(
     kinds.map(async (kind, at) => startMember(lab, kind, { name: `m${at + 1}`, flags })),
   );
-  await allReady(members);
-  const names = await namesIn(lab, etcd, members);
+  await waitUntilReady(members);
+  const names = await checkAndListNames(lab, etcd, members);
 
   const proxy = await startMember(lab, extra, { name: "proxy", flags });
-  await proxy.program.says(PROXY_READY);
+  await proxy.program.waitForOutput(PROXY_READY);
   await etcdctl(lab, etcd, [proxy.clientUrl], "2", "--no-sync", "set", "/by-proxy", "hello");
-  for (const member of members) expect(await quorumRead(lab, etcd, member, "/by-proxy")).toBe("hello");
+  for (const member of members) expect(await readWithQuorum(lab, etcd, member, "/by-proxy")).toBe("hello");
   const late = await startMember(lab, extra, {
     name: "late",
     flags: [...flags, "--discovery-fallback", "exit"],
   });
-  expect(await late.program.ends()).toMatchObject({ code: 1 });
+  expect(await late.program.waitForExit()).toMatchObject({ code: 1 });
   expect(late.program.output).toContain("discovery: cluster is full");
 
   // After a restart, neither a member nor a proxy needs discovery.
@@ -84,7 +95,7 @@ async function tokenStory(
   ] as const) {
     await one.program.stop("SIGTERM");
     const again = await startMember(lab, kind ?? extra, { ...one, flags });
-    await again.program.says(line);
+    await again.program.waitForOutput(line);
     expect(await etcdctl(lab, etcd, [again.clientUrl], "2", "--no-sync", "get", "/by-proxy")).toBe("hello");
   }
   return names;
@@ -92,28 +103,28 @@ async function tokenStory(
 
 describe("bootstrap with a discovery token forms a cluster of", () => {
   test("three nodes through quorate serve", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
+    const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
-    expect(await tokenStory(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
+    expect(await bootstrapWithToken(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
     expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
   });
 
   test("three nodes through the v2 keys of an etcd", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
-    const keeper = await startLoner(lab, etcd, "keeper");
+    const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
+    const keeper = await startSingleMember(lab, etcd, "keeper");
     const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
-    expect(await tokenStory(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
+    expect(await bootstrapWithToken(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
   });
 
   test("three real etcd members through the v2 keys of a node", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
-    const keeper = await startLoner(lab, node, "keeper");
+    const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
+    const keeper = await startSingleMember(lab, node, "keeper");
     const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
     const flags = ["-discovery", discovery];
     const members = await Promise.all(NAMES.map(async (name) => startMember(lab, etcd, { name, flags })));
-    await allReady(members);
-    expect(await namesIn(lab, etcd, members)).toEqual(NAMES);
+    await waitUntilReady(members);
+    expect(await checkAndListNames(lab, etcd, members)).toEqual(NAMES);
   });
 
   const MIXED: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = [
@@ -121,10 +132,13 @@ describe("bootstrap with a discovery token forms a cluster of", () => {
     ["etcd 3.5", etcd35],
   ];
   test.for(MIXED)("a node and two members of %s", async ([_name, found], context) => {
-    const [lab, [[etcd, theirs], node]] = openLab(context, both(both(etcd34, found), quorateNode));
+    const [lab, [[etcd, theirs], node]] = openLab(
+      context,
+      requireBoth(requireBoth(etcd34, found), quorateNode),
+    );
     const service = await sharedService(lab);
     const discovery = await service.newToken("size=3");
-    expect(await tokenStory(lab, etcd, discovery, [node, theirs, theirs], node)).toEqual(NAMES);
+    expect(await bootstrapWithToken(lab, etcd, discovery, [node, theirs, theirs], node)).toEqual(NAMES);
   });
 });
 
@@ -143,7 +157,7 @@ describe("bootstrap with DNS SRV forms a cluster of", () => {
   ] as const)("%s", async ([_name, ours], context) => {
     const [lab, [[etcd, theirs], node]] = openLab(
       context,
-      withNamespace(both(both(etcd34, etcd35), quorateNode)),
+      withNamespace(requireBoth(requireBoth(etcd34, etcd35), quorateNode)),
     );
     const addresses = NODES.map(([, address]) => address);
     const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
@@ -159,7 +173,7 @@ describe("bootstrap with DNS SRV forms a cluster of", () => {
         return startMember(lab, ours[at] ? node : theirs, { name, host, advertised, place, flags, ...ports });
       }),
     );
-    await allReady(members);
+    await waitUntilReady(members);
     const ctl = async (...args: readonly string[]): Promise<string> =>
       lab.ok(
         etcd.etcdctl,
@@ -172,6 +186,8 @@ describe("bootstrap with DNS SRV forms a cluster of", () => {
     expect(await ctl("set", "/greeting", "hello")).toBe("hello");
     expect(await ctl("get", "--quorum", "/greeting")).toBe("hello");
     // etcdctl asks a random member, which may not have applied all names yet.
-    await expect.poll(async () => listed(await ctl("member", "list"))).toEqual(NODES.map(([name]) => name));
+    await expect
+      .poll(async () => parseNames(await ctl("member", "list")))
+      .toEqual(NODES.map(([name]) => name));
   });
 });

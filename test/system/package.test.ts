@@ -8,8 +8,8 @@ import { expect, test } from "vitest";
 import { type Found, findProgram } from "../support/lab/binaries.ts";
 import { READY } from "../support/lab/etcd.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
-import { LONG_PATIENCE_MS } from "../support/lab/program.ts";
-import { freePort } from "../support/ports.ts";
+import { LONG_WAIT_TIMEOUT_MS } from "../support/lab/program.ts";
+import { getFreePort } from "../support/ports.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 /** The oldest supported Node version and the next LTS. npm has packages of both for every system. */
@@ -36,32 +36,35 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
   const [lab, npm] = openLab(context, packable);
   const run = async (args: readonly string[], env = {}): Promise<void> => {
     const flags = ["--prefer-offline", "--no-audit", "--no-fund", "--fetch-retry-mintimeout=1000"];
-    const { code, output } = await lab.run(npm, [...args, ...flags], { env, patienceMs: LONG_PATIENCE_MS });
+    const { code, output } = await lab.run(npm, [...args, ...flags], {
+      env,
+      patienceMs: LONG_WAIT_TIMEOUT_MS,
+    });
     const [, offline] = OFFLINE.exec(output) ?? [];
     if (offline !== undefined) context.skip(`npm reaches no registry (${offline})`);
     if (code !== 0) throw new Error(`npm ${args.join(" ")} ended with ${code}\n${output}`);
   };
-  const archive = (name: string): string => globSync(join(lab.dir, `${name}.*.tgz`))[0] ?? "";
+  const findArchive = (name: string): string => globSync(join(lab.dir, `${name}.*.tgz`))[0] ?? "";
 
   const runtimes = [TOO_OLD, OLDEST_IMPORTER, ...RUNTIMES].map((version) => `${RUNTIME}@${version}`);
   await run(["pack", ROOT, ...runtimes, "--ignore-scripts", "--pack-destination", lab.dir]);
-  const files = (await lab.ok("tar", ["-tzf", archive("quorate-*")])).split("\n");
+  const files = (await lab.ok("tar", ["-tzf", findArchive("quorate-*")])).split("\n");
   expect(files.filter((file) => !PUBLISHED.test(file))).toEqual([]);
 
-  const under = (version: string): { PATH: string } => ({
+  const withNode = (version: string): { PATH: string } => ({
     PATH: `${join(lab.dir, version)}:${process.env["PATH"]}`,
   });
   for (const version of [TOO_OLD, OLDEST_IMPORTER, ...RUNTIMES]) {
     const folder = join(lab.dir, version);
     mkdirSync(folder);
     const program = ["--strip-components=2", "--occurrence=1", "package/bin/node"];
-    await lab.ok("tar", ["-xzf", archive(`${RUNTIME}-${version}`), "-C", folder, ...program]);
+    await lab.ok("tar", ["-xzf", findArchive(`${RUNTIME}-${version}`), "-C", folder, ...program]);
   }
   const home = join(lab.dir, "global");
-  await run(["install", "--global", "--prefix", home, archive("quorate-*")], under(RUNTIMES[0]));
+  await run(["install", "--global", "--prefix", home, findArchive("quorate-*")], withNode(RUNTIMES[0]));
   expect(Number.parseInt(await lab.ok("du", ["-sk", home]), 10) * 1024).toBeLessThan(INSTALLED_BYTES_MAX);
   expect(globSync("**/config.gypi", { cwd: home })).toEqual([]);
-  expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: under(TOO_OLD) })).toMatchObject({
+  expect(await lab.run(join(home, "bin/quorate"), ["version"], { env: withNode(TOO_OLD) })).toMatchObject({
     code: 1,
     output: expect.stringMatching(
       /^quorate needs Node 22.21 or newer .* found v12\S+ install a newer .*\n$/,
@@ -69,14 +72,14 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
   });
 
   for (const version of RUNTIMES) {
-    const env = under(version);
+    const env = withNode(version);
     expect(await lab.ok("node", ["--version"], { env })).toMatch(`v${version}.`);
-    const url = `http://127.0.0.1:${await freePort()}`;
+    const url = `http://127.0.0.1:${await getFreePort()}`;
     const flags = ["--listen-http", url, "--listen-dns="];
     const service = lab.start(`under Node ${version}`, join(home, "bin/quorate"), ["serve", ...flags], {
       env,
     });
-    await service.says(/ready to serve discovery requests/);
+    await service.waitForOutput(/ready to serve discovery requests/);
     expect(await lab.ok("curl", ["-s", `${url}/new?size=3`])).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
     expect(await lab.ok("curl", ["-s", `${url}/docs/search?q=token`])).toContain("<mark>");
     expect(await lab.ok("curl", ["-s", `${url}/docs/discovery/how-it-works`])).toContain(
@@ -90,16 +93,16 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
   // The nodes load their threads and pages only after npm has removed the files.
   const urls = [];
   for (const version of RUNTIMES) {
-    const url = `http://127.0.0.1:${await freePort()}`;
+    const url = `http://127.0.0.1:${await getFreePort()}`;
     const flags = [
       `--name=node${version}`,
       `--listen-client-urls=${url}`,
       `--advertise-client-urls=${url}`,
-      `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+      `--listen-peer-urls=http://127.0.0.1:${await getFreePort()}`,
     ];
     await lab
-      .start(version, join(home, "bin/quorate"), ["node", ...flags], { env: under(version) })
-      .says(READY);
+      .start(version, join(home, "bin/quorate"), ["node", ...flags], { env: withNode(version) })
+      .waitForOutput(READY);
     urls.push(url);
   }
   await run(["uninstall", "--global", "--prefix", home, "quorate"]);
@@ -132,8 +135,8 @@ const REGISTER = `import("quorate").then(async ({ DiscoveryClient, startCluster 
  * @param installed The folder of the installed package.
  */
 async function useFromProject(lab: Lab, installed: string): Promise<void> {
-  const nodeOf = (version: string): string => join(lab.dir, version, "node");
-  const node = nodeOf(RUNTIMES[0]);
+  const getNodePath = (version: string): string => join(lab.dir, version, "node");
+  const node = getNodePath(RUNTIMES[0]);
   const tools = join(ROOT, "node_modules");
   const link = (name: string, folder: string): void =>
     symlinkSync(folder, join(lab.dir, "node_modules", name));
@@ -163,7 +166,7 @@ async function useFromProject(lab: Lab, installed: string): Promise<void> {
     /^discovery URL: \S+\ninitial cluster: (?:infra\d=\S+){3}(?:\nSRV record: \S+:2380){3}$/,
   );
 
-  const old = nodeOf(OLDEST_IMPORTER);
+  const old = getNodePath(OLDEST_IMPORTER);
   expect(await lab.ok(old, ["-e", REGISTER], { env })).toContain("quorate needs Node 22.21 or newer");
   expect(await lab.ok(old, ["-e", REGISTER])).toBe("a=http://a:1");
 }

@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { both, etcd35, quorateNode } from "../support/lab/binaries.ts";
+import { etcd35, quorateNode, requireBoth } from "../support/lab/binaries.ts";
 import { READY } from "../support/lab/etcd.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
@@ -16,7 +16,7 @@ const ALL_READY = new RegExp(`(?:${READY.source}[^]*?){3}`);
 const OCCUPY = `for (const port of [2379, 2389, 2399, 12379, 22379, 32379].flatMap((port) => [port, port + 1]))
   require("net").createServer((socket) => socket.destroy()).listen(port, () => port === 32380 && console.log("occupied"))`;
 
-interface Desk {
+interface Workstation {
   readonly lab: Lab;
   readonly service: Quorate;
   /** Returns the first command after the given labels on a token's page. */
@@ -26,8 +26,12 @@ interface Desk {
   readonly output: (text: string) => Promise<string>;
 }
 
-async function openDesk(context: TestContext, options: QuorateOptions, nameserver: string): Promise<Desk> {
-  const [lab, [, [etcd]]] = openLab(context, both(namespaces, both(etcd35, quorateNode)));
+async function openWorkstation(
+  context: TestContext,
+  options: QuorateOptions,
+  nameserver: string,
+): Promise<Workstation> {
+  const [lab, [, [etcd]]] = openLab(context, requireBoth(namespaces, requireBoth(etcd35, quorateNode)));
   const place = await openNamespace(lab, { addresses: ["10.0.1.10", "10.0.1.11"], nameserver });
   const service = await Quorate.start(lab, { place, ...options });
   const env = { PATH: `${dirname(etcd.etcd)}:${process.env["PATH"]}` };
@@ -44,15 +48,19 @@ async function openDesk(context: TestContext, options: QuorateOptions, nameserve
     },
     async output(text) {
       const program = run(text);
-      await program.ends();
+      await program.waitForExit();
       return program.output;
     },
   };
 }
 
 test("the commands for this machine form clusters by URL and by DNS while the usual ports are in use", async (context) => {
-  const { lab, service, copy, run, output } = await openDesk(context, { dns: "127.0.0.1:8053" }, "127.0.0.9");
-  await run(`exec '${process.execPath}' -e '${OCCUPY}'`).says(/occupied/);
+  const { lab, service, copy, run, output } = await openWorkstation(
+    context,
+    { dns: "127.0.0.1:8053" },
+    "127.0.0.9",
+  );
+  await run(`exec '${process.execPath}' -e '${OCCUPY}'`).waitForOutput(/occupied/);
   // A token selects its ports, so fixed tokens cannot collide by chance.
   const [first, second] = ["a", "b"].map((name) => `${service.url}/v2/keys/discovery/${name}`) as [
     string,
@@ -72,32 +80,32 @@ test("the commands for this machine form clusters by URL and by DNS while the us
     run(await copy(first, ">quorate node<")),
     run(await copy(second, ">etcd 3.5 and older<"), "sh"),
   ];
-  for (const program of pasted) await program.says(ALL_READY);
+  for (const program of pasted) await program.waitForOutput(ALL_READY);
   await check(first, "quorate ctl");
   await check(second, "etcdctl");
 
   const data = (): string[] => readdirSync(lab.dir).filter((name) => name.startsWith("tmp."));
   expect(data()).toHaveLength(2);
   for (const program of pasted) signalGroup(program, "SIGINT");
-  for (const program of pasted) await program.ends();
+  for (const program of pasted) await program.waitForExit();
   expect(data()).toEqual([]);
 
   const declared = /http\S+/.exec(await output(declare))?.[0] ?? "";
-  await run(await copy(declared, ">DNS SRV<", ">quorate node<"), "zsh").says(ALL_READY);
+  await run(await copy(declared, ">DNS SRV<", ">quorate node<"), "zsh").waitForOutput(ALL_READY);
   await check(declared, "quorate ctl");
 });
 
 test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
   const options = { flags: ["--dns-allow-domain", "example.com"], dns: "127.0.0.1:53", host: "10.0.1.10" };
-  const { service, copy, run } = await openDesk(context, options, "127.0.0.1");
+  const { service, copy, run } = await openWorkstation(context, options, "127.0.0.1");
 
   const declared = await service.newToken("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380");
   const byDns = await copy(declared, ">DNS SRV<");
   expect(byDns).toContain("--initial-advertise-peer-urls http://infra0.example.com:2380");
   const inLab = 'cd "$TMPDIR"\n';
-  await run(inLab + byDns).says(READY);
+  await run(inLab + byDns).waitForOutput(READY);
   const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");
-  await run(await copy(local, ">DNS SRV<", ">etcd<")).says(READY);
+  await run(await copy(local, ">DNS SRV<", ">etcd<")).waitForOutput(READY);
 
   // The command's first address is one that only a real network card has.
   const byToken = (await copy(await service.newToken("size=1"), ">etcd 3.6 and newer<")).replace(
@@ -105,5 +113,5 @@ test("the DNS and v3 discovery commands on a cluster's page each start a member"
     "IP=10.0.1.11",
   );
   const node = `${join(import.meta.dirname, "../../bin/quorate")} node`;
-  await run(inLab + byToken.replace(",http://127.0.0.1:2379", "").replace("etcd", node)).says(READY);
+  await run(inLab + byToken.replace(",http://127.0.0.1:2379", "").replace("etcd", node)).waitForOutput(READY);
 });

@@ -8,33 +8,33 @@ import {
   type CopyTarget,
   copyRegistry,
 } from "#discovery/registry/copy/copy-registry.ts";
-import { EtcdPlace } from "#discovery/registry/copy/etcd-place.ts";
+import { EtcdLocation } from "#discovery/registry/copy/etcd-location.ts";
 import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
 import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { domainOf } from "#test/discovery/support/token-label.ts";
-import { both, etcd35, findProgram, previousNode, QUORATE } from "#test/support/lab/binaries.ts";
+import { getTokenDomain } from "#test/discovery/support/token-label.ts";
+import { etcd35, findProgram, previousNode, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import {
-  allReady,
+  listMemberNames,
   type Member,
-  memberNames,
-  startLoner,
   startMember,
+  startSingleMember,
   WAITING,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { freePort } from "#test/support/ports.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
-const storeUrl = shared(async (lab) =>
-  etcd35.type === "found" ? (await startLoner(lab, etcd35.value, "store")).clientUrl : "",
+const storeUrl = shareAcrossTests(async (lab) =>
+  etcd35.type === "found" ? (await startSingleMember(lab, etcd35.value, "store")).clientUrl : "",
 );
 
 test("a registry copy carries labels, key names, owner keys, idempotency keys and refusals both ways", async (context) => {
@@ -83,7 +83,10 @@ test("a registry copy carries labels, key names, owner keys, idempotency keys an
 });
 
 test("a token of the previous release keeps its DNS name in both stores, and a new token has only its hash", async (context) => {
-  const [lab, [[, previous], dig]] = openLab(context, both(both(etcd35, previousNode), findProgram("dig")));
+  const [lab, [[, previous], dig]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd35, previousNode), findProgram("dig")),
+  );
   const store = await storeUrl(lab);
   const query = "size=1&member=a=http://10.0.0.1:2380";
   const create = async () => new URL(await service.newToken(query)).pathname.slice(1);
@@ -93,7 +96,7 @@ test("a token of the previous release keeps its DNS name in both stores, and a n
       (await lab.ok(dig, ["+short", "@127.0.0.1", "-p", port, `_etcd-server._tcp.${domain}`, "SRV"])) !== ""
     );
   };
-  let service = await Quorate.start(lab, { binary: previous.etcd, dns: `127.0.0.1:${await freePort()}` });
+  let service = await Quorate.start(lab, { binary: previous.etcd, dns: `127.0.0.1:${await getFreePort()}` });
   const old = await create();
   const created = [] as string[];
   for (const [from, to, flags] of [
@@ -107,17 +110,17 @@ test("a token of the previous release keeps its DNS name in both stores, and a n
     service = await Quorate.start(lab, { flags });
     created.push(await create());
     for (const token of [old, ...created]) {
-      const names = [`${token}.discovery.internal`, domainOf(token)];
+      const names = [`${token}.discovery.internal`, getTokenDomain(token)];
       expect(await Promise.all(names.map(resolves))).toEqual([token === old, token !== old]);
-      expect(await service.domain(`/${token}`)).toBe(names[token === old ? 0 : 1]);
+      expect(await service.fetchDomain(`/${token}`)).toBe(names[token === old ? 0 : 1]);
     }
   }
 });
 
 test("real members keep waiting while the registry moves to etcd and back, and a backup restores", async (context) => {
-  const [lab, [etcd, dig]] = openLab(context, both(etcd35, findProgram("dig")));
+  const [lab, [etcd, dig]] = openLab(context, requireBoth(etcd35, findProgram("dig")));
   const store = await storeUrl(lab);
-  const port = await freePort();
+  const port = await getFreePort();
   const inEtcd = ["--store=etcd", `--store-endpoints=${store}`];
   const serve = (...flags: string[]) =>
     Quorate.start(lab, { port, flags: ["--dns-allow-domain=example.test", ...flags] });
@@ -132,13 +135,13 @@ test("real members keep waiting while the registry moves to etcd and back, and a
 
   const url = await service.newToken("size=3&domain=a.example.test");
   const deleted = await service.newToken();
-  for (const token of [deleted, await service.customToken("again", 1)])
+  for (const token of [deleted, await service.createCustomToken("again", 1)])
     await service.curl("--fail", "-XDELETE", `${token}?recursive=true`);
-  await service.customToken("again", 2);
+  await service.createCustomToken("again", 2);
   const members: Member[] = [];
   const add = async (name: string) => {
     const member = await startMember(lab, etcd, { name, flags: ["--discovery", url] });
-    if (members.push(member) < 3) await member.program.says(WAITING);
+    if (members.push(member) < 3) await member.program.waitForOutput(WAITING);
   };
   const move = async (from: string, to: string, flags: readonly string[]) => {
     const before = await serial();
@@ -164,8 +167,8 @@ test("real members keep waiting while the registry moves to etcd and back, and a
   await move(store, "back", ["--data-dir=back"]);
   await service.curl("--fail", "-XDELETE", `${twins[0]}/a`);
   await add("c");
-  await allReady(members);
-  for (const member of members) expect(await memberNames(lab, etcd, member)).toEqual(["a", "b", "c"]);
+  await waitUntilReady(members);
+  for (const member of members) expect(await listMemberNames(lab, etcd, member)).toEqual(["a", "b", "c"]);
   expect((await lookUp("_etcd-server._tcp.a.example.test", "SRV")).split("\n")).toHaveLength(3);
   const printed = await lab.ok(QUORATE, [
     "adopt",
@@ -195,7 +198,7 @@ test("real members keep waiting while the registry moves to etcd and back, and a
  * Returns a source with `count` deleted tokens.
  * @param halfway Runs when the target has received some of the tokens.
  */
-function tombstones(count: number, halfway?: () => Promise<unknown>): CopySource {
+function createTombstoneSource(count: number, halfway?: () => Promise<unknown>): CopySource {
   async function* tokens(): AsyncGenerator<CopiedToken> {
     for (let n = 0; n < count; n++) {
       if (n === count / 2) await halfway?.();
@@ -220,45 +223,51 @@ function transfer(source: CopySource, target: CopyTarget, isLive = false) {
   });
 }
 
-async function openPlace(context: TestContext) {
+async function openEtcdStore(context: TestContext) {
   const [lab] = openLab(context, etcd35);
   const prefix = `/${context.task.id}/`;
   const keyspace = new EtcdKeyspace(new EtcdClient({ endpoints: [await storeUrl(lab)], probeKey: prefix }));
   lab.onClose(() => keyspace.close());
-  const place = new EtcdPlace(keyspace, prefix, "store");
+  const place = new EtcdLocation(keyspace, prefix, "store");
   const fill = async (source: CopySource) => transfer(source, await EtcdTarget.open(place));
   const put = (key: string, value = "") => place.txn({ compare: [], success: [{ type: "put", key, value }] });
   return { lab, keyspace, prefix, place, fill, put };
 }
 
 test("an interrupted registry copy is neither served nor copied, and can be repeated", async (context) => {
-  const { keyspace, prefix, place, fill } = await openPlace(context);
+  const { keyspace, prefix, place, fill } = await openEtcdStore(context);
   await expect(openEtcdSource(place)).rejects.toThrow("there is no registry");
-  await expect(fill(tombstones(400, () => Promise.reject(new Error("killed"))))).rejects.toThrow("killed");
+  await expect(fill(createTombstoneSource(400, () => Promise.reject(new Error("killed"))))).rejects.toThrow(
+    "killed",
+  );
   await expect(openEtcdSource(place)).rejects.toThrow("has not finished");
   await expect(EtcdRegistry.open({ keyspace, prefix })).rejects.toThrow("has not finished");
-  const again = await openPlace(context);
-  await again.fill(tombstones(3));
+  const again = await openEtcdStore(context);
+  await again.fill(createTombstoneSource(3));
   expect((await again.place.range({ key: `${prefix}forget/`, end: `${prefix}forget0` })).count).toBe(3);
 });
 
 test("a registry copy stops when a front end or a second copy writes to its target", async (context) => {
-  const { place, fill, put } = await openPlace(context);
-  await expect(fill(tombstones(400, () => put(place.layout.updated)))).rejects.toThrow("wrote to the target");
-  await expect(fill(tombstones(400, () => fill(tombstones(3))))).rejects.toThrow("wrote to the target");
+  const { place, fill, put } = await openEtcdStore(context);
+  await expect(fill(createTombstoneSource(400, () => put(place.layout.updated)))).rejects.toThrow(
+    "wrote to the target",
+  );
+  await expect(fill(createTombstoneSource(400, () => fill(createTombstoneSource(3))))).rejects.toThrow(
+    "wrote to the target",
+  );
   expect((await openEtcdSource(place)).count).toBe(3);
 });
 
 test("a registry copy's verification finds a changed field", async (context) => {
-  const { prefix, place, fill, put } = await openPlace(context);
+  const { prefix, place, fill, put } = await openEtcdStore(context);
   const key = `${prefix}tokens/token-0`;
   const damage = async () =>
     put(key, (await place.range({ key })).pairs[0]?.value.replace("deleted", "expired"));
-  await expect(fill(tombstones(400, damage))).rejects.toThrow("differs from its source");
+  await expect(fill(createTombstoneSource(400, damage))).rejects.toThrow("differs from its source");
 });
 
 test("a registry copy survives the loss of each write's first response", async (context) => {
-  const { keyspace, place, fill } = await openPlace(context);
+  const { keyspace, place, fill } = await openEtcdStore(context);
   const send = keyspace.txn.bind(keyspace);
   const sent = new Set();
   keyspace.txn = async (txn, timeoutMs) => {
@@ -267,13 +276,13 @@ test("a registry copy survives the loss of each write's first response", async (
     sent.add(txn);
     throw new EtcdError("unknown", RPC_ERRORS.timeout);
   };
-  await fill(tombstones(400));
+  await fill(createTombstoneSource(400));
   expect(await openEtcdSource(place)).toMatchObject({ count: 400, indexFloor: 6 });
 });
 
 test("a registry copy rejects a changing source, or with --live copies it as it was", async (context) => {
-  const { lab, prefix, place, fill, put } = await openPlace(context);
-  await fill(tombstones(3));
+  const { lab, prefix, place, fill, put } = await openEtcdStore(context);
+  await fill(createTombstoneSource(3));
   const source = await openEtcdSource(place);
   const file = join(lab.dir, "registry.db");
   async function* tokens(): AsyncGenerator<CopiedToken> {

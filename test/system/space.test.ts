@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { DefaultCluster, type DefaultMachine, SERVING } from "#test/interop/agent/default-cluster.ts";
 import { awaitFindings, awaitHealthy, type ClusterStatus } from "#test/interop/agent/operator.ts";
-import { reported } from "#test/interop/agent/under-join.ts";
+import { waitForReport } from "#test/interop/agent/under-join.ts";
 import { ETCDS, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -64,7 +64,7 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
       await cluster.etcdctl(a, "auth", "enable");
 
       await fill(cluster, a, () => "large");
-      await Promise.any(machines.map(({ program }) => program.says(DISARMED)));
+      await Promise.any(machines.map(({ program }) => program.waitForOutput(DISARMED)));
       // The alarm can end before the history has expired. The members then shrink later, one after the other.
       for (const count of [2, 1]) await awaitNearQuotaAtMost(cluster, count);
       await awaitHealthy(cluster);
@@ -87,7 +87,7 @@ test("each member is defragmented after a compaction, and the leader hands over 
   // etcd counts the free pages only after further commits.
   for (let count = 0; count < 10; count++) await cluster.etcdctl(a, "put", "small", "value");
 
-  await Promise.all(machines.map(({ program }) => program.says(DEFRAGMENTED)));
+  await Promise.all(machines.map(({ program }) => program.waitForOutput(DEFRAGMENTED)));
   const { output } = await cluster.operate("status", "--json");
   const sizes = (JSON.parse(output) as { machines: { dbBytes: number }[] }).machines.map((it) => it.dbBytes);
   expect(Math.max(...sizes)).toBeLessThan(400_000);
@@ -107,9 +107,9 @@ test("a full database with a dead member gets room, and the member is then repla
   await fill(cluster, a, () => "large");
 
   const d = cluster.start("d", options);
-  await d.program.says(/the alarm NOSPACE blocks all writes/);
-  await d.program.says(SERVING);
-  await reported(cluster.joinUrl, "a", "b", "d");
+  await d.program.waitForOutput(/the alarm NOSPACE blocks all writes/);
+  await d.program.waitForOutput(SERVING);
+  await waitForReport(cluster.joinUrl, "a", "b", "d");
   expect(await cluster.etcdctl(d, "put", "after", "alarm")).toBe("OK");
 });
 
@@ -123,9 +123,11 @@ test("a learner that fills up while it replays the log becomes a voter and gets 
   expect(await cluster.operate("token", "resize", "3")).toMatchObject({ code: 0 });
 
   const c = cluster.start("c", { etcdFlags: [QUOTA] });
-  await Promise.any([a, b].map(({ program }) => program.says(/promoted a learner whose database is full/)));
-  await c.program.says(DEFRAGMENTED);
-  await reported(cluster.joinUrl, "a", "b", "c");
+  await Promise.any(
+    [a, b].map(({ program }) => program.waitForOutput(/promoted a learner whose database is full/)),
+  );
+  await c.program.waitForOutput(DEFRAGMENTED);
+  await waitForReport(cluster.joinUrl, "a", "b", "c");
   await awaitHealthy(cluster);
   expect(await cluster.etcdctl(c, "put", "after", "alarm")).toBe("OK");
 });
@@ -135,15 +137,15 @@ test("a database that is full of keys gets a warning first, keeps its history, a
   const cluster = await DefaultCluster.open(lab, etcd, 1);
   const [a] = await cluster.found(["a"], { etcdFlags: ["--quota-backend-bytes=12000000"] });
   for (let count = 0; count < 72; count++) await cluster.etcdctl(a, "put", `early/${count}`, VALUE);
-  await a.program.says(/the database is nearing its quota/);
+  await a.program.waitForOutput(/the database is nearing its quota/);
   expect((await awaitFindings(cluster, ["near-quota"])).state).toBe("healthy");
 
   // More writes would also leave free pages behind, which a defragmentation turns into room.
   await a.program.stop();
   const { program } = cluster.start("a", { etcdFlags: ["--quota-backend-bytes=8000000"] });
-  await program.says(SERVING);
+  await program.waitForOutput(SERVING);
   await fill(cluster, a, () => "late");
-  await program.says(DEFRAGMENTED);
+  await program.waitForOutput(DEFRAGMENTED);
   expect(await cluster.etcdctl(a, "get", "early/0", "--rev=2", "--keys-only")).toBe("early/0");
   await follow(cluster, await readAdvice(cluster));
   expect(await readAdvice(cluster)).toContain("no history is left to compact, so delete keys");
@@ -151,7 +153,7 @@ test("a database that is full of keys gets a warning first, keeps its history, a
   expect(program.output).not.toMatch(DISARMED);
   await cluster.etcdctl(a, "del", "--prefix", "early/");
   await follow(cluster, await readAdvice(cluster));
-  await program.says(DISARMED);
+  await program.waitForOutput(DISARMED);
   expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
 });
 
@@ -167,6 +169,6 @@ test("with --manage-space=false the alarm stays until the operator acts, and a h
   await fill(cluster, a, (count) => `key/${count}`);
   await a.program.stop();
   const restarted = cluster.start("a", { etcdFlags: ["--quota-backend-bytes=8000000"] });
-  await restarted.program.says(DISARMED);
+  await restarted.program.waitForOutput(DISARMED);
   expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
 });

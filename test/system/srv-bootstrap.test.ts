@@ -5,7 +5,6 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import {
-  both,
   type EtcdBinaries,
   etcd34,
   etcd35,
@@ -15,9 +14,10 @@ import {
   findProgram,
   QUORATE,
   quorateNode,
+  requireBoth,
 } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
-import { allReady, type Member, PATIENT, startMember } from "../support/lab/etcd.ts";
+import { type Member, PATIENT, startMember, waitUntilReady } from "../support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { CLIENT_ETCDS, Quorate } from "../support/lab/quorate.ts";
@@ -34,7 +34,7 @@ const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
 
 const withNamespace = <T>(found: Found<T>): Found<readonly [T, string]> =>
-  namespaces.type === "missing" ? namespaces : both(found, findProgram("dig"));
+  namespaces.type === "missing" ? namespaces : requireBoth(found, findProgram("dig"));
 
 interface Site {
   readonly place: Place;
@@ -99,12 +99,12 @@ async function startAll(
     });
   });
   const members = await Promise.all(started);
-  await allReady(members);
+  await waitUntilReady(members);
   return members;
 }
 
 /** Puts and gets with an etcdctl that knows only the domain. Returns the sorted names that `quorate ctl` lists. */
-async function namesFoundBy(
+async function checkAndListNames(
   lab: Lab,
   etcd: EtcdBinaries,
   { place }: Site,
@@ -116,11 +116,11 @@ async function namesFoundBy(
     lab.ok(etcd.etcdctl, [...found, ...PATIENT[3], ...args], { place, env: { ETCDCTL_API: "3" } });
   expect(await ctl("put", "greeting", "hello")).toBe("OK");
   expect(await ctl("get", "--print-value-only", "greeting")).toBe("hello");
-  return namesListed(lab, place, ...found);
+  return listNames(lab, place, ...found);
 }
 
 /** Lists the members with `quorate ctl`. The dial timeout also limits the request to a discovery URL. */
-async function namesListed(lab: Lab, place: Place, ...flags: readonly string[]): Promise<string[]> {
+async function listNames(lab: Lab, place: Place, ...flags: readonly string[]): Promise<string[]> {
   const text = await lab.ok(
     QUORATE,
     ["ctl", "--dial-timeout=60s", ...flags, "member", "list", "-w", "json"],
@@ -146,26 +146,26 @@ test("etcd 3.5 bootstraps from http SRV records, as etcd's documentation shows",
   expect(await site.dig("SRV", `_etcd-server-ssl._tcp.${DOMAIN}`)).toEqual([""]);
 
   await startAll(lab, etcd, site, { domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
-  expect(await namesFoundBy(lab, etcd, site, DOMAIN)).toEqual(NAMES);
+  expect(await checkAndListNames(lab, etcd, site, DOMAIN)).toEqual(NAMES);
 });
 
 test("etcd 3.5 bootstraps from a token's own domain while advertising IP addresses", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
   const site = await openSite(lab);
-  const domain = await site.service.domain(await declare(site, "http"));
+  const domain = await site.service.fetchDomain(await declare(site, "http"));
   await startAll(lab, etcd, site, { flags: ["-discovery-srv", domain] });
-  expect(await namesFoundBy(lab, etcd, site, domain)).toEqual(NAMES);
+  expect(await checkAndListNames(lab, etcd, site, domain)).toEqual(NAMES);
 });
 
 test.for([
   ["3.6", etcd36],
   ["3.7", etcd37],
 ] as const)("etcd %s and a quorate node bootstrap together from SRV records", async ([, found], context) => {
-  const [lab, [[etcd, first]]] = openLab(context, withNamespace(both(found, quorateNode)));
+  const [lab, [[etcd, first]]] = openLab(context, withNamespace(requireBoth(found, quorateNode)));
   const site = await openSite(lab);
   await declare(site, "http", `&domain=${DOMAIN}`);
   await startAll(lab, etcd, site, { first, domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
-  expect(await namesFoundBy(lab, first, site, DOMAIN)).toEqual(NAMES);
+  expect(await checkAndListNames(lab, first, site, DOMAIN)).toEqual(NAMES);
 });
 
 test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own error", async (context) => {
@@ -181,12 +181,12 @@ test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own er
     peerPort: PEER_PORT,
     flags: ["-discovery-srv", DOMAIN],
   });
-  expect(await member.program.ends()).toMatchObject({ code: 1 });
+  expect(await member.program.waitForExit()).toMatchObject({ code: 1 });
   expect(member.program.output).toMatch(/error querying DNS SRV records for _etcd-server-ssl/);
 });
 
 test("with both http and https SRV records, etcd 3.5 merges them into one member, and quorate rejects them", async (context) => {
-  const needed = both(both(etcd35, quorateNode), findProgram("dnsmasq"));
+  const needed = requireBoth(requireBoth(etcd35, quorateNode), findProgram("dnsmasq"));
   const [lab, [[[etcd, quorate], dnsmasq]]] = openLab(context, withNamespace(needed));
   const [{ name, address }, { name: other }] = NODES;
   const records = NODES.map((node) => `--host-record=${node.name}.${DOMAIN},${node.address}`);
@@ -198,7 +198,7 @@ test("with both http and https SRV records, etcd 3.5 merges them into one member
     for (const node of [name, other])
       records.push(`--srv-host=_${service}._tcp.${DOMAIN},${node}.${DOMAIN},${port}`);
   const alone = ["--keep-in-foreground", "--user=root", "--pid-file=", "--no-resolv", "--log-facility=-"];
-  await lab.start("dnsmasq", dnsmasq, [...alone, ...records], { place }).says(/started/);
+  await lab.start("dnsmasq", dnsmasq, [...alone, ...records], { place }).waitForOutput(/started/);
   const start = (kind: EtcdBinaries): Promise<Member> =>
     startMember(lab, kind, {
       name,
@@ -211,12 +211,12 @@ test("with both http and https SRV records, etcd 3.5 merges them into one member
       flags: ["-discovery-srv", DOMAIN],
     });
   const { program: theirs } = await start(etcd);
-  await theirs.says(
+  await theirs.waitForOutput(
     new RegExp(`added member.*\\["http://${other}.${DOMAIN}:2380","https://${other}.${DOMAIN}:2381"\\]`),
   );
   await theirs.stop("SIGKILL");
   const { program: ours } = await start(quorate);
-  expect(await ours.ends()).toMatchObject({ code: 1 });
+  expect(await ours.waitForExit()).toMatchObject({ code: 1 });
   expect(ours.output).toContain(`both _etcd-server-ssl and _etcd-server have records for ${DOMAIN}`);
 });
 
@@ -237,7 +237,15 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     const domain = advertised === "names" ? { domain: DOMAIN } : {};
     await startAll(lab, etcd, site, { ...domain, scheme: "https", flags });
     expect(
-      await namesFoundBy(lab, etcd, site, DOMAIN, "--cacert", authority.ca, "--insecure-discovery=false"),
+      await checkAndListNames(
+        lab,
+        etcd,
+        site,
+        DOMAIN,
+        "--cacert",
+        authority.ca,
+        "--insecure-discovery=false",
+      ),
     ).toEqual(NAMES);
   });
 
@@ -250,14 +258,14 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
       const named = advertised === "names" ? { domain: ELSEWHERE } : {};
       await startAll(lab, etcd, site, { ...named, flags: ["-discovery", discovery] });
 
-      const zone = await site.service.domain(discovery);
+      const zone = await site.service.fetchDomain(discovery);
       const targets = (await site.dig("+short", "SRV", `_etcd-server._tcp.${zone}`)).toSorted();
       expect(targets).toHaveLength(3);
       expect(
         targets.every((target) => target.endsWith(advertised === "names" ? `.${ELSEWHERE}.` : `.${zone}.`)),
       ).toBe(true);
-      expect(await namesFoundBy(lab, etcd, site, zone)).toEqual(NAMES);
-      expect(await namesListed(lab, site.place, "--discovery", discovery)).toEqual(NAMES);
+      expect(await checkAndListNames(lab, etcd, site, zone)).toEqual(NAMES);
+      expect(await listNames(lab, site.place, "--discovery", discovery)).toEqual(NAMES);
     },
   );
 });

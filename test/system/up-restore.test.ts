@@ -3,15 +3,14 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { DirectoryDestination } from "#agent/backup/directory-destination.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { fileChunks } from "#lib/files/file-chunks.ts";
+import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import {
-  both,
   type EtcdBinaries,
   etcd34,
   etcd35,
@@ -19,6 +18,7 @@ import {
   type Found,
   QUORATE,
   quorateNode,
+  requireBoth,
 } from "../support/lab/binaries.ts";
 import { PATIENT_VARIABLES } from "../support/lab/etcd.ts";
 import { eventually } from "../support/lab/eventually.ts";
@@ -64,11 +64,14 @@ async function backUpProduction(lab: Lab, source: EtcdBinaries): Promise<void> {
   const member = lab.start("production", source.etcd, flags, { place });
   const options = { place, env: { ...PATIENT_VARIABLES, ETCDCTL_ENDPOINTS: client, CTL: source.etcdctl } };
   const run = (script: string): Promise<string> => lab.ok("sh", ["-ec", script], options);
-  const store = new BackupStore(new DirectoryDestination(join(lab.dir, "backups")), encryptedFormat(KEY));
+  const store = new BackupStore(
+    new DirectoryDestination(join(lab.dir, "backups")),
+    createEncryptedFormat(KEY),
+  );
   const save = (time: string, revision: number): Promise<string> => {
     const lastEntry = { term: 2, index: revision };
     const info = { time: Date.parse(time), clusterId: "1", generation: 1, revision, lastEntry };
-    return store.save(info, fileChunks(join(lab.dir, "snapshot.db")), retentionFlag("all").fallback);
+    return store.save(info, readFileChunks(join(lab.dir, "snapshot.db")), retentionFlag("all").fallback);
   };
   await eventually("production serves", () => run("$CTL endpoint health"));
   await run("$CTL put greeting hello; $CTL snapshot save snapshot.db");
@@ -88,7 +91,7 @@ async function openDrill(
   context: TestContext,
   needs: Found<readonly [EtcdBinaries, EtcdBinaries]>,
 ): Promise<{ lab: Lab; options: StartOptions; program: readonly string[]; temporary: string }> {
-  const [lab, [[source, member]]] = openLab(context, both(needs, machines));
+  const [lab, [[source, member]]] = openLab(context, requireBoth(needs, machines));
   await backUpProduction(lab, source);
   const temporary = join(lab.dir, "tmp");
   mkdirSync(temporary);
@@ -113,11 +116,11 @@ function describeFiles(folder: string): readonly unknown[] {
 }
 
 test.for([
-  ["etcd 3.5", "three nodes", both(etcd35, quorateNode), 3],
-  ["a node", "three members of etcd 3.5", both(quorateNode, etcd35), 3],
-  ["etcd 3.4", "etcd 3.4", both(etcd34, etcd34), 1],
-  ["etcd 3.7", "a node", both(etcd37, quorateNode), 1],
-  ["etcd 3.7", "two members of etcd 3.7", both(etcd37, etcd37), 2],
+  ["etcd 3.5", "three nodes", requireBoth(etcd35, quorateNode), 3],
+  ["a node", "three members of etcd 3.5", requireBoth(quorateNode, etcd35), 3],
+  ["etcd 3.4", "etcd 3.4", requireBoth(etcd34, etcd34), 1],
+  ["etcd 3.7", "a node", requireBoth(etcd37, quorateNode), 1],
+  ["etcd 3.7", "two members of etcd 3.7", requireBoth(etcd37, etcd37), 2],
 ] as const)(
   "a backup of %s with users, a lease and NOSPACE opens in %s, and nothing reaches production",
   async ([, , needs, size], context) => {
@@ -154,7 +157,7 @@ exit 7`;
 );
 
 test("a damaged newest backup fails the drill, and an older one opens by its time, also with the previous join URL", async (context) => {
-  const { lab, options } = await openDrill(context, both(etcd35, quorateNode));
+  const { lab, options } = await openDrill(context, requireBoth(etcd35, quorateNode));
   const newest = join(lab.dir, "backups", readdirSync(join(lab.dir, "backups")).toSorted().at(-1) ?? "");
   writeFileSync(newest, readFileSync(newest).subarray(0, -1));
   const drill = (time: string, env = {}): Promise<unknown> =>
@@ -180,7 +183,7 @@ test.for([
   ["SIGTERM", "the command", /running/],
   ["SIGKILL", "the command", /running/],
 ] as const)("%s during %s leaves no decrypted data", async ([signal, , line], context) => {
-  const { lab, options, temporary } = await openDrill(context, both(etcd35, quorateNode));
+  const { lab, options, temporary } = await openDrill(context, requireBoth(etcd35, quorateNode));
   const drill = lab.start(
     "up",
     QUORATE,
@@ -188,10 +191,10 @@ test.for([
     options,
   );
   const listFolders = (): string[] => readdirSync(temporary).filter((name) => name.startsWith("quorate-up"));
-  await drill.says(line);
+  await drill.waitForOutput(line);
   expect(listFolders()).toHaveLength(1);
   drill.kill(signal);
-  expect((await drill.ends()).code).toBe(signal === "SIGTERM" ? 143 : null);
+  expect((await drill.waitForExit()).code).toBe(signal === "SIGTERM" ? 143 : null);
   await expect.poll(listFolders).toEqual([]);
 });
 

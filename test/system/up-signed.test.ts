@@ -13,7 +13,6 @@ import { expect, type TestContext, test } from "vitest";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import {
-  both,
   etcd34,
   etcd35,
   etcd36,
@@ -21,13 +20,14 @@ import {
   type Found,
   findProgram,
   QUORATE,
+  requireBoth,
 } from "../support/lab/binaries.ts";
 import { PATIENT_VARIABLES } from "../support/lab/etcd.ts";
 import { HERE, type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import { Shell } from "../support/lab/shell.ts";
-import { SIGNED_HEADING, TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
-import { screenOf } from "../support/screen.ts";
+import { extractCommands, SIGNED_HEADING, TERMINAL_PAGE } from "../support/lab/typed.ts";
+import { renderScreen } from "../support/screen.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const [, PAGE = ""] = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8").split(SIGNED_HEADING);
@@ -94,7 +94,10 @@ function toPattern(shown: string): RegExp {
 }
 
 test("one key destroys a machine, a blank one replaces it, and the cluster resumes after Ctrl-C", async (context) => {
-  const [lab] = openLab(context, both(namespaces, both(findProgram("script"), findProgram("ss"))));
+  const [lab] = openLab(
+    context,
+    requireBoth(namespaces, requireBoth(findProgram("script"), findProgram("ss"))),
+  );
   const place = await logIn(context, lab, await openNamespace(lab, { nameserver: "127.0.0.1" }));
   const shell = new Shell(lab, place, {});
   await shell.run(`ln -s ${join(ROOT, "bin")} bin; mkfifo keys`);
@@ -102,38 +105,39 @@ test("one key destroys a machine, a blank one replaces it, and the cluster resum
   // An interactive shell provides job control. The pipe acts as the keyboard and never reaches its end.
   const script = "exec 3<>keys; SHELL=/bin/sh exec script -qec 'exec bash --norc' /dev/null <&3";
   const terminal = lab.start("terminal", "sh", ["-c", script], { place });
-  const readScreen = (): string => screenOf(terminal.output).join("\n").replaceAll(QUORATE, "bin/quorate");
+  const readScreen = (): string =>
+    renderScreen(terminal.output).join("\n").replaceAll(QUORATE, "bin/quorate");
   const [started = "", replaced = ""] = [...PAGE.matchAll(/^```text\n([^]*?)^```/gm)].map(([, text]) => text);
-  await terminal.says(/\$ /);
+  await terminal.waitForOutput(/\$ /);
   press(`bin/quorate up --signed ${STEADY.join(" ")} &\n`);
-  await terminal.says(/Press Ctrl-C/);
+  await terminal.waitForOutput(/Press Ctrl-C/);
   expect(terminal.output).not.toContain("Press a key");
   press("fg\n");
-  await terminal.says(/Press a key.*disk\./);
+  await terminal.waitForOutput(/Press a key.*disk\./);
   expect(readScreen()).toMatch(toPattern(started));
-  const [, secret = ""] = await terminal.says(/Join URL: \S+\/\/([0-9a-f]{32})/);
+  const [, secret = ""] = await terminal.waitForOutput(/Join URL: \S+\/\/([0-9a-f]{32})/);
 
   const processes = listProcesses(lab);
   expect(processes.length).toBeGreaterThanOrEqual(8);
   expect(JSON.stringify(processes)).not.toContain(secret);
   expect(JSON.stringify(processes)).not.toContain("production.invalid");
   expect(await shell.run("ss -Hltn | awk '{print $4}' | cut -d: -f1 | sort -u")).toBe("127.0.0.1");
-  for (const { command, expected } of typedIn(PAGE)) expect(await shell.run(command)).toBe(expected);
+  for (const { command, expected } of extractCommands(PAGE)) expect(await shell.run(command)).toBe(expected);
 
   // Keys still work after Ctrl-Z and `fg`.
   press("\u001a");
-  await terminal.says(/Stopped[^]*\$ /);
+  await terminal.waitForOutput(/Stopped[^]*\$ /);
   const suspended = terminal.mark();
   press("fg\n");
   await shell.run("bin/quorate ctl put redraw now; touch quorate-up/infra2/old-disk");
-  await terminal.says(/Press a key/, suspended);
+  await terminal.waitForOutput(/Press a key/, suspended);
   const readId = (): Promise<string> => shell.run("bin/quorate ctl member list | grep infra2 | cut -d, -f1");
   const oldId = await readId();
   press("2");
-  await terminal.says(/infra2 was destroyed/);
+  await terminal.waitForOutput(/infra2 was destroyed/);
   press("1");
-  await terminal.says(/another machine is still being replaced/);
-  await terminal.says(/the new infra2 is a voting member after \S+ s/);
+  await terminal.waitForOutput(/another machine is still being replaced/);
+  await terminal.waitForOutput(/the new infra2 is a voting member after \S+ s/);
   expect(readScreen()).toMatch(toPattern(replaced));
   expect(existsSync(join(lab.dir, "quorate-up/infra2/old-disk"))).toBe(false);
   expect(await readId()).toMatch(new RegExp(`^(?!${oldId})[0-9a-f]+$`));
@@ -141,17 +145,17 @@ test("one key destroys a machine, a blank one replaces it, and the cluster resum
 
   expect(await shell.run("bin/quorate up --kill infra1")).toBe("infra1 killed");
   press("3");
-  await terminal.says(/cannot destroy infra3: .* the quorum is 2/);
+  await terminal.waitForOutput(/cannot destroy infra3: .* the quorum is 2/);
   expect(await shell.run("bin/quorate up --start infra1")).toBe("infra1 started");
 
   // Stop in the middle of a replacement, which the next run completes.
   await shell.run("until bin/quorate ctl endpoint health; do sleep 1; done");
   press("1");
-  await terminal.says(/infra1 was destroyed/);
+  await terminal.waitForOutput(/infra1 was destroyed/);
   press("\u0003");
-  await terminal.says(/restart this cluster with[^]*\$ /);
+  await terminal.waitForOutput(/restart this cluster with[^]*\$ /);
   press('echo "code $?"; stty -a\n');
-  await terminal.says(/code 0[^]*\sisig icanon/);
+  await terminal.waitForOutput(/code 0[^]*\sisig icanon/);
   expect(listProcesses(lab)).toEqual([]);
   expect(findFilesWith(secret, join(lab.dir, "quorate-up"))).toEqual([
     "signed/env.sh 600",
@@ -164,7 +168,7 @@ test("one key destroys a machine, a blank one replaces it, and the cluster resum
     ["up", "--data-dir=quorate-up", "--rm", "--json", ...STEADY],
     { place },
   );
-  const [json = ""] = await again.says(/^\{.*\n/m);
+  const [json = ""] = await again.waitForOutput(/^\{.*\n/m);
   expect(JSON.parse(json)).toMatchObject({
     endpoints: [2379, 2389, 2399].map((port) => `https://127.0.0.1:${port}`),
     joinUrl: expect.stringContaining(secret),
@@ -202,9 +206,9 @@ test.for([
       ["up", "--signed", "--port=0", "--etcd", etcd, "--exec", script, ...STEADY],
       { place },
     );
-    await up.says(/^enabled$/m);
-    await up.says(/infra\d destroyed and replaced\n[^]*greeting\nhello/);
-    expect((await up.ends()).code).toBe(0);
+    await up.waitForOutput(/^enabled$/m);
+    await up.waitForOutput(/infra\d destroyed and replaced\n[^]*greeting\nhello/);
+    expect((await up.waitForExit()).code).toBe(0);
     expect(listProcesses(lab)).toEqual([]);
     expect(readdirSync(lab.dir).filter((name) => name.startsWith("quorate-up"))).toEqual([]);
   },

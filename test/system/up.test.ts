@@ -11,15 +11,16 @@ import { type Lab, openLab, type Place } from "../support/lab/lab.ts";
 import { namespaces, openNamespace } from "../support/lab/namespace.ts";
 import type { Program } from "../support/lab/program.ts";
 import { Shell } from "../support/lab/shell.ts";
-import { SIGNED_HEADING, TERMINAL_PAGE, typedIn } from "../support/lab/typed.ts";
-import { screenOf } from "../support/screen.ts";
+import { extractCommands, SIGNED_HEADING, TERMINAL_PAGE } from "../support/lab/typed.ts";
+import { renderScreen } from "../support/screen.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const [PAGE = ""] = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8").split(SIGNED_HEADING);
 /** Long timeouts keep a busy machine from causing elections. */
 const STEADY = ["--", "--election-timeout=3000", "--heartbeat-interval=300"];
 
-const inNamespace = <T>(needed: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : needed);
+const requireNamespaces = <T>(needed: Found<T>): Found<T> =>
+  namespaces.type === "missing" ? namespaces : needed;
 
 /** Starts in the lab's folder, since entering a namespace resets the working directory. */
 function start(lab: Lab, place: Place, args: readonly string[], command = 'exec "$@"'): Program {
@@ -28,7 +29,7 @@ function start(lab: Lab, place: Place, args: readonly string[], command = 'exec 
 }
 
 /** Processes of the lab's cluster, by their command lines. */
-function processesOf(lab: Lab): readonly string[] {
+function listProcesses(lab: Lab): readonly string[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .flatMap((pid) => {
@@ -44,7 +45,7 @@ function processesOf(lab: Lab): readonly string[] {
 }
 
 /** Masks the leader, numbers and durations, which differ between runs. */
-function normal(text: string): string {
+function normalize(text: string): string {
   return text
     .replaceAll(QUORATE, "bin/quorate")
     .replaceAll(/\b(?:leader|follower)\b(?= +\d)/g, "ROLE")
@@ -65,7 +66,7 @@ function withoutStalls(lines: readonly string[]): readonly string[] {
 }
 
 test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", async (context) => {
-  const [lab] = openLab(context, inNamespace(findProgram("script")));
+  const [lab] = openLab(context, requireNamespaces(findProgram("script")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   // This pipe acts as the keyboard and never reaches its end.
   const keys = join(lab.dir, "keys");
@@ -73,19 +74,22 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   // Without `exec`, the parent shell would die of Ctrl-C first.
   const terminal = `exec 3<>keys; exec script -qec "exec $* ${STEADY.join(" ")}" /dev/null <&3`;
   const up = start(lab, place, [], terminal);
-  await up.says(/Press Ctrl-C to stop/);
+  await up.waitForOutput(/Press Ctrl-C to stop/);
   const shown = [...PAGE.matchAll(/^```text\n([\s\S]*?)^```/gm)].map(([, text = ""]) => text);
   expect(shown).toHaveLength(1);
-  await expect.poll(() => normal(withoutStalls(screenOf(up.output)).join("\n"))).toBe(normal(shown.join("")));
+  await expect
+    .poll(() => normalize(withoutStalls(renderScreen(up.output)).join("\n")))
+    .toBe(normalize(shown.join("")));
 
   const shell = new Shell(lab, place, PATIENT_VARIABLES);
   await shell.run(`ln -s ${join(ROOT, "bin")} bin`);
-  const typed = typedIn(PAGE);
+  const typed = extractCommands(PAGE);
   expect(typed.length).toBeGreaterThan(3);
   const before = up.mark();
-  for (const { command, expected } of typed) expect(normal(await shell.run(command))).toBe(normal(expected));
-  const [, killed = ""] = await up.says(/(infra\d) exited: killed by SIGKILL/, before);
-  const [, next] = await up.says(/Leader: (infra\d)/, up.output.indexOf(`${killed} exited`));
+  for (const { command, expected } of typed)
+    expect(normalize(await shell.run(command))).toBe(normalize(expected));
+  const [, killed = ""] = await up.waitForOutput(/(infra\d) exited: killed by SIGKILL/, before);
+  const [, next] = await up.waitForOutput(/Leader: (infra\d)/, up.output.indexOf(`${killed} exited`));
   expect(next).not.toBe(killed);
 
   expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} started`);
@@ -95,37 +99,39 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   expect(await shell.run("bin/quorate up")).toBe(
     "quorate: another `quorate up` is running in quorate-up; stop it, or choose another --data-dir",
   );
-  expect(processesOf(lab).length).toBeGreaterThanOrEqual(5);
+  expect(listProcesses(lab).length).toBeGreaterThanOrEqual(5);
   writeFileSync(keys, "\u0003");
-  expect(await up.ends()).toEqual({ code: 0, signal: null });
+  expect(await up.waitForExit()).toEqual({ code: 0, signal: null });
   expect(up.output).toContain("restart this cluster with");
-  expect(processesOf(lab)).toEqual([]);
+  expect(listProcesses(lab)).toEqual([]);
 
   // Run the same cluster without a terminal, and kill it with no chance to clean up.
   const again = start(lab, place, STEADY);
-  await again.says(/up after/);
+  await again.waitForOutput(/up after/);
   expect(await shell.run("bin/quorate ctl get greeting")).toBe("greeting\nhello");
   again.kill("SIGKILL");
-  await expect.poll(() => processesOf(lab)).toEqual([]);
+  await expect.poll(() => listProcesses(lab)).toEqual([]);
 });
 
 test("up --dns bootstraps members through DNS, and an undeclared member becomes a proxy", async (context) => {
-  const [lab] = openLab(context, inNamespace(findProgram("dig")));
+  const [lab] = openLab(context, requireNamespaces(findProgram("dig")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const up = start(lab, place, ["--size=1", "--dns", "--rm"]);
-  await up.says(/DNS domain: \S+\ninfra1 has an SRV record \(1 of 1\)\ninfra2 is not in the SRV records/);
-  const [dig = ""] = await up.says(/dig .*(?=\n)/);
+  await up.waitForOutput(
+    /DNS domain: \S+\ninfra1 has an SRV record \(1 of 1\)\ninfra2 is not in the SRV records/,
+  );
+  const [dig = ""] = await up.waitForOutput(/dig .*(?=\n)/);
   expect(await lab.ok("sh", ["-c", dig], { place })).toMatch(/ 2380 \S+\.discovery\.internal\.$/);
-  await up.says(/infra2 +proxy .* http:\/\/127\.0\.0\.1:2389/);
+  await up.waitForOutput(/infra2 +proxy .* http:\/\/127\.0\.0\.1:2389/);
   expect(await lab.ok("curl", ["-sS", "http://127.0.0.1:2389/version"], { place })).toContain('"etcdserver"');
   expect((await up.stop()).code).toBe(0);
-  const [, removed = ""] = await up.says(/stopped; removed (.*)\n/);
+  const [, removed = ""] = await up.waitForOutput(/stopped; removed (.*)\n/);
   expect(existsSync(removed)).toBe(false);
   expect(readdirSync(lab.dir)).not.toContain("quorate-up");
 });
 
 test("up runs a real etcd as a member, and shows the last log lines of one that exits", async (context) => {
-  const [lab, etcd] = openLab(context, inNamespace(etcd34));
+  const [lab, etcd] = openLab(context, requireNamespaces(etcd34));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const failed = start(lab, place, [
     "--size=1",
@@ -135,11 +141,11 @@ test("up runs a real etcd as a member, and shows the last log lines of one that 
     "--",
     "--heartbeat-interval=900",
   ]);
-  expect((await failed.ends()).code).toBe(1);
+  expect((await failed.waitForExit()).code).toBe(1);
   expect(failed.output).toMatch(/quorate: infra1 exited \(exit code 1\): .*election-timeout/);
   const up = start(lab, place, ["--size=1", "--etcd", etcd.etcd]);
-  await up.says(/infra1 registered \(1 of 1\)\ninfra2 found the cluster full and became a proxy/);
-  await up.says(/infra1 +leader/);
+  await up.waitForOutput(/infra1 registered \(1 of 1\)\ninfra2 found the cluster full and became a proxy/);
+  await up.waitForOutput(/infra1 +leader/);
   const endpoint = ["--endpoints=127.0.0.1:2379", "put", "greeting", "hello"];
   expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
   const control = ["up", "--data-dir", join(lab.dir, "quorate-up")];
@@ -152,7 +158,7 @@ test.for([
   ["Ctrl-C", "INT", 130],
   ["SIGTERM", "TERM", 143],
 ] as const)("the command of up --exec keeps the terminal, and gets %s", async ([, signal, code], context) => {
-  const [lab] = openLab(context, inNamespace(findProgram("script")));
+  const [lab] = openLab(context, requireNamespaces(findProgram("script")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const keys = join(lab.dir, "keys");
   await lab.ok("mkfifo", [keys]);
@@ -165,15 +171,15 @@ test.for([
     ["--size=1"],
     'exec 3<>keys; exec script -qec "exec sh command $*" /dev/null <&3',
   );
-  const [, pid] = await up.says(/up is (\d+)\s/);
+  const [, pid] = await up.waitForOutput(/up is (\d+)\s/);
   if (signal === "INT") writeFileSync(keys, "\u0003");
   else process.kill(Number(pid), "SIGTERM");
-  expect((await up.ends()).code).toBe(code);
+  expect((await up.waitForExit()).code).toBe(code);
   expect(readFileSync(join(lab.dir, "got"), "utf8")).toBe(`got ${signal}\n`);
 });
 
 test("up --dns lets a real etcd look up the records itself, for a user without privileges", async (context) => {
-  const [lab, etcd] = openLab(context, inNamespace(etcd34));
+  const [lab, etcd] = openLab(context, requireNamespaces(etcd34));
   chmodSync(lab.dir, 0o777);
   const asUser =
     process.getuid?.() === 0 ? ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] : [];
@@ -185,7 +191,7 @@ test("up --dns lets a real etcd look up the records itself, for a user without p
   const listed = await run(...up, `'${etcd.etcdctl}' member list`);
   expect(listed.output.match(/started, infra\d, https:\S+\.discovery\.internal:/g)).toHaveLength(2);
   const forbidding = 'echo 0 > /proc/sys/user/max_net_namespaces && exec "$@"';
-  const refused = await run(
+  const rejected = await run(
     "unshare",
     "--user",
     "--map-root-user",
@@ -196,5 +202,5 @@ test("up --dns lets a real etcd look up the records itself, for a user without p
     ...up,
     "true",
   );
-  expect(refused).toMatchObject({ code: 1, output: expect.stringContaining("Leave out --dns or --etcd") });
+  expect(rejected).toMatchObject({ code: 1, output: expect.stringContaining("Leave out --dns or --etcd") });
 });

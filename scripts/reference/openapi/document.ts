@@ -1,5 +1,5 @@
 /** Builds public/openapi.json, which the service serves with its own URL in `servers`. */
-import { JSON_TYPE, statusOf } from "#discovery/http/v2-error.ts";
+import { getV2ErrorStatus, JSON_TYPE } from "#discovery/http/v2-error.ts";
 import {
   CAUSES,
   CHALLENGE,
@@ -24,12 +24,12 @@ export const PAGES_NOTE = `These paths are not part of the API: ${Object.entries
 
 const RETRY_AFTER = { "Retry-After": integer("seconds until a retry may succeed") };
 
-export function openApiDocument(): Record<string, unknown> {
+export function buildOpenApiDocument(): Record<string, unknown> {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const [tag, operations] of Object.entries(OPERATIONS))
     for (const operation of operations)
       for (const method of operation.methods)
-        (paths[operation.path] ??= {})[method.toLowerCase()] = operationObject(operation, method, tag);
+        (paths[operation.path] ??= {})[method.toLowerCase()] = buildOperation(operation, method, tag);
   return {
     openapi: "3.1.0",
     info: {
@@ -49,18 +49,18 @@ export function openApiDocument(): Record<string, unknown> {
   };
 }
 
-function operationObject(operation: Operation, method: string, tag: string): object {
+function buildOperation(operation: Operation, method: string, tag: string): object {
   const { id, methods, path, summary, description, key, query = {}, headers = {}, form, json } = operation;
   const inPath = Object.entries(PATH_PARAMETERS).filter(([name]) => path.includes(`{${name}}`));
-  const isRequired = (name: string, place: string): boolean =>
-    place === "path" || (json !== undefined && name === "signed");
+  const isRequired = (name: string, location: string): boolean =>
+    location === "path" || (json !== undefined && name === "signed");
   const parameters = Object.entries({ path: Object.fromEntries(inPath), query, header: headers }).flatMap(
-    ([place, table]) =>
+    ([location, table]) =>
       Object.entries(table).map(([name, schema]) => ({
         name,
-        in: place,
-        ...(isRequired(name, place) && { required: true }),
-        ...described(schema),
+        in: location,
+        ...(isRequired(name, location) && { required: true }),
+        ...liftDescription(schema),
       })),
   );
   const body: Table | undefined = json
@@ -74,12 +74,12 @@ function operationObject(operation: Operation, method: string, tag: string): obj
     security: key === undefined ? [] : [{ [key]: [] }, ...(key === "adminKey" ? [] : [{}])],
     parameters,
     requestBody:
-      body && method !== "GET" ? { required: json !== undefined, content: contentOf(body) } : undefined,
-    responses: responsesOf(operation),
+      body && method !== "GET" ? { required: json !== undefined, content: buildContent(body) } : undefined,
+    responses: buildResponses(operation),
   };
 }
 
-function responsesOf({
+function buildResponses({
   route,
   query,
   statuses = [200],
@@ -89,10 +89,10 @@ function responsesOf({
 }: Operation): object {
   const response = (description: string, content: Table, headers: Table | undefined): object => ({
     description,
-    headers: headers && mapValues(headers, described),
-    content: contentOf(content),
+    headers: headers && mapValues(headers, liftDescription),
+    content: buildContent(content),
   });
-  const failures = [...Map.groupBy(errors, statusOf)].map(([status, names]) => {
+  const failures = [...Map.groupBy(errors, getV2ErrorStatus)].map(([status, names]) => {
     const isPlain = route !== KEYS_ROUTE || query?.["domain"] !== undefined;
     const content = {
       ...(route === KEYS_ROUTE && { [JSON_TYPE]: ref("Error") }),
@@ -109,8 +109,8 @@ function responsesOf({
   ]);
 }
 
-const described = ({ description, ...schema }: Schema): object => ({ description, schema });
-const contentOf = (table: Table): object => mapValues(table, (schema) => ({ schema }));
+const liftDescription = ({ description, ...schema }: Schema): object => ({ description, schema });
+const buildContent = (table: Table): object => mapValues(table, (schema) => ({ schema }));
 
 function mapValues<T>(record: Readonly<Record<string, T>>, map: (value: T) => object): object {
   return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));

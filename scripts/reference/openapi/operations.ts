@@ -7,7 +7,7 @@ import { PURGE_PARAMETERS, STORAGE_PARAMETERS } from "#discovery/http/admin-stor
 import { OWNER_KEY_HEADER } from "#discovery/http/credentials.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
-import { JSON_TYPE, type V2RefusalName } from "#discovery/http/v2-error.ts";
+import { JSON_TYPE, type V2RejectionName } from "#discovery/http/v2-error.ts";
 import type { FlagTable } from "#lib/flags/flags.ts";
 import { IDEMPOTENCY_HEADER, IDEMPOTENCY_KEY, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
 import { boolean, integer, ref, type Schema, text } from "./schemas.ts";
@@ -35,7 +35,7 @@ export interface Operation {
   /** The body of a success, by media type. */
   readonly result: Table;
   readonly resultHeaders?: Table;
-  readonly errors?: readonly V2RefusalName[];
+  readonly errors?: readonly V2RejectionName[];
 }
 
 /** The routes that serve people and crawlers. Their content is not part of the API. */
@@ -53,7 +53,7 @@ export const PAGES: Readonly<Record<string, string>> = {
 /** The route of the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */
 export const KEYS_ROUTE = "/*";
 
-export const CAUSES: Readonly<Record<V2RefusalName, string>> = {
+export const CAUSES: Readonly<Record<V2RejectionName, string>> = {
   invalidField: "invalid, conflicting or unsupported value",
   invalidForm: "malformed form",
   unauthorized: "missing or invalid key",

@@ -1,5 +1,5 @@
 /** The JSON Schemas of the service's bodies. The compiler compares their fields with the types that the service sends. */
-import { V2_ERRORS } from "#discovery/http/v2-error.ts";
+import { DISCOVERY_V2_ERRORS } from "#discovery/http/v2-error.ts";
 import type { V2Node } from "#discovery/http/v2-node.ts";
 import type {
   NetworkUse,
@@ -226,7 +226,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   Error: object<{ errorCode: number; message: string; cause: string; index: number }>({
     errorCode: {
       ...integer("etcd's code"),
-      enum: [...new Set(Object.values(V2_ERRORS).map(({ errorCode }) => errorCode))],
+      enum: [...new Set(Object.values(DISCOVERY_V2_ERRORS).map(({ errorCode }) => errorCode))],
     },
     message: text("etcd's text for the code"),
     cause: text("the explanation"),

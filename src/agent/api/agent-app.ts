@@ -7,7 +7,7 @@ import type { ContentfulStatusCode } from "hono/utils/http-status";
 import * as v from "valibot";
 import { readBody } from "#lib/bytes/read-body.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { EnvironmentError, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -94,7 +94,7 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
     ),
   );
   app.onError((error, c) => {
-    if (isExpected(error)) return respondWithError(c, error);
+    if (isExpectedError(error)) return respondWithError(c, error);
     if (error.name !== "AbortError") logBug(logger, `${c.req.method} ${c.req.path}`, error);
     const advice = "see the log of `quorate join` on that machine";
     return respondWithError(

@@ -4,7 +4,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { type AgentApi, NoAnswerError } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
-import type { PeerAnswer } from "../rules/machine-survey.ts";
+import type { PeerProbeResult } from "../rules/machine-survey.ts";
 import {
   AgentConnection,
   type AgentRequest,
@@ -77,7 +77,7 @@ export class AgentClient implements AgentNetwork {
     };
   }
 
-  async probePeer(url: string, signal: AbortSignal): Promise<PeerAnswer> {
+  async probePeer(url: string, signal: AbortSignal): Promise<PeerProbeResult> {
     // Even without a certificate, the probe can tell that something listens.
     const tls = await this.#credentials.openTls().catch(() => undefined);
     return probePeer(url, tls, signal);

@@ -4,9 +4,9 @@ import { connect, type Socket } from "node:net";
 import { isAbsolute } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { readBody } from "#lib/bytes/read-body.ts";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { openSocket } from "#wire/client/dial.ts";
-import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { NoAnswerError } from "../ports/agent-api.ts";
@@ -79,7 +79,7 @@ export class AgentConnection {
     const key = credentials.openKey();
     if (isAbsolute(address))
       return new AgentConnection(address, await connectLocally(address, signal), LOCAL_TARGET, key);
-    const target = dialTarget(`https://${address}`);
+    const target = parseDialTarget(`https://${address}`);
     if (target === undefined) throw new NoAnswerError(address, { type: "error", text: "invalid address" });
     const tls = await credentials.openTls();
     // If Node rejected the certificate itself, we could not inspect it. `verifyServer` checks it before anything is
@@ -167,7 +167,7 @@ function verifyServer(socket: TLSSocket, tls: CallerTls): ConnectionFailure | un
     tls.check(certificate);
     return undefined;
   } catch (error) {
-    return toCertificateFailure(messageOf(error));
+    return toCertificateFailure(getErrorMessage(error));
   }
 }
 

@@ -5,12 +5,12 @@
 
 import { chmodSync, existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import {
-  codeOf,
   EnvironmentError,
   formatProblem,
-  messageOf,
+  getErrorCode,
+  getErrorMessage,
   type Problem,
   toError,
   toProblem,
@@ -101,7 +101,7 @@ export class AgentPort {
     const localFault = await this.#openLocal(api).then(() => undefined, toProblem);
     const portFault = await this.#openPort(api).then(() => undefined, toProblem);
     // If we could not open the socket, the folder may belong to another agent that is still running, so leave it alone.
-    if (localFault === undefined) await this.#remember();
+    if (localFault === undefined) await this.#writeRecord();
     const fault = portFault ?? localFault;
     if (fault !== undefined) this.#retry = setTimeout(() => void this.open(api, onFault), RETRY_MS).unref();
     if (fault?.problem === this.#fault?.problem) return;
@@ -124,7 +124,7 @@ export class AgentPort {
       this.#localPath = shortenSocketPath(path);
     } catch (cause) {
       const advice = "check the data directory's path, owner and free space";
-      throw new EnvironmentError("listen_failed", `cannot create ${path}: ${messageOf(cause)}`, {
+      throw new EnvironmentError("listen_failed", `cannot create ${path}: ${getErrorMessage(cause)}`, {
         advice,
         cause,
       });
@@ -140,7 +140,7 @@ export class AgentPort {
     const app = createAgentApp(api, trustSignedCallers(this.#openKey()), logger);
     const { server } = await this.#openTls();
     try {
-      await this.#listenAsBefore(app, server);
+      await this.#listenOnPreferredPort(app, server);
     } catch (error) {
       if (settings.agentPort !== undefined || !isPortInUse(error)) throw error;
       await this.#listen(app, server, ANY_FREE_PORT);
@@ -162,11 +162,11 @@ export class AgentPort {
    * A member keeps a chosen port even if the default has become free, because the other members remember it. A machine
    * that has not joined yet tries the default first, because it may just have been started with the wrong address.
    */
-  async #listenAsBefore(app: AgentApp, tls: ServerTls): Promise<void> {
+  async #listenOnPreferredPort(app: AgentApp, tls: ServerTls): Promise<void> {
     const { agentPort, member } = this.#options.settings;
     const chosenPort = this.#chosenPort;
     if (agentPort !== undefined) return this.#listen(app, tls, agentPort);
-    if (chosenPort !== undefined && existsSync(dataPaths(member).member))
+    if (chosenPort !== undefined && existsSync(getDataPaths(member).member))
       return this.#listen(app, tls, chosenPort);
     try {
       await this.#listen(app, tls, DEFAULT_AGENT_PORT);
@@ -201,7 +201,7 @@ export class AgentPort {
     this.#port = port;
   }
 
-  async #remember(): Promise<void> {
+  async #writeRecord(): Promise<void> {
     const { member, token, agentPort, credentials } = this.#options.settings;
     const chosenPort = agentPort === undefined ? this.#chosenPort : undefined;
     try {
@@ -214,7 +214,7 @@ export class AgentPort {
       });
     } catch (error) {
       if (this.#fault === undefined)
-        this.#options.logger.warn("cannot remember the agent's port", { error: messageOf(error) });
+        this.#options.logger.warn("cannot remember the agent's port", { error: getErrorMessage(error) });
     }
   }
 
@@ -253,5 +253,5 @@ async function closeAll(listeners: readonly Listener[]): Promise<void> {
 }
 
 function isPortInUse(error: unknown): boolean {
-  return codeOf(toError(error).cause) === "EADDRINUSE";
+  return getErrorCode(toError(error).cause) === "EADDRINUSE";
 }

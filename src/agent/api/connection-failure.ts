@@ -1,5 +1,5 @@
 /** Classifies connection failures, because each kind needs different advice. */
-import { codeOf, messageOf } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
 
@@ -40,13 +40,13 @@ const ALERT_TEXTS: Readonly<Record<string, string>> = {
 
 /** Classifies an error from a socket or an HTTP request. */
 export function toConnectionFailure(error: unknown): ConnectionFailure {
-  const [, alert] = /SSL alert number (\d+)/.exec(messageOf(error)) ?? [];
+  const [, alert] = /SSL alert number (\d+)/.exec(getErrorMessage(error)) ?? [];
   if (alert !== undefined)
     return { type: "certificate", text: ALERT_TEXTS[alert] ?? CERTIFICATE_REJECTED.text };
-  const code = codeOf(error);
+  const code = getErrorCode(error);
   // These are the errors of Node's HTTP parser.
   if (code.startsWith("HPE_")) return OTHER_PROGRAM;
-  return BY_CODE[code] ?? { type: "error", text: messageOf(error) || code };
+  return BY_CODE[code] ?? { type: "error", text: getErrorMessage(error) || code };
 }
 
 /**

@@ -1,13 +1,13 @@
 /** The Unix socket through which root reaches the agent on its own machine, even if the certificates have expired. */
 import { closeSync, openSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { agentFolder } from "../member/agent-folder.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
 
 /** `sun_path` has 108 bytes on Linux and 104 on macOS, including the final zero. */
 const PATH_BYTES_MAX = 103;
 
 export function getSocketPath(dataDir: string): string {
-  return join(agentFolder(dataDir), "agent.sock");
+  return join(getAgentFolder(dataDir), "agent.sock");
 }
 
 export interface ShortPath {

@@ -3,8 +3,8 @@ import { lstatSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import * as v from "valibot";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { agentFolder } from "../member/agent-folder.ts";
-import type { Credentials } from "../member/cluster-access.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
+import type { MemberCredentials } from "../member/cluster-access.ts";
 import type { PeerFiles } from "./port-tls.ts";
 import { PORT, type Schema } from "./schemas.ts";
 
@@ -20,7 +20,9 @@ export interface PortRecord {
    * The files with which the agent calls the members' client URLs. Undefined if it derives those certificates from the
    * secret.
    */
-  readonly clientFiles?: Pick<Credentials, "cacert" | "cert" | "key" | "insecureSkipTlsVerify"> | undefined;
+  readonly clientFiles?:
+    | Pick<MemberCredentials, "cacert" | "cert" | "key" | "insecureSkipTlsVerify">
+    | undefined;
 }
 
 const PORT_RECORD: Schema<PortRecord> = v.object({
@@ -46,7 +48,7 @@ export function toClientFiles({
   cert,
   key,
   insecureSkipTlsVerify,
-}: Credentials): PortRecord["clientFiles"] {
+}: MemberCredentials): PortRecord["clientFiles"] {
   return {
     cacert: cacert && resolve(cacert),
     cert: cert && resolve(cert),
@@ -79,5 +81,5 @@ export async function writePortRecord(dataDir: string, record: PortRecord): Prom
 }
 
 function getRecordPath(dataDir: string): string {
-  return join(agentFolder(dataDir), "port.json");
+  return join(getAgentFolder(dataDir), "port.json");
 }

@@ -3,13 +3,13 @@ import type { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { nodeTls } from "#lib/node-tls.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
-import { type AllowedNames, nameCheck } from "#wire/pki/allowed-names.ts";
-import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { type AllowedNames, createNameCheck } from "#wire/pki/allowed-names.ts";
+import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
+import { checkNotRevoked, openRevocations } from "#wire/pki/revocation.ts";
 import { DEFAULT_PROTOCOL, type TlsProtocol } from "#wire/pki/secure-context.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ClientTls, ServerTls } from "#wire/pki/tls.ts";
@@ -76,14 +76,14 @@ export async function openPortTls(
 ): Promise<PortTls> {
   const files = findPeerFiles(member);
   if (files === undefined) {
-    const hosts = member.advertisePeerUrls.flatMap((url) => dialTarget(url)?.host || []);
+    const hosts = member.advertisePeerUrls.flatMap((url) => parseDialTarget(url)?.host || []);
     return deriveTls(openKey(), hosts.map(withoutZone));
   }
   const { peerTls, tlsMinVersion, tlsMaxVersion, cipherSuites } = member;
   const protocol = {
     minVersion: tlsMinVersion,
     maxVersion: tlsMaxVersion,
-    ciphers: opensslCiphers(cipherSuites),
+    ciphers: toOpensslCiphers(cipherSuites),
   };
   const allowed = { commonNames: peerTls.allowedCommonNames, hostnames: peerTls.allowedHostnames };
   const caller = await openPeerFiles(files, allowed, protocol, logger);
@@ -122,14 +122,14 @@ async function openPeerFiles(
   logger: Logger,
 ): Promise<CallerTls> {
   const { caFile: trustedCaFile, crlFile } = files;
-  const checkName = nameCheck(allowed);
+  const checkName = createNameCheck(allowed);
   const readRevoked = crlFile === undefined ? undefined : await openRevocations(crlFile, logger);
   return {
     ...openClientTls({ files, trustedCaFile, skipVerification: false, allowed: ANY_NAME, protocol }, logger),
     hasOwnCa: true,
     check(certificate) {
       checkName?.(certificate);
-      if (readRevoked !== undefined) refuseRevoked(readRevoked(), certificate);
+      if (readRevoked !== undefined) checkNotRevoked(readRevoked(), certificate);
     },
     isFromOtherToken: () => false,
   };
@@ -141,7 +141,7 @@ async function deriveTls(key: TokenKey, hosts: readonly string[]): Promise<PortT
   const pems = authority.issue({ commonName: "quorate agent", hosts, usages: ["server", "client"] });
   // Use TLS 1.3 and ignore the member's cipher suites, which may all be for RSA keys while these keys are ECDSA.
   const material = { ...pems, minVersion: "TLSv1.3" } as const;
-  const secureContext = nodeTls().createSecureContext(material);
+  const secureContext = loadNodeTls().createSecureContext(material);
   return {
     server: { clientCertAuth: true, material: () => material, admit: () => undefined },
     caller: {

@@ -3,10 +3,10 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { openSocket } from "#wire/client/dial.ts";
-import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
-import type { PeerAnswer } from "../rules/machine-survey.ts";
+import type { PeerProbeResult } from "../rules/machine-survey.ts";
 import {
   CERTIFICATE_REJECTED,
   CLOSED,
@@ -24,7 +24,7 @@ type ProbeTls = Pick<CallerTls, "options" | "hasOwnCa">;
 const ANSWER_TIMEOUT_MS = 2000;
 /** A port forwarder accepts connections for a dead member, but closes them within this time. */
 const STAYS_OPEN_MS = 300;
-const LISTENING: PeerAnswer = { type: "listening" };
+const LISTENING: PeerProbeResult = { type: "listening" };
 
 /**
  * Probes a peer URL, and never rejects. It sends its request even if the server's certificate is invalid, because a
@@ -35,19 +35,19 @@ export async function probePeer(
   url: string,
   tls: ProbeTls | undefined,
   signal: AbortSignal,
-): Promise<PeerAnswer> {
-  const target = dialTarget(url);
+): Promise<PeerProbeResult> {
+  const target = parseDialTarget(url);
   if (target === undefined) return { type: "error", text: "invalid peer URL" };
   let socket: Socket | undefined;
   try {
     socket = openSocket(target, { tls: () => ({ ...tls?.options(), rejectUnauthorized: false }) });
     await limitWait(socket.on("error", ignore), CONNECT_TIMEOUT_MS, signal, once(socket, "connect"));
-    const answer = await limitWait(socket, ANSWER_TIMEOUT_MS, signal, ask(socket, target, tls)).catch(
+    const answer = await limitWait(socket, ANSWER_TIMEOUT_MS, signal, queryPeer(socket, target, tls)).catch(
       toConnectionFailure,
     );
     // The kernel accepts connections for a process that is paused or still replays its log.
     if (answer === TIMED_OUT) return LISTENING;
-    return answer === CLOSED && (await staysOpen(target, signal)) ? LISTENING : answer;
+    return answer === CLOSED && (await isKeptOpen(target, signal)) ? LISTENING : answer;
   } catch (error) {
     return toConnectionFailure(error);
   } finally {
@@ -55,7 +55,11 @@ export async function probePeer(
   }
 }
 
-async function ask(socket: Socket, target: DialTarget, tls: ProbeTls | undefined): Promise<PeerAnswer> {
+async function queryPeer(
+  socket: Socket,
+  target: DialTarget,
+  tls: ProbeTls | undefined,
+): Promise<PeerProbeResult> {
   if (!target.secure) return (await readClusterId(socket, target)) ?? OTHER_PROGRAM;
   await once(socket, "secureConnect");
   const { authorized, authorizationError } = socket as TLSSocket;
@@ -73,7 +77,7 @@ async function ask(socket: Socket, target: DialTarget, tls: ProbeTls | undefined
 }
 
 /** Requests `/members` and reads the cluster ID from the response's header. Returns undefined if there is none. */
-async function readClusterId(socket: Socket, target: DialTarget): Promise<PeerAnswer | undefined> {
+async function readClusterId(socket: Socket, target: DialTarget): Promise<PeerProbeResult | undefined> {
   const headers = target.socketPath === undefined ? {} : { Host: "localhost" };
   const response = await finishRequest(
     startRequest({ target, socket, method: "GET", path: "/members", headers }),
@@ -84,7 +88,7 @@ async function readClusterId(socket: Socket, target: DialTarget): Promise<PeerAn
     : undefined;
 }
 
-async function staysOpen(target: DialTarget, signal: AbortSignal): Promise<boolean> {
+async function isKeptOpen(target: DialTarget, signal: AbortSignal): Promise<boolean> {
   const socket = openSocket({ ...target, secure: false }, {}).on("error", ignore);
   await limitWait(socket, CONNECT_TIMEOUT_MS, signal, once(socket, "connect"));
   const end = await limitWait(socket, STAYS_OPEN_MS, signal, once(socket.resume(), "close")).catch(

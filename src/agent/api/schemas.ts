@@ -22,13 +22,13 @@ import type { Contact } from "../rules/contact.ts";
 import type { Lineage, ReplacedCluster } from "../rules/lineage.ts";
 import type { LogPosition } from "../rules/log-position.ts";
 import type {
-  Activity,
   BackupListing,
   ClusterMembers,
   DataContents,
   DataStatus,
   LastWrite,
   ListedBackup,
+  MachineActivity,
   MachineFault,
   MachineStatus,
   MemberStatus,
@@ -95,7 +95,7 @@ const GENERATION = defineInteger(0, GENERATION_MAX);
  * A generation copied from a report or a backup's name. It is capped and not rejected, so that a forged value cannot
  * make a whole status or state invalid.
  */
-const REPEATED_GENERATION = v.pipe(COUNT, v.integer(), v.toMaxValue(GENERATION_MAX));
+const CAPPED_GENERATION = v.pipe(COUNT, v.integer(), v.toMaxValue(GENERATION_MAX));
 const ID = definePattern(/^[0-9a-f]{1,16}$/);
 const IDS = defineList(ID);
 const ATTEMPT_ID = definePattern(/^[0-9a-f]{32}$/);
@@ -132,7 +132,7 @@ const LAST_WRITE = defineObject<LastWrite>({ memberId: ID, entry: LOG_POSITION, 
 
 const REPLACED_CLUSTER = defineObject<ReplacedCluster>({
   clusterId: ID,
-  generation: REPEATED_GENERATION,
+  generation: CAPPED_GENERATION,
   contacts: defineList(CONTACT),
   lastEntry: LOG_POSITION,
   revision: COUNT,
@@ -170,7 +170,7 @@ const RECOVERY_FIELDS = {
 const REMEMBERED_MEMBER = defineObject<RememberedMember>({
   ...CLUSTER_FIELDS,
   memberId: ID,
-  generation: v.optional(REPEATED_GENERATION),
+  generation: v.optional(CAPPED_GENERATION),
   removal: v.optional(v.picklist(["removed", "left"])),
 });
 
@@ -231,7 +231,7 @@ const DATA_STATUS = defineObject<DataStatus>({
   folder: v.optional(ASIDE_FOLDER),
   path: NAME,
   state: v.picklist(["intact", "damaged", "removed", "left"]),
-  generation: REPEATED_GENERATION,
+  generation: CAPPED_GENERATION,
   hasLostWrites: v.boolean(),
 });
 
@@ -266,7 +266,7 @@ export const LISTED_BACKUP = defineObject<ListedBackup>({
   name: BACKUP_NAME,
   time: TIME,
   clusterId: ID,
-  generation: REPEATED_GENERATION,
+  generation: CAPPED_GENERATION,
   revision: COUNT,
   lastEntry: LOG_POSITION,
   bytes: COUNT,
@@ -278,7 +278,7 @@ const BACKUP_LISTING = defineObject<BackupListing>({
   problem: v.optional(PROSE),
 });
 
-const ACTIVITY = defineObject<Activity>({
+const ACTIVITY = defineObject<MachineActivity>({
   type: v.picklist(["starting", "running", "waiting", "frozen", "failed", "stopping"]),
   reason: v.optional(PROSE),
 });
@@ -338,7 +338,7 @@ export const INSPECTION_QUERY = defineObject<InspectionQuery>({
 
 const REPORT_HINT = defineObject<ReportHint>({
   ...CLUSTER_FIELDS,
-  generation: REPEATED_GENERATION,
+  generation: CAPPED_GENERATION,
   size: SIZE,
   replaces: v.optional(IDS),
 });

@@ -3,11 +3,11 @@ import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import type { ListenOptions } from "#wire/server/listen.ts";
 import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
-import { rawOf } from "#wire/server/tls-handshake.ts";
+import { getTcpSocket } from "#wire/server/tls-handshake.ts";
 import type { AgentApp } from "./agent-app.ts";
 
 /** At this limit, each new connection evicts an existing one. Every listener counts its connections separately. */
@@ -27,17 +27,17 @@ const LIMITS: ListenerLimits = {
   writeMs: 30_000,
 };
 
-export interface ServeOptions extends ListenOptions {
+export interface ServeAppOptions extends ListenOptions {
   /** Undefined for the local socket and the status port. */
   readonly tls: ServerTls | undefined;
   readonly logger: Logger;
 }
 
 /** Starts listening. @throws EnvironmentError listen_failed */
-export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): Promise<Listener> {
+export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeAppOptions): Promise<Listener> {
   // HAProxy's checks use HTTP/1.0 without a Host header, which hono rejects unless it has a default.
   const handle = getRequestListener(app.fetch, { hostname: "localhost" });
-  const warn = throttledLog((msg, fields) => options.logger.warn(msg, fields));
+  const warn = createThrottledLog((msg, fields) => options.logger.warn(msg, fields));
   const open = new FairPool<Socket>();
   const verified = new WeakSet<Socket>();
   return Listener.open({
@@ -54,7 +54,7 @@ export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeOptions): P
       return true;
     },
     onRequest(incoming, outgoing) {
-      verified.add(rawOf(incoming.socket));
+      verified.add(getTcpSocket(incoming.socket));
       void handle(incoming, outgoing);
     },
     onHttp2: undefined,

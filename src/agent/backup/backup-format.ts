@@ -10,7 +10,7 @@ import { decrypt, encrypt } from "./streaming-aead.ts";
 export interface BackupFormat {
   /** The start of every backup's name. */
   readonly prefix: string;
-  nameOf(info: BackupInfo): string;
+  formatName(info: BackupInfo): string;
   /** Parses a backup's name. Returns undefined for any name that `formatName` could not have produced. */
   parse(name: string): BackupInfo | undefined;
   seal(name: string, plain: Chunks): Chunks;
@@ -43,7 +43,7 @@ export function deriveBackupKeys(key: TokenKey): BackupKeys {
  * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing
  * without downloading the files.
  */
-export function encryptedFormat(
+export function createEncryptedFormat(
   key: TokenKey | BackupKeys,
   kind: "cluster" | "discovery" = "cluster",
 ): BackupFormat {
@@ -51,42 +51,42 @@ export function encryptedFormat(
   const keys = "derive" in key ? deriveBackupKeys(key) : key;
   const nameKey = Buffer.from(keys.name, "hex");
   const contentKey = Buffer.from(keys.content, "hex");
-  const nameOf = ({ time, generation, revision, lastEntry, clusterId }: BackupInfo): string => {
+  const formatName = ({ time, generation, revision, lastEntry, clusterId }: BackupInfo): string => {
     // Names in the first version of the format had no term and index.
     const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
     const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
-    const text = prefix + stampOf(time) + position;
+    const text = prefix + formatTimestamp(time) + position;
     return `${text}-${createHmac("sha256", nameKey).update(text).digest("hex").slice(0, MAC_DIGITS)}.backup`;
   };
   return {
     prefix,
-    nameOf,
-    parse: (name) => parseName(name, nameOf),
+    formatName,
+    parse: (name) => parseName(name, formatName),
     seal: (name, plain) => encrypt(contentKey, name, plain),
     open: (name, sealed) => decrypt(contentKey, name, sealed),
-    previous: keys.previous && encryptedFormat(keys.previous, kind),
+    previous: keys.previous && createEncryptedFormat(keys.previous, kind),
   };
 }
 
 /** `discovery-TIME.db`: the registry's SQLite file, for a service without a secret. */
 export const PLAIN_FORMAT: BackupFormat = {
   prefix: "discovery-",
-  nameOf: ({ time }) => `discovery-${stampOf(time).replace(/\.\d+/, "")}.db`,
-  parse: (name) => parseName(name, (info) => PLAIN_FORMAT.nameOf(info)),
+  formatName: ({ time }) => `discovery-${formatTimestamp(time).replace(/\.\d+/, "")}.db`,
+  parse: (name) => parseName(name, (info) => PLAIN_FORMAT.formatName(info)),
   seal: (_name, plain) => plain,
   open: (_name, sealed) => sealed,
 };
 
-const stampOf = (time: number): string => new Date(time).toISOString().replaceAll(/[-:]/g, "");
+const formatTimestamp = (time: number): string => new Date(time).toISOString().replaceAll(/[-:]/g, "");
 
 /** Reads the fields leniently, and accepts them only if they produce exactly this name. */
-function parseName(name: string, nameOf: BackupFormat["nameOf"]): BackupInfo | undefined {
+function parseName(name: string, formatName: BackupFormat["formatName"]): BackupInfo | undefined {
   const time = Date.parse(TIME.exec(name)?.[0].replace(TIME, "$1-$2-$3T$4:$5:$6Z") ?? "");
   if (Number.isNaN(time)) return undefined;
   const [, generation = 0, revision = 0, term = 0, index = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
   const lastEntry = { term: Number(term), index: Number(index) };
   const info = { time, clusterId, generation: Number(generation), revision: Number(revision), lastEntry };
   const given = Buffer.from(name);
-  const expected = Buffer.from(nameOf(info));
+  const expected = Buffer.from(formatName(info));
   return given.length === expected.length && timingSafeEqual(given, expected) ? info : undefined;
 }

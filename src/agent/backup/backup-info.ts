@@ -21,6 +21,6 @@ export interface BackupInfo {
 export const NO_CLUSTER = { clusterId: "0", generation: 0, revision: 0, lastEntry: EMPTY_LOG };
 
 /** Orders backups newest first: by generation, then by revision, and only then by time. */
-export function newestFirst(a: BackupInfo, b: BackupInfo): number {
+export function compareNewestFirst(a: BackupInfo, b: BackupInfo): number {
   return b.generation - a.generation || b.revision - a.revision || b.time - a.time;
 }

@@ -1,21 +1,21 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 
-import { hasCode, isExpected, RefusedError } from "#lib/errors.ts";
+import { hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { BackupRequest } from "../ports/agent-api.ts";
 import { getGraceMs } from "../rules/backups/backup-status.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
-import { type BackupInfo, newestFirst } from "./backup-info.ts";
+import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
 
 /** The pause while another member takes a backup, or while this one has no quorum or report. */
 const POLL_MS = 2000;
 /** Being without a quorum or a report for this long counts as a failure. */
-const PATIENCE_MS = 300_000;
+const UNAVAILABLE_TIMEOUT_MS = 300_000;
 /**
  * How long a backup that an operator has requested waits for an election (`quorum`), and for another member's backup
  * (`turn`).
  */
-const REQUEST_PATIENCE_MS = { quorum: 20_000, turn: 60_000 };
+const REQUEST_TIMEOUT_MS = { quorum: 20_000, turn: 60_000 };
 /** The pause after a failure. It doubles, up to the interval. */
 const RETRY_MS = 60_000;
 /** During a pause, check the wall clock this often, because setting the clock forward can make a backup due. */
@@ -85,7 +85,7 @@ export class BackupSchedule {
   #dueAt = 0;
   #unpruned: ListedBackup | undefined;
   /** When this member first found that another member holds the turn. Undefined while it is not waiting. */
-  #refusedSinceMs: number | undefined;
+  #waitingSinceMs: number | undefined;
   #failures = 0;
   #waitedMs = 0;
   #queue: Promise<unknown> = Promise.resolve();
@@ -113,14 +113,14 @@ export class BackupSchedule {
     };
     for (const startMs = now(); ; await sleep(POLL_MS)) {
       try {
-        const isLate = now() - startMs >= REQUEST_PATIENCE_MS.turn;
+        const isLate = now() - startMs >= REQUEST_TIMEOUT_MS.turn;
         const backup = await this.#enqueue(() => this.#port.inTurn(take, isLate));
         if (backup === undefined) continue;
         // Wake the schedule, so that it prunes and clears an earlier failure.
         this.#wake?.();
         return backup;
       } catch (error) {
-        if (!hasCode(error, "cluster_unavailable") || now() - startMs > REQUEST_PATIENCE_MS.quorum)
+        if (!hasCode(error, "cluster_unavailable") || now() - startMs > REQUEST_TIMEOUT_MS.quorum)
           throw error;
       }
     }
@@ -150,10 +150,10 @@ export class BackupSchedule {
     try {
       // Go ahead without the turn after a long wait. Its holder may hang, or may be any client, because granting a
       // lease needs no permission. At worst this causes an extra backup.
-      const isLate = clock.now() - (this.#refusedSinceMs ?? clock.now()) >= getGraceMs(intervalMs) / 2;
+      const isLate = clock.now() - (this.#waitingSinceMs ?? clock.now()) >= getGraceMs(intervalMs) / 2;
       const isWaiting =
         this.#isDue(await port.list()) && !(await port.inTurn((turn) => this.#takeIfDue(turn), isLate));
-      this.#refusedSinceMs = isWaiting ? (this.#refusedSinceMs ?? clock.now()) : undefined;
+      this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? clock.now()) : undefined;
       if (this.#unpruned !== undefined) await port.prune(this.#unpruned);
       this.#unpruned = undefined;
       this.#waitedMs = 0;
@@ -162,10 +162,10 @@ export class BackupSchedule {
       onCurrent();
       return Math.max(1, this.#dueAt - clock.date());
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       if (hasCode(error, "cluster_unavailable")) {
         this.#waitedMs += POLL_MS;
-        if (this.#waitedMs < PATIENCE_MS) return POLL_MS;
+        if (this.#waitedMs < UNAVAILABLE_TIMEOUT_MS) return POLL_MS;
       }
       onFailure(error);
       // Old backups that cannot be removed must not delay the next one.
@@ -188,7 +188,7 @@ export class BackupSchedule {
     const [newest = info] = listed;
     // Do not save a backup that ranks below a listed one: retention would delete it first, or a recovery would prefer
     // the listed one.
-    if (newestFirst({ ...newest, time }, info) < 0)
+    if (compareNewestFirst({ ...newest, time }, info) < 0)
       throw new RefusedError(
         "other_cluster",
         `this cluster is behind the newest backup: that has generation ${newest.generation} and revision ${newest.revision}, ` +

@@ -2,14 +2,14 @@
 import { createHash, type Hash } from "node:crypto";
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
-import { codeOf, hasCode, messageOf, RefusedError, toProblem } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { BackupError } from "./backup-error.ts";
 import type { BackupFormat } from "./backup-format.ts";
-import { type BackupInfo, newestFirst } from "./backup-info.ts";
+import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
 import { type RetentionFacts, selectExpired } from "./select-expired.ts";
 
@@ -36,11 +36,11 @@ export class BackupStore {
   async list(): Promise<Backup[]> {
     const { previous } = this.#format;
     const older = previous === undefined ? [] : await this.#list(previous);
-    return [...(await this.#list(this.#format)), ...older].toSorted(newestFirst);
+    return [...(await this.#list(this.#format)), ...older].toSorted(compareNewestFirst);
   }
 
   #list(format: BackupFormat): Promise<Backup[]> {
-    return this.#explained("list the backups", async () => {
+    return this.#runStep("list the backups", async () => {
       const backups = new Map<string, Backup>();
       let count = 0;
       for await (const file of this.#destination.list(format.prefix)) {
@@ -50,7 +50,7 @@ export class BackupStore {
         const bytes = Number.isSafeInteger(file.bytes) ? Math.max(0, file.bytes) : 0;
         if (info !== undefined) backups.set(file.name, { ...info, name: file.name, bytes });
       }
-      return [...backups.values()].toSorted(newestFirst);
+      return [...backups.values()].toSorted(compareNewestFirst);
     });
   }
 
@@ -63,13 +63,13 @@ export class BackupStore {
 
   /** Stores a backup, reads it back, and checks that the destination lists it. */
   async add(info: BackupInfo, plain: Chunks): Promise<Backup> {
-    const name = this.#format.nameOf(info);
+    const name = this.#format.formatName(info);
     const sent = createHash("sha256");
     const stored = createHash("sha256");
-    await this.#explained("store a backup", () =>
-      this.#destination.put(name, this.#format.seal(name, hashed(plain, sent))),
+    await this.#runStep("store a backup", () =>
+      this.#destination.put(name, this.#format.seal(name, updateHash(plain, sent))),
     );
-    await this.#explained("read the new backup back", async () => {
+    await this.#runStep("read the new backup back", async () => {
       try {
         for await (const chunk of this.#read(name)) stored.update(chunk);
         if (!stored.digest().equals(sent.digest())) throw new Error("its content has changed");
@@ -102,7 +102,7 @@ export class BackupStore {
     const saved = all.find((backup) => backup.name === name);
     if (saved === undefined) return;
     for (const old of selectExpired(all, saved, keep, facts))
-      await this.#explained("remove an old backup", () => this.#destination.remove(old.name));
+      await this.#runStep("remove an old backup", () => this.#destination.remove(old.name));
   }
 
   /**
@@ -123,7 +123,7 @@ export class BackupStore {
         return backup;
       } catch (error) {
         if (!hasCode(error, "backup_damaged")) throw error;
-        onDamaged(messageOf(error));
+        onDamaged(getErrorMessage(error));
       }
     }
     throw new RefusedError("backup_missing", `${this.location} has no intact backup that matches`, {
@@ -139,8 +139,10 @@ export class BackupStore {
     try {
       await writeFileDurably(file, 0o600, this.#read(name));
     } catch (cause) {
-      if (!hasCode(cause, "backup_damaged")) throw this.#failure("fetch a backup", cause);
-      throw new RefusedError("backup_damaged", `backup ${name} is damaged: ${messageOf(cause)}`, { cause });
+      if (!hasCode(cause, "backup_damaged")) throw this.#toBackupError("fetch a backup", cause);
+      throw new RefusedError("backup_damaged", `backup ${name} is damaged: ${getErrorMessage(cause)}`, {
+        cause,
+      });
     }
   }
 
@@ -161,12 +163,12 @@ export class BackupStore {
             "check that this is the members' --backup-to, and that `quorate status` shows no failed backup",
         },
       );
-    await this.#explained("read the newest backup", () =>
+    await this.#runStep("read the newest backup", () =>
       finished(Readable.from(this.#read(newest.name)).resume()),
     );
     const older = previous === undefined ? [] : await this.#list(previous);
     for (const { name } of older)
-      await this.#explained("remove an old backup", () => this.#destination.remove(name));
+      await this.#runStep("remove an old backup", () => this.#destination.remove(name));
     return older.length;
   }
 
@@ -179,18 +181,18 @@ export class BackupStore {
     return this.#chooseFormat(name).open(name, this.#destination.get(name));
   }
 
-  #explained<T>(action: string, work: () => Promise<T>): Promise<T> {
-    return work().catch((error: unknown) => Promise.reject(this.#failure(action, error)));
+  #runStep<T>(action: string, work: () => Promise<T>): Promise<T> {
+    return work().catch((error: unknown) => Promise.reject(this.#toBackupError(action, error)));
   }
 
-  #failure(action: string, cause: unknown): BackupError {
+  #toBackupError(action: string, cause: unknown): BackupError {
     const { problem, advice } = toProblem(cause);
-    const reason = printable(truncate(problem || codeOf(cause), CAUSE_LENGTH_MAX));
+    const reason = toPrintable(truncate(problem || getErrorCode(cause), CAUSE_LENGTH_MAX));
     return new BackupError(action, `${this.location}: ${reason}`, { advice });
   }
 }
 
-async function* hashed(chunks: Chunks, hash: Hash): AsyncGenerator<Uint8Array> {
+async function* updateHash(chunks: Chunks, hash: Hash): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     hash.update(chunk);
     yield chunk;

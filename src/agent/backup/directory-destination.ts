@@ -1,10 +1,10 @@
 /** Keeps backups in a directory, which several machines may share. */
 import { readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { codeOf } from "#lib/errors.ts";
-import { fileChunks } from "#lib/files/file-chunks.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { temporaryTarget, writeFileDurably } from "#lib/files/write-file.ts";
+import { readFileChunks } from "#lib/files/read-file-chunks.ts";
+import { parseTemporaryName, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
 
 /** An unfinished file that has not grown for this long belongs to a killed process. */
@@ -28,7 +28,7 @@ export class DirectoryDestination implements Destination {
   async put(name: string, content: Chunks): Promise<void> {
     makeDirectory(this.location);
     for (const other of await readdir(this.location)) {
-      if (!BACKUP_NAME.test(temporaryTarget(other) ?? "")) continue;
+      if (!BACKUP_NAME.test(parseTemporaryName(other) ?? "")) continue;
       const stats = await stat(this.#path(other)).catch(ignoreMissing);
       if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_MS) await this.remove(other);
     }
@@ -36,7 +36,7 @@ export class DirectoryDestination implements Destination {
   }
 
   get(name: string): AsyncIterable<Uint8Array> {
-    return fileChunks(this.#path(name));
+    return readFileChunks(this.#path(name));
   }
 
   remove(name: string): Promise<void> {
@@ -53,6 +53,6 @@ export class DirectoryDestination implements Destination {
  * time.
  */
 function ignoreMissing(error: unknown): undefined {
-  if (codeOf(error) === "ENOENT") return undefined;
+  if (getErrorCode(error) === "ENOENT") return undefined;
   throw error;
 }

@@ -11,10 +11,10 @@ import {
   type S3Client,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
-import { blocks } from "./blocks.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
-import type { CallOptions } from "./s3/aws-http-handler.ts";
+import type { AwsCallOptions } from "./s3/aws-http-handler.ts";
 import { openS3Client } from "./s3/open-s3-client.ts";
+import { splitIntoBlocks } from "./split-into-blocks.ts";
 
 /** One part is in memory at a time. S3 accepts 10,000 parts, so it rejects a backup above 156 GiB. */
 const PART_BYTES = 16 * 1024 * 1024;
@@ -33,7 +33,7 @@ export class S3Destination implements Destination {
   readonly #bucket: string;
   /** Empty, or ends with a slash. */
   readonly #folder: string;
-  readonly #options: CallOptions;
+  readonly #options: AwsCallOptions;
   #client: Promise<S3Client> | undefined;
 
   /** @param location `s3://BUCKET/PREFIX` */
@@ -49,7 +49,7 @@ export class S3Destination implements Destination {
     const request = { Bucket: this.#bucket, Prefix: this.#folder + prefix };
     const s3 = await this.#open();
     let bytes = 0;
-    const options: CallOptions = { ...this.#options, onResponse: (length) => void (bytes += length) };
+    const options: AwsCallOptions = { ...this.#options, onResponse: (length) => void (bytes += length) };
     for (let count = 0, next: string | undefined; count < PAGES_MAX; count++) {
       const command = new ListObjectsV2Command({ ...request, ContinuationToken: next });
       const page = await s3.send(command, options);
@@ -66,11 +66,11 @@ export class S3Destination implements Destination {
     const s3 = await this.#open();
     const options = this.#options;
     const object = this.#object(name);
-    const patient: CallOptions = { ...options, steps: COMPLETION_STEPS };
+    const completionOptions: AwsCallOptions = { ...options, steps: COMPLETION_STEPS };
     const parts = [];
     let upload: (typeof object & { UploadId: string | undefined }) | undefined;
     try {
-      for await (const { block, index, isLast } of blocks(content, () => PART_BYTES)) {
+      for await (const { block, index, isLast } of splitIntoBlocks(content, () => PART_BYTES)) {
         // A bucket with Object Lock requires a checksum, and every server supports MD5.
         const body = { Body: block, ContentMD5: createHash("md5").update(block).digest("base64") };
         if (isLast && index === 0)
@@ -87,7 +87,7 @@ export class S3Destination implements Destination {
         if (isLast)
           await s3.send(
             new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts: parts } }),
-            patient,
+            completionOptions,
           );
       }
     } catch (error) {
@@ -100,7 +100,7 @@ export class S3Destination implements Destination {
 
   async *get(name: string): AsyncGenerator<Uint8Array> {
     const s3 = await this.#open();
-    const options: CallOptions = { ...this.#options, downloadBytesMax: OBJECT_BYTES_MAX };
+    const options: AwsCallOptions = { ...this.#options, downloadBytesMax: OBJECT_BYTES_MAX };
     const { Body } = await s3.send(new GetObjectCommand(this.#object(name)), options);
     yield* Body as AsyncIterable<Uint8Array>;
   }

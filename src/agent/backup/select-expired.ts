@@ -1,6 +1,6 @@
 /** Decides which backups to remove after a new one. docs/internals/backups.md explains the rules. Pure. */
 import type { Retention } from "#lib/flags/retention-flag.ts";
-import { type BackupInfo, newestFirst } from "./backup-info.ts";
+import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -39,7 +39,7 @@ export function selectExpired<Backup extends BackupInfo & { readonly name: strin
     daily = 0,
     weekly = 0,
   } = typeof retention === "number" ? { last: retention } : retention;
-  const { history, evidence } = selectHistory(listed.toSorted(newestFirst), saved, endedIds);
+  const { history, evidence } = selectHistory(listed.toSorted(compareNewestFirst), saved, endedIds);
   const kept = new Set([
     saved,
     ...evidence,
@@ -70,17 +70,17 @@ function selectHistory<Backup extends BackupInfo>(
 ): { history: readonly Backup[]; evidence: readonly (Backup | undefined)[] } {
   const byTime = listed.toSorted((a, b) => a.time - b.time);
   const own = byTime.filter(({ clusterId }) => clusterId === saved.clusterId);
-  const lastOfEach = new Map(byTime.map((backup) => [backup.clusterId, backup]));
-  lastOfEach.delete(saved.clusterId);
-  const others = [...lastOfEach.values()];
+  const lastByCluster = new Map(byTime.map((backup) => [backup.clusterId, backup]));
+  lastByCluster.delete(saved.clusterId);
+  const others = [...lastByCluster.values()];
   const earlier = others.filter(({ generation }) => generation < saved.generation);
-  const findWitness = (last: Backup): Backup | undefined => own.find(({ time }) => time > last.time);
+  const findFirstAfter = (last: Backup): Backup | undefined => own.find(({ time }) => time > last.time);
   const hasEnded = (last: Backup): boolean => {
-    const witness = findWitness(last);
-    if (witness === undefined) return false;
-    if (endedIds.includes(last.clusterId) && witness === own[0]) return true;
+    const firstAfter = findFirstAfter(last);
+    if (firstAfter === undefined) return false;
+    if (endedIds.includes(last.clusterId) && firstAfter === own[0]) return true;
     // If a later cluster exists, the silent cluster may have been recovered into it, so its silence proves nothing.
-    return earlier.length === others.length && saved.time - witness.time > SILENCE_MS;
+    return earlier.length === others.length && saved.time - firstAfter.time > SILENCE_MS;
   };
   const open = earlier.filter((last) => !hasEnded(last));
   // Spare the predecessors of a cluster that may still be running, because that cluster prunes them itself.
@@ -88,7 +88,7 @@ function selectHistory<Backup extends BackupInfo>(
   const ids = new Set([saved, ...past].map(({ clusterId }) => clusterId));
   return {
     history: listed.filter(({ clusterId }) => ids.has(clusterId)),
-    evidence: open.length === 0 ? [] : [own[0], ...open.map(findWitness)],
+    evidence: open.length === 0 ? [] : [own[0], ...open.map(findFirstAfter)],
   };
 }
 

@@ -4,8 +4,8 @@
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
-import { blocks } from "./blocks.ts";
 import type { Chunks } from "./destination.ts";
+import { splitIntoBlocks } from "./split-into-blocks.ts";
 
 const CIPHER = "aes-256-gcm";
 const KEY_BYTES = 32;
@@ -15,14 +15,17 @@ const HEADER_BYTES = 40;
 /** Includes the tag. The first segment also includes the header. */
 const SEGMENT_BYTES = 1024 * 1024;
 
-const segmentBytes = (index: number): number => SEGMENT_BYTES - (index === 0 ? HEADER_BYTES : 0);
+const getSegmentBytes = (index: number): number => SEGMENT_BYTES - (index === 0 ? HEADER_BYTES : 0);
 
 /** Encrypts a stream. @param context The associated data. `decrypt` needs the same value. */
 export async function* encrypt(key: Uint8Array, context: string, plain: Chunks): AsyncGenerator<Uint8Array> {
   const header = randomBytes(HEADER_BYTES).fill(HEADER_BYTES, 0, 1);
-  const parameters = segmentParameters(key, context, header);
+  const parameters = deriveSegmentParameters(key, context, header);
   yield header;
-  for await (const { block, index, isLast } of blocks(plain, (at) => segmentBytes(at) - TAG_BYTES)) {
+  for await (const { block, index, isLast } of splitIntoBlocks(
+    plain,
+    (at) => getSegmentBytes(at) - TAG_BYTES,
+  )) {
     const cipher = createCipheriv(CIPHER, ...parameters(index, isLast));
     yield cipher.update(block);
     yield Buffer.concat([cipher.final(), cipher.getAuthTag()]);
@@ -34,12 +37,12 @@ export async function* encrypt(key: Uint8Array, context: string, plain: Chunks):
  * @throws RefusedError backup_damaged
  */
 export async function* decrypt(key: Uint8Array, context: string, sealed: Chunks): AsyncGenerator<Uint8Array> {
-  let parameters: ReturnType<typeof segmentParameters> | undefined;
-  const sizeOf = (at: number): number => (at === 0 ? HEADER_BYTES : segmentBytes(at - 1));
-  for await (const { block, index, isLast } of blocks(sealed, sizeOf)) {
+  let parameters: ReturnType<typeof deriveSegmentParameters> | undefined;
+  const getBlockBytes = (at: number): number => (at === 0 ? HEADER_BYTES : getSegmentBytes(at - 1));
+  for await (const { block, index, isLast } of splitIntoBlocks(sealed, getBlockBytes)) {
     if (parameters === undefined) {
       if (isLast || block[0] !== HEADER_BYTES) throw new RefusedError("backup_damaged", "it has no header");
-      parameters = segmentParameters(key, context, Buffer.from(block));
+      parameters = deriveSegmentParameters(key, context, Buffer.from(block));
       continue;
     }
     const decipher = createDecipheriv(CIPHER, ...parameters(index - 1, isLast), { authTagLength: TAG_BYTES });
@@ -54,7 +57,7 @@ export async function* decrypt(key: Uint8Array, context: string, sealed: Chunks)
   }
 }
 
-function segmentParameters(key: Uint8Array, context: string, header: Buffer) {
+function deriveSegmentParameters(key: Uint8Array, context: string, header: Buffer) {
   const derived = Buffer.from(hkdfSync("sha256", key, header.subarray(1, 1 + KEY_BYTES), context, KEY_BYTES));
   return (index: number, isLast: boolean): [key: Buffer, nonce: Buffer] => {
     const position = Buffer.of(0, 0, 0, 0, isLast ? 1 : 0);

@@ -1,7 +1,7 @@
 /** Adds the defaults to a command, after which the rest of the agent treats them like an operator's own settings. */
 import { UsageError } from "#lib/errors.ts";
 import { type MemberSettings, toMemberSettings } from "../member/agent-settings.ts";
-import type { Credentials } from "../member/cluster-access.ts";
+import type { MemberCredentials } from "../member/cluster-access.ts";
 import type { JoinCommand } from "../member/read-join-command.ts";
 import { chooseSettings } from "./default-settings.ts";
 import { getTlsPaths, type TlsPaths } from "./tls-paths.ts";
@@ -25,7 +25,7 @@ export function applyDefaults(
   const { discovery, discoveryTls, nameServers, logFormat = "auto" } = command.config;
   const config = { ...etcd.config, discovery, discoveryTls, nameServers, logFormat };
   const member = { ...toMemberSettings(config), derivedTls };
-  if (command.fallsBackToProxy) rejectOpenProxy(member);
+  if (command.fallsBackToProxy) assertNoOpenProxy(member);
   const given = command.settings.credentials;
   const credentials = derivedTls.client ? toRootCredentials(given, member, paths) : given;
   return { ...command, etcd, config, settings: { ...command.settings, member, credentials } };
@@ -35,7 +35,11 @@ export function applyDefaults(
  * Returns the credentials for the derived root certificate. The shell may have an application's `ETCDCTL_` variables,
  * so the given user and password are only kept if the member does not take the user from the certificate.
  */
-function toRootCredentials(given: Credentials, { clientTls }: MemberSettings, paths: TlsPaths): Credentials {
+function toRootCredentials(
+  given: MemberCredentials,
+  { clientTls }: MemberSettings,
+  paths: TlsPaths,
+): MemberCredentials {
   return {
     ...given,
     ...(clientTls.clientCertAuth && { user: "", password: "" }),
@@ -50,7 +54,7 @@ function toRootCredentials(given: Credentials, { clientTls }: MemberSettings, pa
  * Throws if a proxy would accept plain HTTP. A proxy presents its own certificate to the members on behalf of all its
  * clients, so it would let everybody in.
  */
-function rejectOpenProxy({ derivedTls, listenClientUrls, listenClientHttpUrls }: MemberSettings): void {
+function assertNoOpenProxy({ derivedTls, listenClientUrls, listenClientHttpUrls }: MemberSettings): void {
   const plain = [...listenClientUrls, ...listenClientHttpUrls].find(({ scheme }) => scheme === "http");
   if (derivedTls.client && plain !== undefined)
     throw new UsageError(

@@ -2,11 +2,11 @@
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError, isExpected, messageOf, toError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, isExpectedError, toError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { temporaryTarget, writeFileDurably } from "#lib/files/write-file.ts";
+import { parseTemporaryName, writeFileDurably } from "#lib/files/write-file.ts";
 import type { ValidityPeriod } from "#wire/pki/certificate.ts";
-import { certificatesIn } from "#wire/pki/key-pair.ts";
+import { parsePemCertificates } from "#wire/pki/key-pair.ts";
 import { readCertificateFile } from "#wire/pki/reloading.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
@@ -46,11 +46,11 @@ export class CertificateFiles {
       return SIDES.filter((side) => this.#sides[side]).every((side) => {
         const path = paths[`${side}Ca`];
         return new DerivedAuthority(key, `${side} CA`).matches(
-          certificatesIn(path, readCertificateFile(path)),
+          parsePemCertificates(path, readCertificateFile(path)),
         );
       });
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       return false;
     }
   }
@@ -62,10 +62,10 @@ export class CertificateFiles {
     try {
       makeDirectory(folder);
       for (const name of readdirSync(folder))
-        if (temporaryTarget(name) !== undefined) rmSync(join(folder, name));
+        if (parseTemporaryName(name) !== undefined) rmSync(join(folder, name));
       for (const [path, text] of files) await writeFileDurably(path, 0o600, [Buffer.from(text)]);
     } catch (cause) {
-      const reason = messageOf(toError(cause).cause ?? cause);
+      const reason = getErrorMessage(toError(cause).cause ?? cause);
       throw new EnvironmentError("data_dir", `cannot write to data directory: ${reason}`, {
         advice: `check the owner and the free space of ${folder}, or choose another directory with --data-dir`,
         cause,

@@ -1,6 +1,6 @@
 /** Decides which names and addresses a machine's certificates are valid for. */
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 import type { MemberSettings } from "../member/agent-settings.ts";
 
 /**
@@ -24,7 +24,7 @@ export function listCertificateHosts(
 ): CertificateHosts {
   const urls = [...member.advertisePeerUrls, ...member.advertiseClientUrls];
   const advertised = urls
-    .flatMap((url) => dialTarget(url)?.host || [])
+    .flatMap((url) => parseDialTarget(url)?.host || [])
     .map((host) => withoutZone(host).replace(/\.$/, ""));
   const own = [
     ...advertised,

@@ -1,17 +1,17 @@
 /** Issues a machine's certificates at its start, and again when its addresses or its token's domain change. */
 import { isDeepStrictEqual } from "node:util";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { AgentSettings, TokenSettings } from "../member/agent-settings.ts";
-import { clockUntil } from "../support/clock-until.ts";
+import type { AgentSettings, AgentTokenSettings } from "../member/agent-settings.ts";
+import { createAbortableClock } from "../support/abortable-clock.ts";
 import { findTokenKey, readTokenKey, toPreviousSettings } from "../token/open-token.ts";
-import { askService } from "./ask-service.ts";
 import { CertificateFiles } from "./certificate-files.ts";
 import { type CertificateHosts, listCertificateHosts } from "./certificate-hosts.ts";
 import { type DefaultsRecord, writeDefaultsRecord } from "./defaults-record.ts";
 import type { StartContext } from "./find-address.ts";
 import { listLocalAddresses } from "./local-network.ts";
+import { tryQueryService } from "./try-query-service.ts";
 
 const ROUND_MS = 5000;
 /**
@@ -69,7 +69,7 @@ export class CertificateKeeper {
   }
 
   async #watch(): Promise<never> {
-    const clock = clockUntil(this.#context.signal);
+    const clock = createAbortableClock(this.#context.signal);
     for (;;) {
       if (performance.now() >= this.#domainDueMs) await this.#learnDomain();
       await this.#tryToUpdate();
@@ -82,14 +82,14 @@ export class CertificateKeeper {
     if (!this.#settings.member.derivedTls.client) return;
     const { token } = this.#settings;
     const tokens = [token, toPreviousSettings(token)].filter((each) => each !== undefined);
-    const answers = await Promise.all(tokens.map((each) => this.#askForDomains(each)));
+    const answers = await Promise.all(tokens.map((each) => this.#queryDomains(each)));
     this.#domainDueMs = performance.now() + (answers.includes(false) ? this.#domainRetryMs : DOMAIN_MS.max);
     this.#domainRetryMs = Math.min(2 * this.#domainRetryMs, DOMAIN_MS.max);
   }
 
   /** Adds a token's current domains to the record. Returns whether the service has responded. */
-  async #askForDomains(token: TokenSettings): Promise<boolean> {
-    const learnt = await askService(token, this.#context.signal, (opened) => opened.readDomains());
+  async #queryDomains(token: AgentTokenSettings): Promise<boolean> {
+    const learnt = await tryQueryService(token, this.#context.signal, (opened) => opened.readDomains());
     if (learnt === undefined || token.name === undefined) return false;
     const { domains } = this.#record;
     const earlier = domains[token.name]?.filter((domain) => !learnt.includes(domain)) ?? [];
@@ -103,7 +103,7 @@ export class CertificateKeeper {
       await this.#update();
       this.#isFailing = false;
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       if (!this.#isFailing)
         this.#context.logger.warn("cannot issue new certificates, so the last ones stay in use", { error });
       this.#isFailing = true;

@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import type { Problem } from "#lib/errors.ts";
 import { Networks } from "#lib/networks.ts";
 
-export interface LocalAddress {
+export interface InterfaceAddress {
   readonly address: string;
   /** The name of its network interface. */
   readonly device: string;
@@ -18,9 +18,9 @@ export interface LocalAddress {
 export interface AddressFacts {
   /** `--address`, or empty. */
   readonly wanted: string;
-  readonly local: readonly LocalAddress[];
+  readonly local: readonly InterfaceAddress[];
   /** The address of the last start, if the member has data. */
-  readonly last: LocalAddress | undefined;
+  readonly last: InterfaceAddress | undefined;
   /** The source address of the route to each of the cluster's machines. Undefined while they are unknown, or have no route. */
   readonly towardsCluster: readonly string[] | undefined;
   readonly ofDefaultRoute: string | undefined;
@@ -29,7 +29,7 @@ export interface AddressFacts {
 }
 
 export type AddressChoice =
-  | { readonly type: "use"; readonly chosen: LocalAddress; readonly reason: string }
+  | { readonly type: "use"; readonly chosen: InterfaceAddress; readonly reason: string }
   | ({ readonly type: "wait" | "reject" } & Problem);
 
 const SET_ADDRESS =
@@ -52,7 +52,8 @@ export function chooseAddress(facts: AddressFacts): AddressChoice {
 
 function chooseWanted({ wanted, local, last, isEarly }: AddressFacts): AddressChoice {
   const network = isIP(wanted) !== 0 || wanted.includes("/") ? new Networks([wanted]) : undefined;
-  const isWanted = ({ address, device }: LocalAddress): boolean => network?.has(address) ?? device === wanted;
+  const isWanted = ({ address, device }: InterfaceAddress): boolean =>
+    network?.has(address) ?? device === wanted;
   const matches = rank(local.filter(isWanted));
   const chosen = matches.find(({ address }) => address === last?.address) ?? matches[0];
   if (chosen !== undefined) return use(chosen, `--address is ${wanted}`);
@@ -66,7 +67,7 @@ function chooseWanted({ wanted, local, last, isEarly }: AddressFacts): AddressCh
 }
 
 function chooseByRoute({ local, towardsCluster, ofDefaultRoute, isEarly }: AddressFacts): AddressChoice {
-  const routed = findStable(findCommonest(towardsCluster ?? []), local);
+  const routed = findStable(findMostCommon(towardsCluster ?? []), local);
   if (routed !== undefined) return use(routed, "it routes to the cluster");
   const usable = listUsable(local);
   const [first] = usable;
@@ -94,7 +95,7 @@ function chooseByRoute({ local, towardsCluster, ofDefaultRoute, isEarly }: Addre
   };
 }
 
-function use(chosen: LocalAddress, reason: string): AddressChoice {
+function use(chosen: InterfaceAddress, reason: string): AddressChoice {
   return { type: "use", chosen, reason };
 }
 
@@ -102,33 +103,39 @@ function use(chosen: LocalAddress, reason: string): AddressChoice {
  * Returns the local address `source`, or a stable address on the same interface if `source` is temporary. The kernel
  * prefers a privacy address as the source, but the peers need an address that lasts.
  */
-function findStable(source: string | undefined, local: readonly LocalAddress[]): LocalAddress | undefined {
+function findStable(
+  source: string | undefined,
+  local: readonly InterfaceAddress[],
+): InterfaceAddress | undefined {
   const found = local.find(({ address }) => address === source);
   return found?.isTemporary ? findSibling(found, local) : found;
 }
 
-function findSibling(other: LocalAddress, local: readonly LocalAddress[]): LocalAddress | undefined {
+function findSibling(
+  other: InterfaceAddress,
+  local: readonly InterfaceAddress[],
+): InterfaceAddress | undefined {
   return listUsable(local).find(
     ({ address, device }) => device === other.device && isIP(address) === isIP(other.address),
   );
 }
 
-function findCommonest(sources: readonly string[]): string | undefined {
+function findMostCommon(sources: readonly string[]): string | undefined {
   const count = (source: string): number => sources.filter((each) => each === source).length;
   return sources.toSorted((a, b) => count(b) - count(a))[0];
 }
 
-function listUsable(local: readonly LocalAddress[]): readonly LocalAddress[] {
+function listUsable(local: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
   // A machine gives itself an address in 169.254.0.0/16 while it waits for DHCP.
   return rank(local.filter(({ address, isLoopback }) => !isLoopback && !address.startsWith("169.254.")));
 }
 
 /** IPv4 comes first, and temporary addresses last. */
-function rank(addresses: readonly LocalAddress[]): readonly LocalAddress[] {
-  const weigh = ({ address, isTemporary }: LocalAddress): number => isIP(address) + (isTemporary ? 1 : 0);
+function rank(addresses: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
+  const weigh = ({ address, isTemporary }: InterfaceAddress): number => isIP(address) + (isTemporary ? 1 : 0);
   return addresses.toSorted((a, b) => weigh(a) - weigh(b));
 }
 
-function formatAddresses(addresses: readonly LocalAddress[]): string {
+function formatAddresses(addresses: readonly InterfaceAddress[]): string {
   return addresses.map(({ address, device }) => `${address} (${device})`).join(", ") || "only loopback";
 }

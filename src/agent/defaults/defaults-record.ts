@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { agentFolder } from "../member/agent-folder.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
 
 const DEFAULTS_RECORD = v.object({
   name: v.string(),
@@ -37,5 +37,5 @@ export async function writeDefaultsRecord(dataDir: string, record: DefaultsRecor
 }
 
 function getRecordPath(dataDir: string): string {
-  return join(agentFolder(dataDir), "defaults.json");
+  return join(getAgentFolder(dataDir), "defaults.json");
 }

@@ -1,14 +1,14 @@
 /** Collects the facts for the choice of an address, and waits while the network is coming up. */
 import { EnvironmentError, formatProblem } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
-import { clockUntil } from "../support/clock-until.ts";
-import { waitLog } from "../support/wait-log.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { createAbortableClock } from "../support/abortable-clock.ts";
+import { createWaitLog } from "../support/wait-log.ts";
 import { type AddressChoice, type AddressFacts, chooseAddress } from "./choose-address.ts";
 import { findDefaultSource, findSourceAddress, findUnlisted, listLocalAddresses } from "./local-network.ts";
 
 /** After this time, a machine chooses among the addresses that it has. It only keeps waiting if it has none at all. */
-const PATIENCE_MS = 30_000;
+const NETWORK_WAIT_MS = 30_000;
 const POLL_MS = 1000;
 /** Routes are looked up for at most this many peers. */
 const PEERS_MAX = 16;
@@ -30,9 +30,9 @@ export async function findAddress(
   query: AddressQuery,
   { logger, signal, isDry }: StartContext,
 ): Promise<Extract<AddressChoice, { type: "use" }>> {
-  const clock = clockUntil(signal);
-  const logWait = waitLog(logger, clock.now, "waiting to choose this machine's address");
-  const deadline = clock.now() + PATIENCE_MS;
+  const clock = createAbortableClock(signal);
+  const logWait = createWaitLog(logger, clock.now, "waiting to choose this machine's address");
+  const deadline = clock.now() + NETWORK_WAIT_MS;
   for (;;) {
     const choice = chooseAddress(await collectFacts(query, !isDry && clock.now() < deadline));
     if (choice.type === "use") return choice;
@@ -63,7 +63,7 @@ async function collectFacts(
  * Returns the source address of the route to each peer, or undefined if there are peers but no route to any of them.
  */
 async function findSources(peerUrls: readonly string[]): Promise<readonly string[] | undefined> {
-  const hosts = peerUrls.flatMap((url) => dialTarget(url)?.host || []).slice(0, PEERS_MAX);
+  const hosts = peerUrls.flatMap((url) => parseDialTarget(url)?.host || []).slice(0, PEERS_MAX);
   const sources = await Promise.all(hosts.map(findSourceAddress));
   const found = sources.filter((source) => source !== undefined);
   return hosts.length > 0 && found.length === 0 ? undefined : found;

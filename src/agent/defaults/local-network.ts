@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { isIP, SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
-import type { LocalAddress } from "./choose-address.ts";
+import type { InterfaceAddress } from "./choose-address.ts";
 
 /** These are reserved for documentation (RFC 5737, RFC 9637), so only a default route leads to them. */
 const FAR_AWAY = { ipv4: "203.0.113.254", ipv6: "3fff:fff::1" };
@@ -17,7 +17,7 @@ const IFA_F = { temporary: 0x01, deprecated: 0x20, tentative: 0x40 };
  * Lists this machine's addresses, except link-local IPv6 addresses, which need a zone, and addresses that cannot be
  * bound yet.
  */
-export function listLocalAddresses(): readonly LocalAddress[] {
+export function listLocalAddresses(): readonly InterfaceAddress[] {
   const allFlags = readIpv6Flags();
   return Object.entries(readInterfaces()).flatMap(([device, addresses = []]) =>
     addresses.flatMap(({ address, scopeid }) => {
@@ -30,7 +30,7 @@ export function listLocalAddresses(): readonly LocalAddress[] {
 }
 
 /** Finds an address that works although no running interface lists it, such as 127.0.0.2 on Linux. */
-export async function findUnlisted(address: string): Promise<LocalAddress | undefined> {
+export async function findUnlisted(address: string): Promise<InterfaceAddress | undefined> {
   if (isIP(address) === 0 || address.includes("%")) return undefined;
   const source = await findSourceAddress(address);
   const isLoopback = address.startsWith("127.") && source !== undefined;

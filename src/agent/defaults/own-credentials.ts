@@ -2,11 +2,11 @@
 import type { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
-import { isExpected } from "#lib/errors.ts";
-import { certificatesIn, isSignedBy, type KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { isExpectedError } from "#lib/errors.ts";
+import { isSignedBy, type KeyPairFiles, parsePemCertificates } from "#wire/pki/key-pair.ts";
 import { readCertificateFile } from "#wire/pki/reloading.ts";
 import type { MemberSettings } from "../member/agent-settings.ts";
-import type { Credentials } from "../member/cluster-access.ts";
+import type { MemberCredentials } from "../member/cluster-access.ts";
 import type { JoinCommand } from "../member/read-join-command.ts";
 
 /** RFC 5280 §4.2.1.12. */
@@ -27,7 +27,10 @@ export function withOwnCredentials(command: JoinCommand): JoinCommand {
  * Finds the CA file that verifies the member's server certificate. etcd's trusted CAs are meant for its callers, so
  * they only qualify if they have also issued that certificate, which may instead come from a CA that the system trusts.
  */
-function findTrust({ clientTls, peerTls }: MemberSettings, { user }: Credentials): Partial<Credentials> {
+function findTrust(
+  { clientTls, peerTls }: MemberSettings,
+  { user }: MemberCredentials,
+): Partial<MemberCredentials> {
   // Automatic certificates cannot be verified. Skip the verification, unless a password would be sent: that is the
   // operator's decision.
   if (clientTls.certFile === "")
@@ -42,7 +45,7 @@ function findTrust({ clientTls, peerTls }: MemberSettings, { user }: Credentials
  * Finds a key pair that the member accepts from a client. The server certificate is often not valid for client
  * authentication, but the peer certificate has to be.
  */
-function findIdentity({ clientTls, peerTls }: MemberSettings): Partial<Credentials> {
+function findIdentity({ clientTls, peerTls }: MemberSettings): Partial<MemberCredentials> {
   const found = [clientTls, peerTls]
     .flatMap(listKeyPairs)
     .find(({ certFile }) => isIssuedBy(certFile, clientTls.trustedCaFile) && isForClients(certFile));
@@ -65,10 +68,10 @@ function isForClients(certFile: string): boolean {
 
 function readChain(file: string): readonly X509Certificate[] {
   try {
-    return file === "" ? [] : certificatesIn(file, readCertificateFile(file));
+    return file === "" ? [] : parsePemCertificates(file, readCertificateFile(file));
   } catch (error) {
     // Ignore an unusable file, because the member will report it when it starts.
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return [];
   }
 }

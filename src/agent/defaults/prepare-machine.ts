@@ -7,19 +7,19 @@ import type { SignedToken } from "#client/signed/signed-token.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { agentFolder } from "../member/agent-folder.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
 import { describeData } from "../member/data/read-data.ts";
 import type { JoinCommand } from "../member/read-join-command.ts";
 import { findTokenKey } from "../token/open-token.ts";
 import { applyDefaults } from "./apply-defaults.ts";
-import { askService } from "./ask-service.ts";
 import { CertificateKeeper } from "./certificate-keeper.ts";
 import { findGivenHost, listPeerUrls, wantsDefaults } from "./default-settings.ts";
 import { DryRunFiles } from "./dry-run-files.ts";
 import { findAddress, type StartContext } from "./find-address.ts";
 import { withOwnCredentials } from "./own-credentials.ts";
-import { type Past, readPast } from "./read-past.ts";
+import { type PreviousRun, readPreviousRun } from "./read-previous-run.ts";
+import { tryQueryService } from "./try-query-service.ts";
 
 export interface PreparedMachine {
   readonly command: JoinCommand;
@@ -40,31 +40,31 @@ export async function prepareMachine(given: JoinCommand, context: StartContext):
   const { etcd, settings } = given;
   if (!wantsDefaults(etcd)) return keepSettings(given, "etcd's settings have their own peer URLs");
   const { dataDir } = settings.member;
-  const past = readPast(settings.member);
-  if (past.isPlain && listPeerUrls(etcd).length === 0) {
+  const previousRun = readPreviousRun(settings.member);
+  if (previousRun.isPlain && listPeerUrls(etcd).length === 0) {
     const reason = `the member in ${dataDir} has run without TLS so far`;
     context.logger.warn("keeping etcd's own defaults, which are unencrypted", { reason });
     return keepSettings(given, reason);
   }
-  const { chosen, reason } = await locate(given, past, context);
+  const { chosen, reason } = await locate(given, previousRun, context);
   const { address, device } = chosen;
-  const name = etcd.readSetting("name") || past.name || hostname();
+  const name = etcd.readSetting("name") || previousRun.name || hostname();
   const key = findTokenKey(settings.token);
-  warnOfMistakes(given, past, key, context.logger);
+  warnOfMistakes(given, previousRun, key, context.logger);
 
-  const folder = join(agentFolder(dataDir), "tls");
+  const folder = join(getAgentFolder(dataDir), "tls");
   // With a damaged join URL, a dry run uses the last start's files, as the start would.
   const temporary = context.isDry && key !== undefined ? new DryRunFiles(key, context.signal) : undefined;
   const command = withOwnCredentials(
     applyDefaults(given, { name, address, tlsFolder: temporary?.folder ?? folder }),
   );
-  const record = { token: "", domains: {}, ...past.record, name, address, device };
+  const record = { token: "", domains: {}, ...previousRun.record, name, address, device };
   return {
     command,
     chosen: { name, address: `${address}, because ${reason}`, ...describeSettings(command, folder) },
     async issue() {
       if (context.isDry) await temporary?.write(command.settings.member);
-      else await new CertificateKeeper(command.settings, folder, record, context).start(past.hasData);
+      else await new CertificateKeeper(command.settings, folder, record, context).start(previousRun.hasData);
     },
   };
 }
@@ -79,15 +79,17 @@ function keepSettings(command: JoinCommand, reason: string): PreparedMachine {
 
 async function locate(
   { etcd, settings, address: wanted }: JoinCommand,
-  past: Past,
+  previousRun: PreviousRun,
   context: StartContext,
 ): ReturnType<typeof findAddress> {
   const address = findGivenHost(etcd);
   if (wanted === "" && address !== undefined)
     return { type: "use", chosen: { address, device: "" }, reason: "it is in the peer URL" };
   const readPeerUrls = async (): Promise<readonly string[] | undefined> =>
-    past.hasData ? listStoredPeers(settings) : askService(settings.token, context.signal, readReportedPeers);
-  return findAddress({ wanted, last: past.address, readPeerUrls }, context);
+    previousRun.hasData
+      ? listStoredPeers(settings)
+      : tryQueryService(settings.token, context.signal, readReportedPeers);
+  return findAddress({ wanted, last: previousRun.address, readPeerUrls }, context);
 }
 
 function listStoredPeers({ member }: AgentSettings): readonly string[] {
@@ -110,16 +112,21 @@ async function readReportedPeers(token: SignedToken): Promise<readonly string[]>
  * Warns if the secret has changed, or if there is data under another name. Either mistake would otherwise only show as
  * a member that never manages to join.
  */
-function warnOfMistakes({ etcd }: JoinCommand, past: Past, key: TokenKey | undefined, logger: Logger): void {
-  const lastToken = past.hasData ? past.record?.token : undefined;
+function warnOfMistakes(
+  { etcd }: JoinCommand,
+  previousRun: PreviousRun,
+  key: TokenKey | undefined,
+  logger: Logger,
+): void {
+  const lastToken = previousRun.hasData ? previousRun.record?.token : undefined;
   // A machine that had two secrets may go back to the previous one.
-  const lastTokens = [lastToken, ...Object.keys(past.record?.domains ?? {})];
+  const lastTokens = [lastToken, ...Object.keys(previousRun.record?.domains ?? {})];
   if (key !== undefined && lastToken !== undefined && !key.matchesAny(lastTokens))
     logger.warn(
       "this member last ran with another secret, so the members that still use that secret will reject it; " +
         "check the join URL, or put the old one in QUORATE_PREVIOUS_JOIN_URL if you are replacing the secret",
     );
-  const others = past.hasData || etcd.readSetting("data-dir") !== "" ? [] : globSync("*.etcd/member");
+  const others = previousRun.hasData || etcd.readSetting("data-dir") !== "" ? [] : globSync("*.etcd/member");
   if (others.length > 0)
     logger.warn(
       "starting without data, although there is data under another name; to use it, set --data-dir",

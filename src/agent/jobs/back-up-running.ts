@@ -1,22 +1,22 @@
 /** The job that takes a running member's snapshot and stores it. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fileChunks } from "#lib/files/file-chunks.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
 import type { BackupInfo } from "../backup/backup-info.ts";
 import { explainSnapshotError } from "../backup/explain-snapshot-error.ts";
-import { openStore, type StoreAccess } from "../backup/open-store.ts";
-import { readHead } from "../backup/read-head.ts";
+import { type BackupStoreAccess, openStore } from "../backup/open-store.ts";
+import { readClusterHead } from "../backup/read-cluster-head.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
 import { saveSnapshot } from "../member/data/save-snapshot.ts";
 import type { DatabaseScan } from "../member/data/scan-database.ts";
-import { ownConnector } from "../member/own-connector.ts";
+import { createOwnConnector } from "../member/own-connector.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
-import { closing } from "../support/closing.ts";
+import { withConnection } from "../support/with-connection.ts";
 
-export interface RunningBackupInput extends StoreAccess {
+export interface RunningBackupInput extends BackupStoreAccess {
   readonly settings: AgentSettings;
   readonly identity: MemberIdentity;
   /**
@@ -42,7 +42,7 @@ export async function backUpRunning(input: RunningBackupInput): Promise<ListedBa
   const revision = Math.max(info.revision, snapshot.revision);
   const lastEntry = { term: info.lastEntry.term, index: snapshot.index };
   const store = await openStore(input);
-  return store.add({ ...info, revision, lastEntry }, fileChunks(file));
+  return store.add({ ...info, revision, lastEntry }, readFileChunks(file));
 }
 
 async function takeSnapshot(input: RunningBackupInput, file: string): Promise<DatabaseScan> {
@@ -50,15 +50,15 @@ async function takeSnapshot(input: RunningBackupInput, file: string): Promise<Da
   makeDirectory(workFolder);
   const sharesDisk = existsSync(location) && statSync(location).dev === statSync(workFolder).dev;
   const member = await connectToAnyUrl(input);
-  return closing(member, NEVER, async () => {
+  return withConnection(member, NEVER, async () => {
     // A stream does not log in by itself, so make an ordinary call first.
-    await readHead(member);
+    await readClusterHead(member);
     return saveSnapshot(member, file, sharesDisk ? 2 : 1, NEVER);
   });
 }
 
 async function connectToAnyUrl({ settings, identity }: RunningBackupInput): Promise<MemberConnection> {
-  const connect = ownConnector(settings, identity, NEVER);
+  const connect = createOwnConnector(settings, identity, NEVER);
   for (let left = settings.member.advertiseClientUrls.length; ; left -= 1) {
     try {
       return await connect();

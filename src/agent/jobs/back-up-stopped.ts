@@ -1,14 +1,14 @@
 /** The job that backs up a stopped member before a restore, with every entry of its log. */
 import { createHash } from "node:crypto";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
-import { fileChunks } from "#lib/files/file-chunks.ts";
+import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import { type BackupStoreAccess, openStore } from "../backup/open-store.ts";
 import type { DataLocation } from "../member/data/data-location.ts";
 import { replayLog } from "../member/data/replay-log.ts";
 
-export interface StoppedBackupInput extends StoreAccess {
+export interface StoppedBackupInput extends BackupStoreAccess {
   readonly data: DataLocation;
   readonly workFolder: string;
   /** The generation of the data's own cluster, so that every backup of the restored cluster counts as newer. */
@@ -25,7 +25,7 @@ export async function backUpStopped(input: StoppedBackupInput): Promise<string> 
   const { data, workFolder, generation, revision } = input;
   const store = await openStore(input);
   return replayLog(data, workFolder, (path, lastEntry) => {
-    const clusterId = formatId(readMetadata(dataPaths(data).wal).clusterId);
+    const clusterId = formatId(readMetadata(getDataPaths(data).wal).clusterId);
     const info = { time: Date.now(), clusterId, generation, revision, lastEntry };
     return store.save(info, readAsSnapshot(path), "all");
   });
@@ -34,7 +34,7 @@ export async function backUpStopped(input: StoppedBackupInput): Promise<string> 
 /** A snapshot is the database, followed by its SHA-256. */
 async function* readAsSnapshot(path: string): AsyncGenerator<Uint8Array> {
   const hash = createHash("sha256");
-  for await (const chunk of fileChunks(path)) {
+  for await (const chunk of readFileChunks(path)) {
     hash.update(chunk);
     yield chunk;
   }

@@ -1,7 +1,7 @@
 /** The messages between an agent and a job's child process. */
 import { inspect } from "node:util";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { EnvironmentError, isExpected, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { BackupError } from "../backup/backup-error.ts";
 
 /**
@@ -36,7 +36,7 @@ export type JobResponse = { readonly type: "done"; readonly result: unknown } | 
 export function encodeFailure(error: unknown): JobFailure {
   if (error instanceof BackupError)
     return { type: "backup", action: error.action, reason: error.reason, advice: error.advice };
-  if (isExpected(error))
+  if (isExpectedError(error))
     return {
       type: error instanceof RefusedError ? "rejected" : "failed",
       code: error.code,

@@ -2,7 +2,7 @@
 import { flushCompileCache } from "node:module";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
-import { explainDiskError } from "../member/data/on-disk.ts";
+import { explainDiskError } from "../member/data/disk-errors.ts";
 import {
   encodeFailure,
   JOB_PROTOCOL,

@@ -9,15 +9,15 @@ import { deriveBackupKeys } from "../backup/backup-format.ts";
 import type { BackupInfo } from "../backup/backup-info.ts";
 import type { BackupPort, BackupTurn } from "../backup/backup-schedule.ts";
 import { explainSnapshotError } from "../backup/explain-snapshot-error.ts";
-import type { StoreAccess } from "../backup/open-store.ts";
-import { readHead } from "../backup/read-head.ts";
+import type { BackupStoreAccess } from "../backup/open-store.ts";
+import { readClusterHead } from "../backup/read-cluster-head.ts";
 import { takeTurn } from "../backup/take-turn.ts";
-import { agentFolder } from "../member/agent-folder.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { ownConnector } from "../member/own-connector.ts";
+import { createOwnConnector } from "../member/own-connector.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { closing } from "../support/closing.ts";
+import { withConnection } from "../support/with-connection.ts";
 import { readTokenKey } from "../token/open-token.ts";
 import { runBackupJob } from "./run-backup-job.ts";
 import { runJob } from "./run-job.ts";
@@ -60,8 +60,8 @@ class MemberBackups implements BackupPort {
     this.#context = context;
     this.#identity = identity;
     this.#signal = signal;
-    this.#connect = ownConnector(settings, identity, signal);
-    this.#workFolder = join(agentFolder(settings.member.dataDir), "backup");
+    this.#connect = createOwnConnector(settings, identity, signal);
+    this.#workFolder = join(getAgentFolder(settings.member.dataDir), "backup");
   }
 
   async list(): Promise<readonly ListedBackup[]> {
@@ -84,7 +84,7 @@ class MemberBackups implements BackupPort {
           "this member has no report in which the token follows its cluster",
         );
       const member = await this.#connect();
-      return await closing(member, this.#signal, async () => {
+      return await withConnection(member, this.#signal, async () => {
         const release = await takeTurn(member, this.#identity.clusterId);
         if (release === undefined && !isLate) return undefined;
         // The member that had the turn before may have added a backup.
@@ -117,7 +117,7 @@ class MemberBackups implements BackupPort {
   }
 
   async #readPosition(member: MemberConnection, generation: number): ReturnType<BackupTurn["position"]> {
-    const { revision, term } = await readHead(member);
+    const { revision, term } = await readClusterHead(member);
     return {
       clusterId: formatId(this.#identity.clusterId),
       generation,
@@ -157,7 +157,7 @@ class MemberBackups implements BackupPort {
    * Returns the location and the keys. It reads the secret each time, because a wrong secret may be corrected while the
    * member runs.
    */
-  #readAccess(): StoreAccess {
+  #readAccess(): BackupStoreAccess {
     const { backup, token } = this.#settings;
     // The previous secret's backups do not count, so a new secret gets its first backup at once.
     return { location: backup.to, keys: { ...deriveBackupKeys(readTokenKey(token)), previous: undefined } };
@@ -167,12 +167,12 @@ class MemberBackups implements BackupPort {
 /** Converts a failure to the errors of BackupPort. */
 function explain(cause: unknown): unknown {
   if (hasCode(cause, "backup_failed") || hasCode(cause, "other_cluster")) return cause;
-  const mayPass =
+  const isTemporary =
     hasCode(cause, "cluster_unavailable") ||
     hasCode(cause, "learner_not_ready") ||
     (cause instanceof EtcdError && cause.outcome !== "rejected" && !cause.is("corrupt"));
   const error = explainSnapshotError(cause);
-  return mayPass
+  return isTemporary
     ? new EnvironmentError("cluster_unavailable", error.problem, { advice: error.advice, cause })
     : error;
 }

@@ -11,9 +11,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { nonceMark } from "#etcd/data-dir/registration-mark.ts";
+import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
@@ -21,12 +21,12 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { BackupError } from "../backup/backup-error.ts";
 import { deriveBackupKeys } from "../backup/backup-format.ts";
-import type { StoreAccess } from "../backup/open-store.ts";
-import { agentFolder } from "../member/agent-folder.ts";
+import type { BackupStoreAccess } from "../backup/open-store.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
 import { type DataLocation, listAside, locateAside, locateStaged } from "../member/data/data-location.ts";
+import { withDiskErrors } from "../member/data/disk-errors.ts";
 import { installStaged } from "../member/data/install-staged.ts";
 import { clearData } from "../member/data/move-data-aside.ts";
-import { onDisk } from "../member/data/on-disk.ts";
 import { readData, readIdentity } from "../member/data/read-data.ts";
 import { statData } from "../member/data/stat-data.ts";
 import type { BuildOptions, Disk } from "../ports/disk.ts";
@@ -79,7 +79,7 @@ export class MachineDisk implements Disk {
     this.#options = options;
     this.#own = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
     this.#staged = locateStaged(this.#own);
-    this.#workFolder = join(agentFolder(dataDir), "work");
+    this.#workFolder = join(getAgentFolder(dataDir), "work");
     this.#fetched = join(this.#workFolder, "backup.db");
     this.mark = openMark(options);
   }
@@ -92,11 +92,11 @@ export class MachineDisk implements Disk {
     writeStateFile(this.#own.dataDir, state);
   }
 
-  freeBytes(): number {
+  getFreeBytes(): number {
     return measureFreeBytes(this.#own.dataDir);
   }
 
-  freeWalBytes(): number | undefined {
+  getFreeWalBytes(): number | undefined {
     // The new log is staged beside the old one, in a folder that a new machine has yet to create.
     let folder = dirname(resolve(this.#staged.walDir));
     while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
@@ -141,9 +141,9 @@ export class MachineDisk implements Disk {
 
   prepareToJoin(): void {
     const { dataDir } = this.#own;
-    const { member, wal } = dataPaths(this.#own);
-    const probe = join(agentFolder(dataDir), "probe");
-    onDisk("write to the data directory", () => {
+    const { member, wal } = getDataPaths(this.#own);
+    const probe = join(getAgentFolder(dataDir), "probe");
+    withDiskErrors("write to the data directory", () => {
       makeDirectory(dirname(probe));
       writeFileSync(probe, "probe");
       rmSync(probe);
@@ -151,11 +151,11 @@ export class MachineDisk implements Disk {
       for (const folder of [dataDir, member, dirname(wal)])
         if (existsSync(folder)) accessSync(folder, constants.W_OK);
     });
-    forgetProxy(dataDir);
+    removeProxyFolder(dataDir);
   }
 
   moveAside(reason: string): void {
-    onDisk("move the member's data aside", () => clearData(this.#own, reason, this.#options.logger));
+    withDiskErrors("move the member's data aside", () => clearData(this.#own, reason, this.#options.logger));
   }
 
   async listBackups(
@@ -213,7 +213,7 @@ export class MachineDisk implements Disk {
   }
 
   install(): void {
-    onDisk("install the new cluster's data", () => installStaged(this.#own, this.#options.logger));
+    withDiskErrors("install the new cluster's data", () => installStaged(this.#own, this.#options.logger));
     this.discard();
   }
 
@@ -235,7 +235,7 @@ export class MachineDisk implements Disk {
   }
 
   #listAside(): string[] {
-    return onDisk("list the data directory", () => listAside(this.#own));
+    return withDiskErrors("list the data directory", () => listAside(this.#own));
   }
 
   #locate(folder: string | undefined): DataLocation {
@@ -246,7 +246,7 @@ export class MachineDisk implements Disk {
     });
   }
 
-  #readAccess(origin: BackupOrigin | undefined): StoreAccess {
+  #readAccess(origin: BackupOrigin | undefined): BackupStoreAccess {
     const { backupTo, openKey } = this.#options;
     const location = origin?.location ?? backupTo;
     if (location === "")
@@ -259,12 +259,12 @@ export class MachineDisk implements Disk {
   /** Creates the work folder, and removes the `outputs` that an earlier attempt may have left. */
   #prepareWork(...outputs: string[]): void {
     removeAll(outputs);
-    onDisk("create a folder for the recovery", () => makeDirectory(this.#workFolder));
+    withDiskErrors("create a folder for the recovery", () => makeDirectory(this.#workFolder));
   }
 
   #warnOfQuota(): void {
     const { quotaBytes = Number.POSITIVE_INFINITY, logger } = this.#options;
-    const path = join(dataPaths(this.#staged).snapshots, "db");
+    const path = join(getDataPaths(this.#staged).snapshots, "db");
     const size = measureFile(path);
     if (size < quotaBytes) return;
     logger.warn(
@@ -279,8 +279,8 @@ export class MachineDisk implements Disk {
 
 /** The mark is in the member's folder, so that it disappears with the data. */
 function openMark(options: MachineDiskOptions): Disk["mark"] {
-  const { member } = dataPaths(options);
-  const mark = nonceMark(member, options.token);
+  const { member } = getDataPaths(options);
+  const mark = openNonceMark(member, options.token);
   const remove = (): void => {
     if (!existsSync(member)) return;
     mark.remove();
@@ -288,7 +288,7 @@ function openMark(options: MachineDiskOptions): Disk["mark"] {
     // Even an empty folder would keep etcd and the node from starting as a proxy.
     if (readdirSync(member).length === 0) rmdirSync(member);
   };
-  return { ...mark, remove: () => onDisk("remove the registration mark", remove) };
+  return { ...mark, remove: () => withDiskErrors("remove the registration mark", remove) };
 }
 
 function measureFreeBytes(folder: string): number {
@@ -301,7 +301,7 @@ function measureFreeBytes(folder: string): number {
 }
 
 function measureFile(path: string): number {
-  return onDisk("read the files of a recovery", () => statSync(path).size);
+  return withDiskErrors("read the files of a recovery", () => statSync(path).size);
 }
 
 function estimateMemoryMib(storedBytes: number): number {
@@ -310,5 +310,5 @@ function estimateMemoryMib(storedBytes: number): number {
 
 function removeAll(paths: readonly string[]): void {
   for (const path of paths)
-    onDisk("remove the files of a recovery", () => rmSync(path, { recursive: true, force: true }));
+    withDiskErrors("remove the files of a recovery", () => rmSync(path, { recursive: true, force: true }));
 }

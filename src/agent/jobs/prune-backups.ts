@@ -1,9 +1,9 @@
 /** The job that removes a cluster's expired backups. */
 import type { Retention } from "#lib/flags/retention-flag.ts";
-import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import { type BackupStoreAccess, openStore } from "../backup/open-store.ts";
 import type { RetentionFacts } from "../backup/select-expired.ts";
 
-export interface PruneInput extends StoreAccess {
+export interface PruneInput extends BackupStoreAccess {
   /** The name of the backup that this member has just taken. */
   readonly saved: string;
   readonly keep: Retention;

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { selectRelevant } from "../backup/backup-schedule.ts";
-import { openStore, type StoreAccess } from "../backup/open-store.ts";
+import { type BackupStoreAccess, openStore } from "../backup/open-store.ts";
 import { checkSnapshot } from "../member/data/scan-database.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 
@@ -12,7 +12,7 @@ import type { ListedBackup } from "../rules/machine-status.ts";
  * @throws BackupError
  */
 export async function listBackups(
-  input: StoreAccess & { readonly limit: number; readonly clusterId?: string },
+  input: BackupStoreAccess & { readonly limit: number; readonly clusterId?: string },
 ): Promise<ListedBackup[]> {
   const { limit, clusterId } = input;
   const store = await openStore(input);
@@ -22,7 +22,7 @@ export async function listBackups(
 
 /** Downloads a backup to `file`, and reads all its keys. @throws BackupError; RefusedError backup_damaged, backup_missing */
 export async function fetchBackup(
-  input: StoreAccess & { readonly name: string; readonly file: string },
+  input: BackupStoreAccess & { readonly name: string; readonly file: string },
 ): Promise<void> {
   const { name, file } = input;
   const store = await openStore(input);

@@ -3,7 +3,7 @@
  */
 import { hasCode, toProblem } from "#lib/errors.ts";
 import { BackupError } from "../backup/backup-error.ts";
-import { closing } from "../support/closing.ts";
+import { withConnection } from "../support/with-connection.ts";
 
 const ADVICE = "check that the location works, and that this machine can reach it";
 
@@ -27,7 +27,7 @@ export async function runBackupJob<T>(
   const reason = `${location}: it takes more than ${timeoutMs / 1000} s`;
   const timer = setTimeout(() => job.abort(new BackupError(action, reason, { advice: ADVICE })), timeoutMs);
   try {
-    return await closing({ close: () => job.abort(signal.reason) }, signal, () => run(job.signal));
+    return await withConnection({ close: () => job.abort(signal.reason) }, signal, () => run(job.signal));
   } catch (cause) {
     if (!hasCode(cause, "job_failed")) throw cause;
     const { problem, advice = ADVICE } = toProblem(cause);

@@ -1,8 +1,8 @@
 /** Runs heavy or untrusted work in a child process, so that it can neither block the agent nor take it down. */
 import { type ChildProcess, fork } from "node:child_process";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { isUpgraded, locateSibling, withCompileCache } from "#lib/start-thread.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import {
   decodeFailure,
   JOB_PROTOCOL,
@@ -54,7 +54,7 @@ export async function runJob<Name extends keyof Jobs>(
 
   signal.throwIfAborted();
   if (response === undefined)
-    throw processError(name, `ended with ${ending}${output && `: ${printable(output.trim())}`}`);
+    throw createProcessError(name, `ended with ${ending}${output && `: ${toPrintable(output.trim())}`}`);
   if (response.type !== "done") throw decodeFailure(response);
   return response.result as Awaited<ReturnType<Jobs[Name]>>;
 }
@@ -69,11 +69,11 @@ function startProcess(name: string, memoryMib: number): ChildProcess {
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
   } catch (error) {
-    throw processError(name, `cannot start: ${messageOf(error)}`);
+    throw createProcessError(name, `cannot start: ${getErrorMessage(error)}`);
   }
 }
 
-function processError(name: string, what: string): EnvironmentError {
+function createProcessError(name: string, what: string): EnvironmentError {
   const advice = isUpgraded() ? RESTART_ADVICE : undefined;
   return new EnvironmentError("job_failed", `the agent's process for ${name} ${what}`, { advice });
 }

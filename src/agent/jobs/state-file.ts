@@ -7,9 +7,9 @@ import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { AGENT_STATE } from "../api/schemas.ts";
-import { agentFolder } from "../member/agent-folder.ts";
+import { getAgentFolder } from "../member/agent-folder.ts";
+import { withDiskErrors } from "../member/data/disk-errors.ts";
 import { moveDurably } from "../member/data/move-data-aside.ts";
-import { onDisk } from "../member/data/on-disk.ts";
 import { type AgentState, EMPTY_STATE } from "../rules/agent-state.ts";
 
 const FILE = "state.json";
@@ -20,8 +20,8 @@ const FILE = "state.json";
  * @throws EnvironmentError data_dir
  */
 export function readStateFile(dataDir: string): AgentState {
-  const path = join(agentFolder(dataDir), FILE);
-  return onDisk("read the agent's state", () => {
+  const path = join(getAgentFolder(dataDir), FILE);
+  return withDiskErrors("read the agent's state", () => {
     if (statSync(path, { throwIfNoEntry: false }) === undefined) return EMPTY_STATE;
     const parsed = v.safeParse(AGENT_STATE, parseJsonObject(readFileSync(path, "utf8")));
     if (parsed.success) return parsed.output;
@@ -37,9 +37,9 @@ export function readStateFile(dataDir: string): AgentState {
 
 /** Writes the state durably and atomically. @throws EnvironmentError data_dir */
 export function writeStateFile(dataDir: string, state: AgentState): void {
-  const folder = agentFolder(dataDir);
+  const folder = getAgentFolder(dataDir);
   const temporary = join(folder, `${FILE}.tmp`);
-  onDisk("store the agent's state", () => {
+  withDiskErrors("store the agent's state", () => {
     makeDirectory(folder);
     // The folder itself may be new.
     syncPath(dataDir);

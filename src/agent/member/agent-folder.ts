@@ -2,6 +2,6 @@
 import { resolve } from "node:path";
 
 /** Returns the absolute path. Create the folder with `makeDirectory`, which gives it mode 0700. */
-export function agentFolder(dataDir: string): string {
+export function getAgentFolder(dataDir: string): string {
   return resolve(dataDir, "agent");
 }

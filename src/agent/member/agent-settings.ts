@@ -2,19 +2,19 @@
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { JoinPolicy } from "../ports/machine.ts";
-import type { Credentials } from "./cluster-access.ts";
+import type { MemberCredentials } from "./cluster-access.ts";
 
 /** These settings include the secret and a password, so they must stay out of logs and command lines. */
 export interface AgentSettings {
   readonly member: MemberSettings;
   /** For the member API. */
-  readonly credentials: Credentials;
+  readonly credentials: MemberCredentials;
   readonly policy: JoinPolicy;
   readonly allowsLessProtection: boolean;
   /** Undefined if `--agent-port` was not given. */
   readonly agentPort: number | undefined;
   readonly backup: BackupSettings;
-  readonly token: TokenSettings;
+  readonly token: AgentTokenSettings;
   /** Each process has to apply these with `useNameServers`. */
   readonly nameServers: NodeConfig["nameServers"];
 }
@@ -53,7 +53,7 @@ export interface BackupSettings {
   readonly keep: Retention;
 }
 
-export interface TokenSettings {
+export interface AgentTokenSettings {
   /** Not validated yet. Undefined if the join URL is in `secretFile`. */
   readonly joinUrl: string | undefined;
   /** Not validated yet. Set while the secret is being replaced. */

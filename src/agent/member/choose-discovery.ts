@@ -14,7 +14,7 @@ export interface DiscoverySources {
   readonly isEtcdExplicit: boolean;
 }
 
-export interface Discovery {
+export interface DiscoveryChoice {
   /**
    * The URL, not validated yet, and secret if it is a join URL. Undefined if it is in `--secret-file`, and empty if
    * there is none.
@@ -34,7 +34,7 @@ export function chooseDiscovery({
   variable,
   etcd,
   isEtcdExplicit,
-}: DiscoverySources): Discovery {
+}: DiscoverySources): DiscoveryChoice {
   if (flag !== "") return { source: "flag", text: flag, hasJoinUrl: isSigned(flag) };
   if (secretFile !== "") return { source: "file", text: undefined, hasJoinUrl: true };
   // etcd's explicit discovery wins over the variable, which the shell may have exported for another cluster.

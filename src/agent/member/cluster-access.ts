@@ -25,7 +25,7 @@ function etcdctl<T>(flag: Flag<T>): Flag<T> {
   return { ...flag, variablePrefix: "ETCDCTL_" };
 }
 
-export type Credentials = FlagValues<typeof ACCESS_FLAGS>;
+export type MemberCredentials = FlagValues<typeof ACCESS_FLAGS>;
 
 export interface ClusterAccess extends ConnectionOptions {
   readonly tls: ClientTls;
@@ -40,16 +40,16 @@ export interface ClusterAccess extends ConnectionOptions {
 export type OperatorAccess = Pick<ClusterAccess, "user" | "tls" | "allowsClient">;
 
 /** Reads the `ETCDCTL_` variables. @throws UsageError */
-export function credentialsIn(environment: Environment): Credentials {
+export function readEtcdctlCredentials(environment: Environment): MemberCredentials {
   return parseFlags({ ACCESS_FLAGS }, [], environment).values;
 }
 
 /** Opens the TLS files and parses the user. @throws UsageError, or EnvironmentError for an unusable file. */
-export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "user" | "tls"> {
+export function openClientAccess(credentials: MemberCredentials): Pick<ClusterAccess, "user" | "tls"> {
   const { cacert, cert, key, insecureSkipTlsVerify } = credentials;
   if ((cert === "") !== (key === "")) throw new UsageError("--cert and --key must be set together");
   const files = { caFile: cacert, certFile: cert, keyFile: key };
-  return { user: userOf(credentials), tls: openTlsFiles(files, insecureSkipTlsVerify) };
+  return { user: parseUser(credentials), tls: openTlsFiles(files, insecureSkipTlsVerify) };
 }
 
 /**
@@ -58,9 +58,9 @@ export function clientAccess(credentials: Credentials): Pick<ClusterAccess, "use
  * @param verifiesPeers Whether the client URLs come from members that a peer CA has verified.
  * @throws the errors of `openClientAccess`.
  */
-export function operatorAccess(credentials: Credentials, verifiesPeers = false): OperatorAccess {
+export function openOperatorAccess(credentials: MemberCredentials, verifiesPeers = false): OperatorAccess {
   const { cacert, insecureSkipTlsVerify, insecureTransport } = credentials;
-  const { user, tls } = clientAccess(credentials);
+  const { user, tls } = openClientAccess(credentials);
   const verifiesClients = cacert !== "" && !insecureSkipTlsVerify;
   const needsClientTls = user !== undefined && !verifiesPeers && !insecureTransport;
   if (needsClientTls && !verifiesClients) {
@@ -79,16 +79,16 @@ export function operatorAccess(credentials: Credentials, verifiesPeers = false):
  * Opens a member's access to the client URLs and the peer URLs of its cluster.
  * @throws the errors of `openClientAccess`.
  */
-export function clusterAccess(
+export function openClusterAccess(
   member: Pick<NodeConfig, "peerTls" | "advertisePeerUrls">,
-  credentials: Credentials,
+  credentials: MemberCredentials,
 ): ClusterAccess {
   const peer = member.peerTls;
   const hasPeerTls = member.advertisePeerUrls.every(isSecure);
   // The system's CAs do not count, because anybody can get a certificate from them.
   const verifiesPeers = hasPeerTls && peer.trustedCaFile !== "" && !isAutomatic(peer);
   return {
-    ...operatorAccess(credentials, verifiesPeers),
+    ...openOperatorAccess(credentials, verifiesPeers),
     // An HTTP proxy is meant for the discovery service or the bucket. The members reach each other directly.
     ignoresHttpProxy: true,
     peerTls: openTlsFiles(
@@ -103,7 +103,7 @@ export function clusterAccess(
   };
 }
 
-function userOf({ user, password }: Credentials): ConnectionOptions["user"] {
+function parseUser({ user, password }: MemberCredentials): ConnectionOptions["user"] {
   if (user === "") return undefined;
   if (password !== "") return { name: user, password };
   const [name = "", ...rest] = user.split(":");

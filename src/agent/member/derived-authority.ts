@@ -44,9 +44,9 @@ export class DerivedAuthority {
 
   constructor(tokenKey: TokenKey, purpose: Purpose) {
     const request = describeAuthority(tokenKey, purpose);
-    const previous = tokenKey.previous && signItself(describeAuthority(tokenKey.previous, purpose));
+    const previous = tokenKey.previous && selfSign(describeAuthority(tokenKey.previous, purpose));
     this.#purpose = purpose;
-    this.#issuer = signItself(request);
+    this.#issuer = selfSign(request);
     this.#trusted = [this.#issuer, previous].flatMap((issuer) => issuer?.certificate ?? []);
     this.#crossCertificate = previous === undefined ? "" : issueCertificate(request, FOREVER, previous);
   }
@@ -84,7 +84,7 @@ function describeAuthority(tokenKey: TokenKey, purpose: Purpose): CertificateReq
   return { commonName, hosts: [], usages: "authority", key: toPrivateKey(tokenKey.derive(purpose)) };
 }
 
-function signItself(request: CertificateRequest): Issuer {
+function selfSign(request: CertificateRequest): Issuer {
   return { key: request.key, certificate: new X509Certificate(issueCertificate(request, FOREVER, "self")) };
 }
 

@@ -12,17 +12,17 @@ import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { AGENT_VARIABLES, OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { assert } from "#lib/assert.ts";
-import { EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
-import { type FlagTable, flagsOf, isSwitch, variableName } from "#lib/flags/flags.ts";
+import { EnvironmentError, getErrorMessage, UsageError } from "#lib/errors.ts";
+import { type FlagTable, isSwitch, mergeFlagGroups, toVariableName } from "#lib/flags/flags.ts";
 import { type Environment, type GivenFlags, QUORATE_DIALECT, readCommandLine } from "#lib/flags/parse.ts";
 import { JOIN_URL_VARIABLE, SECRET_VARIABLES } from "#lib/flags/secret-flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { containsSecret } from "#wire/signed/secret-checksum.ts";
-import { chooseDiscovery, type Discovery } from "./choose-discovery.ts";
+import { chooseDiscovery, type DiscoveryChoice } from "./choose-discovery.ts";
 import { addFileSettings, type EtcdFile, getFileSetting, toSection } from "./etcd-file.ts";
 import { JOIN_FLAGS } from "./join-flags.ts";
 
-export interface Launch {
+export interface MemberLaunch {
   /** The program and its arguments. */
   readonly argv: readonly string[];
   readonly environment: Environment;
@@ -35,17 +35,17 @@ export type SuppliedSettings = Readonly<Record<string, string | boolean>>;
  * The settings that the agent reads, because they matter for joining or for a proxy. It leaves the others for etcd to
  * check, because they vary by release.
  */
-const READ =
+const AGENT_READ_SETTINGS =
   /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|quota-backend-bytes|auto-compaction-.*|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
 const DISCOVERY = /^discovery/;
 const DISCOVERY_KINDS = ["discovery", "discovery-srv", "discovery-token"];
 /**
  * Other ways to bootstrap. A join URL overrides them, because an adopted cluster may still have its original settings.
  */
-const OTHER_BEGINNINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
+const OTHER_BOOTSTRAP_SETTINGS = /^(?:initial-cluster$|discovery-(?!fallback|proxy))/;
 /** The flags of `quorate join` that may also appear among etcd's settings. */
 const AGENT_FLAGS: FlagTable = Object.fromEntries(
-  Object.entries(flagsOf(JOIN_FLAGS)).filter(
+  Object.entries(mergeFlagGroups(JOIN_FLAGS)).filter(
     ([name]) => AGENT_FLAG_NAMES.includes(name) || name === "discovery-fallback",
   ),
 );
@@ -55,7 +55,7 @@ export const WRAPPED_FLAGS: FlagTable = { ...NODE_FLAGS, ...AGENT_FLAGS };
  * A placeholder for a join URL, which etcd's parser would reject. The parser only needs to know that there is
  * discovery.
  */
-const STAND_IN_URL = "https://discovery.invalid/token";
+const PLACEHOLDER_URL = "https://discovery.invalid/token";
 /** Options that make our YAML library parse like etcd's. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
 
@@ -72,11 +72,11 @@ export class EtcdCommand {
    * is damaged or in a file.
    */
   readonly config: NodeConfig;
-  readonly discovery: Discovery;
+  readonly discovery: DiscoveryChoice;
   /** The flags of `quorate join` that are among etcd's settings. */
   readonly agentFlags: GivenFlags;
   /** All other settings, as `readNodeConfig` accepts them. `file` is the text of the configuration file. */
-  readonly memberSettings: Launch & { readonly file: string | undefined };
+  readonly memberSettings: MemberLaunch & { readonly file: string | undefined };
   readonly #arguments: readonly Argument[];
   readonly #environment: Environment;
   /** With a configuration file, etcd ignores all flags and variables. */
@@ -95,7 +95,7 @@ export class EtcdCommand {
    * @throws RefusedError
    */
   constructor(
-    { argv, environment }: Launch,
+    { argv, environment }: MemberLaunch,
     own: JoinUrlFlags,
     readFile = readConfigFile,
     supplied: SuppliedSettings = {},
@@ -107,27 +107,27 @@ export class EtcdCommand {
         advice: "run it without `quorate join`",
       });
     this.#environment = environment;
-    const path = this.#flag("config-file");
+    const path = this.#readFlag("config-file");
     const fileText = path === "" ? "" : readFile(path);
     if (path === "") this.#environment = { ...environment, ...toVariables(supplied) };
     else this.#file = addFileSettings(parseFile(path, fileText), supplied);
     this.#supplied = supplied;
     this.#rebuild = (more) => new EtcdCommand({ argv, environment }, own, () => fileText, more);
-    this.#rejectStraySecret();
+    this.#assertNoStraySecret();
     this.agentFlags = this.#readAgentFlags();
     this.discovery = this.#chooseDiscovery(own);
     const { text = "", hasJoinUrl, source } = this.discovery;
     const url = hasJoinUrl ? findPageUrl(text) : text;
-    const settings = hasJoinUrl || text !== "" ? { discovery: hasJoinUrl ? STAND_IN_URL : text } : {};
-    const ignoresBeginning = hasJoinUrl && source !== "etcd";
+    const settings = hasJoinUrl || text !== "" ? { discovery: hasJoinUrl ? PLACEHOLDER_URL : text } : {};
+    const ignoresOtherBootstrap = hasJoinUrl && source !== "etcd";
     const keeps = (name: string): boolean =>
-      !Object.hasOwn(AGENT_FLAGS, name) && !(ignoresBeginning && OTHER_BEGINNINGS.test(name));
+      !Object.hasOwn(AGENT_FLAGS, name) && !(ignoresOtherBootstrap && OTHER_BOOTSTRAP_SETTINGS.test(name));
     this.memberSettings = {
       ...withoutAgentVariables(this.#edit(keeps, settings)),
       file: this.#editFile(keeps, settings),
     };
     const reads = (name: string): boolean =>
-      keeps(name) && (READ.test(name) || Object.hasOwn(OWN_FLAGS, name));
+      keeps(name) && (AGENT_READ_SETTINGS.test(name) || Object.hasOwn(OWN_FLAGS, name));
     this.config = { ...this.#parse(reads, settings), discovery: url };
     this.#isForced = this.config.forceNewCluster && hasJoinUrl;
   }
@@ -156,7 +156,7 @@ export class EtcdCommand {
    * @param folder Receives the copy. If its disk is full, the copy goes to a temporary folder, so that the member still
    * starts.
    */
-  forRestart(folder: string): Launch {
+  toRestartLaunch(folder: string): MemberLaunch {
     const hasJoinUrl = isSigned(this.readSetting("discovery"));
     const isComplete = Object.keys(this.#supplied).length === 0;
     if (isComplete && !this.#isForced && !hasJoinUrl && this.agentFlags.size === 0)
@@ -173,7 +173,7 @@ export class EtcdCommand {
    * @param folder Receives the changed copy of a configuration file.
    * @throws EnvironmentError
    */
-  withSettings(settings: Readonly<Record<string, string>>, folder: string): Launch {
+  withSettings(settings: Readonly<Record<string, string>>, folder: string): MemberLaunch {
     const keeps = (name: string): boolean =>
       isForMember(name) && !(this.#isForced && name === "force-new-cluster");
     const file = this.#editFile(keeps, settings);
@@ -186,7 +186,7 @@ export class EtcdCommand {
     } catch (cause) {
       throw new EnvironmentError(
         "data_dir",
-        `cannot write to data directory: ${messageOf(cause)} (--data-dir)`,
+        `cannot write to data directory: ${getErrorMessage(cause)} (--data-dir)`,
         { cause },
       );
     }
@@ -212,7 +212,7 @@ export class EtcdCommand {
       settings,
     );
     const file = this.#editFile(reads, settings);
-    const flags = file === undefined ? argv : ["--config-file", this.#flag("config-file")];
+    const flags = file === undefined ? argv : ["--config-file", this.#readFlag("config-file")];
     const command = readNodeConfig(flags, environment, silentLogger, undefined, () => file ?? "");
     assert(command.type === "run", () => "--help and --version are not read");
     const { clientTls, peerTls } = command.config;
@@ -223,7 +223,7 @@ export class EtcdCommand {
     };
   }
 
-  #chooseDiscovery({ discovery = "", secretFile }: JoinUrlFlags): Discovery {
+  #chooseDiscovery({ discovery = "", secretFile }: JoinUrlFlags): DiscoveryChoice {
     const isWritten = (name: string): boolean =>
       this.#file !== undefined || this.#arguments.some((each) => each.name === name);
     return chooseDiscovery({
@@ -239,7 +239,7 @@ export class EtcdCommand {
    * Throws if the secret is in any other setting, because etcd logs its settings, and sends some of them to the service
    * or to a name server.
    */
-  #rejectStraySecret(): void {
+  #assertNoStraySecret(): void {
     const names = [...(this.#file?.keys() ?? Object.keys(WRAPPED_FLAGS))];
     const settings = names.map((name) => ({ name, words: [this.readSetting(name)] }));
     const stray = [...this.#arguments, ...settings].find(
@@ -262,21 +262,21 @@ export class EtcdCommand {
 
   /** Returns the text of a setting from the source that etcd would use, or "". */
   readSetting(name: string): string {
-    if (this.#file === undefined) return this.#flag(name);
+    if (this.#file === undefined) return this.#readFlag(name);
     const value: unknown = getFileSetting(this.#file, name) ?? "";
     return typeof value === "string" ? value : stringify(value, YAML).trim();
   }
 
-  #flag(name: string): string {
+  #readFlag(name: string): string {
     const given = this.#arguments.findLast((each) => each.name === name);
-    return given?.value ?? this.#environment[variableName(name, ETCD_PREFIX)] ?? "";
+    return given?.value ?? this.#environment[toVariableName(name, ETCD_PREFIX)] ?? "";
   }
 
   /**
    * Keeps the arguments and variables that `keeps` selects, and adds `settings` as variables. It removes their flags,
    * because etcd does not start if both a flag and its variable are set.
    */
-  #edit(keeps: (name: string) => boolean, settings: SuppliedSettings): Launch {
+  #edit(keeps: (name: string) => boolean, settings: SuppliedSettings): MemberLaunch {
     const kept = this.#arguments.filter(({ name }) => keeps(name) && !Object.hasOwn(settings, name));
     const variables = Object.entries(this.#environment).filter(([variable]) => keeps(toFlagName(variable)));
     return {
@@ -305,7 +305,7 @@ function isForMember(name: string): boolean {
   return !DISCOVERY.test(name) && !Object.hasOwn(AGENT_FLAGS, name);
 }
 
-function withoutAgentVariables({ argv, environment }: Launch): Launch {
+function withoutAgentVariables({ argv, environment }: MemberLaunch): MemberLaunch {
   const kept = Object.entries(environment).filter(
     ([name, value = ""]) =>
       !SECRET_VARIABLES.has(name) && !AGENT_VARIABLES.has(name) && !containsSecret(value),
@@ -315,7 +315,7 @@ function withoutAgentVariables({ argv, environment }: Launch): Launch {
 
 function toVariables(settings: SuppliedSettings): Environment {
   return Object.fromEntries(
-    Object.entries(settings).map(([name, value]) => [variableName(name, ETCD_PREFIX), String(value)]),
+    Object.entries(settings).map(([name, value]) => [toVariableName(name, ETCD_PREFIX), String(value)]),
   );
 }
 

@@ -1,6 +1,6 @@
 /** Quick checks of a data directory, for a member without a join URL. */
 import { existsSync, readdirSync } from "node:fs";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import type { MemberSettings } from "./agent-settings.ts";
 
@@ -13,6 +13,6 @@ export function hasData(folders: Folders): boolean {
 
 /** Whether the member may have voted. etcd and the node both create their database before they can vote. */
 export function mayHaveVoted(folders: Folders): boolean {
-  const { snapshots } = dataPaths(folders);
+  const { snapshots } = getDataPaths(folders);
   return existsSync(snapshots) && readdirSync(snapshots).length > 0;
 }

@@ -1,10 +1,10 @@
 /** Rewords the log of `quorate join` for a terminal. etcd's own lines never pass through quorate. */
 import { MSG } from "#lib/log/log-messages.ts";
-import { textOf, type Wording } from "#lib/log/pretty-line.ts";
-import { nodeWording } from "#node/node-wording.ts";
+import { formatFieldValue, type Wording } from "#lib/log/pretty-line.ts";
+import { createNodeWording } from "#node/node-wording.ts";
 
-export function joinWording(): Wording {
-  const others = nodeWording();
+export function createJoinWording(): Wording {
+  const others = createNodeWording();
   let lastReason: unknown;
   return (msg, fields, source) => {
     if (msg === MSG.etcdStarting || msg === MSG.etcdRestarting)
@@ -14,7 +14,7 @@ export function joinWording(): Wording {
     const isRepeated = reason === lastReason && remaining !== undefined;
     lastReason = reason;
     return isRepeated
-      ? { text: `replacing the silent member in ${textOf(remaining)}` }
-      : { text: `${msg}: ${textOf(reason)}`, fields: { remaining, waited } };
+      ? { text: `replacing the silent member in ${formatFieldValue(remaining)}` }
+      : { text: `${msg}: ${formatFieldValue(reason)}`, fields: { remaining, waited } };
   };
 }

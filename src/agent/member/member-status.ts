@@ -2,12 +2,12 @@
 import { statSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
 import { listSegments } from "#etcd/wal/log-reader.ts";
 import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
-import { dialTarget, hostHeaderOf } from "#wire/client/dial-target.ts";
+import { formatHostHeader, parseDialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -16,7 +16,7 @@ import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/mach
 import { parseMemberMetrics } from "../rules/peer-traffic.ts";
 import type { AgentSettings, MemberSettings } from "./agent-settings.ts";
 import { findFirstExpiry, findInvalidCertificate } from "./own-certificates.ts";
-import { OwnPort, type PortAnswer, type PortFailure } from "./own-port.ts";
+import { OwnPort, type PortFailure, type PortResult } from "./own-port.ts";
 import { toReportedMember } from "./read-cluster.ts";
 
 const TIMEOUT_MS = 800;
@@ -44,40 +44,44 @@ const ownMembers = new WeakMap<AgentSettings, OwnMember>();
  * time, so that the connections are reused.
  */
 export async function readMemberStatus(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
-  const status = await askMember(settings, signal).catch(
+  const status = await queryMember(settings, signal).catch(
     (error: unknown): MemberStatus => ({ role: "unknown", fault: toProblem(error) }),
   );
   const fault = hasLeader(status) ? undefined : (findInvalidCertificate(settings) ?? status.fault);
   return { ...status, fault, certificate: findFirstExpiry(settings.member) };
 }
 
-async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
+async function queryMember(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
   const own = findOwnMember(settings);
   if (own === undefined) return { role: "starting" };
   const { clusterId, nodeId } = own.identity;
   // Send an advertised host as the Host header, because `--host-whitelist` may not list the address that the agent
   // dials.
-  const advertised = settings.member.advertiseClientUrls.map(dialTarget).find((target) => target?.host);
-  const host = advertised === undefined ? "localhost" : hostHeaderOf(advertised);
-  const askPeerPort = (): Promise<PortAnswer<ClusterMembers>> =>
+  const advertised = settings.member.advertiseClientUrls.map(parseDialTarget).find((target) => target?.host);
+  const host = advertised === undefined ? "localhost" : formatHostHeader(advertised);
+  const queryPeerPort = (): Promise<PortResult<ClusterMembers>> =>
     own.peer.request((url, options) => readMembers(url, clusterId, options), TIMEOUT_MS, signal);
   const [metrics, early] = await Promise.all([
     own.client.request((url, options) => readMetrics(url, host, nodeId, options), TIMEOUT_MS, signal),
-    askPeerPort(),
+    queryPeerPort(),
   ]);
   // A starting etcd delays its metrics until it is ready, and meanwhile lists only its --initial-cluster, without
   // marking learners. If our list is from that phase, read it again.
   const isUnpublished =
     early.type === "answer" &&
     early.value.members.some(({ id, clientUrls }) => id === formatId(nodeId) && clientUrls.length === 0);
-  const members = metrics.type === "answer" && isUnpublished ? await askPeerPort() : early;
+  const members = metrics.type === "answer" && isUnpublished ? await queryPeerPort() : early;
   const cluster = members.type === "answer" ? members.value : undefined;
   if (metrics.type === "answer") return { ...metrics.value, cluster };
   if (metrics.type === "failed") {
     // `/members` does not say which member responds, so ignore it if the client port has turned out to belong to
     // another program.
-    const isStranger = metrics.error.code === "wrong_address";
-    return { role: "unknown", fault: describeFailure(metrics), cluster: isStranger ? undefined : cluster };
+    const isOtherProgram = metrics.error.code === "wrong_address";
+    return {
+      role: "unknown",
+      fault: describeFailure(metrics),
+      cluster: isOtherProgram ? undefined : cluster,
+    };
   }
   if (metrics.type === "closed") return { role: "starting", cluster };
   // etcd opens its client port at once, but accepts connections there only after it has reached a quorum.
@@ -92,7 +96,7 @@ async function askMember(settings: AgentSettings, signal: AbortSignal): Promise<
  * been replaced.
  */
 function findOwnMember(settings: AgentSettings): OwnMember | undefined {
-  const { wal } = dataPaths(settings.member);
+  const { wal } = getDataPaths(settings.member);
   const folder = statSync(wal, { throwIfNoEntry: false });
   const logVersion = `${folder?.ino} ${folder?.ctimeMs}`;
   const known = ownMembers.get(settings);
@@ -141,8 +145,8 @@ async function readMetrics(
     headers: { Host: host, "Accept-Encoding": "gzip" },
   } as const;
   const { status, headers, bytes, body } = await requestMember(url, request, options);
-  const isPacked = headers["content-encoding"] === "gzip";
-  const page = isPacked ? gunzipSync(bytes, { maxOutputLength: METRICS_BYTES_MAX }).toString() : body;
+  const isCompressed = headers["content-encoding"] === "gzip";
+  const page = isCompressed ? gunzipSync(bytes, { maxOutputLength: METRICS_BYTES_MAX }).toString() : body;
   const parsed = parseMemberMetrics(page, id);
   if (parsed !== undefined) return parsed;
   throw new EnvironmentError(

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import { certificateFaults } from "#wire/pki/certificate-faults.ts";
+import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
 import type { AgentSettings, MemberSettings } from "./agent-settings.ts";
 
@@ -22,7 +22,7 @@ export function findFirstExpiry(member: MemberSettings): MemberStatus["certifica
 /** Names a certificate of the member or of the agent that has expired, or is not valid yet. */
 export function findInvalidCertificate({ member, credentials }: AgentSettings): Problem | undefined {
   for (const { file, certificate } of readCertificates([...listFiles(member), credentials.cert])) {
-    const faults = certificateFaults(certificate, { now: new Date(), usages: [] });
+    const faults = findCertificateFaults(certificate, { now: new Date(), usages: [] });
     const fault = faults.find(({ code }) => code === "expired" || code === "not_yet_valid");
     if (fault !== undefined) return { problem: `the certificate ${file} ${fault.what}`, advice: fault.fix };
   }

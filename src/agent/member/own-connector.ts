@@ -1,24 +1,24 @@
 /** Connects the agent's background tasks to their own member. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MemberConnection, type MemberIdentity } from "#wire/etcd/member-connection.ts";
-import { explainFailure } from "../rules/explain-failure.ts";
+import { explainAccessFailure } from "../rules/explain-access-failure.ts";
 import type { AgentSettings } from "./agent-settings.ts";
 import { classifyClientFailure } from "./classify-failure.ts";
-import { clusterAccess } from "./cluster-access.ts";
+import { openClusterAccess } from "./cluster-access.ts";
 import { findInvalidCertificate } from "./own-certificates.ts";
 
 /**
  * Returns a function that connects to the member. Each call tries the member's next URL, and picks up renewed
  * certificates. It throws EnvironmentError cluster_unavailable or learner_not_ready, or RefusedError join_denied.
  */
-export function ownConnector(
+export function createOwnConnector(
   settings: AgentSettings,
   identity: MemberIdentity,
   signal: AbortSignal,
 ): () => Promise<MemberConnection> {
   let attempts = 0;
   return async () => {
-    const access = clusterAccess(settings.member, settings.credentials);
+    const access = openClusterAccess(settings.member, settings.credentials);
     const urls = settings.member.advertiseClientUrls.filter(access.allowsClient);
     const url = urls[attempts % urls.length];
     attempts += 1;
@@ -32,14 +32,14 @@ export function ownConnector(
     const close = (): void => connection.close();
     signal.addEventListener("abort", close);
     try {
-      await connection.prove();
+      await connection.verify();
       return connection;
     } catch (error) {
       close();
       const cause = connection.explain(error, true);
       const code = cause.is("learnerUnsupported") ? "learner_not_ready" : "cluster_unavailable";
       const invalid = findInvalidCertificate(settings);
-      const { advice } = invalid ?? explainFailure([classifyClientFailure(cause, url)]);
+      const { advice } = invalid ?? explainAccessFailure([classifyClientFailure(cause, url)]);
       const reason = invalid?.problem ?? cause.message;
       throw new EnvironmentError(code, `cannot read the members from ${url}: ${reason}`, { advice, cause });
     } finally {

@@ -1,9 +1,9 @@
 /** Sends HTTP requests to the client port or the peer port of this machine's member, and never to another machine. */
 import { networkInterfaces } from "node:os";
-import { codeOf, type EnvironmentError, isExpected, type RefusedError } from "#lib/errors.ts";
+import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
@@ -26,7 +26,7 @@ export type PortFailure =
       readonly certFile: string | undefined;
     };
 
-export type PortAnswer<T> = { readonly type: "answer"; readonly value: T } | PortFailure;
+export type PortResult<T> = { readonly type: "answer"; readonly value: T } | PortFailure;
 
 interface Route {
   readonly url: string;
@@ -69,7 +69,7 @@ export class OwnPort {
     send: (url: string, options: MemberRequestOptions) => Promise<T>,
     timeoutMs: number,
     signal: AbortSignal,
-  ): Promise<PortAnswer<T>> {
+  ): Promise<PortResult<T>> {
     const deadline = performance.now() + timeoutMs;
     let failure: PortFailure | undefined;
     for (const route of this.#routes) {
@@ -87,9 +87,9 @@ export class OwnPort {
         this.#routes = [route, ...this.#routes.filter((each) => each !== route)];
         return { type: "answer", value };
       } catch (error) {
-        if (!isExpected(error)) throw error;
+        if (!isExpectedError(error)) throw error;
         if (signal.aborted || performance.now() >= deadline) return failure ?? { type: "timeout" };
-        if (error.code === "peer_unreachable" && NOT_LISTENING.has(codeOf(error.cause))) continue;
+        if (error.code === "peer_unreachable" && NOT_LISTENING.has(getErrorCode(error.cause))) continue;
         const hasAnswered = error.code === "peer_answer" || error.code === "wrong_address";
         const certFile = hasAnswered ? undefined : keyPair?.certFile;
         failure ??= { type: "failed", error, certFile };
@@ -100,7 +100,7 @@ export class OwnPort {
 }
 
 function isSecure(url: string): boolean {
-  return dialTarget(url)?.secure === true;
+  return parseDialTarget(url)?.secure === true;
 }
 
 /**
@@ -113,7 +113,9 @@ function toLocalUrls(
 ): readonly string[] {
   if (scheme.startsWith("unix") || !WILDCARDS.has(host)) return [text];
   const local = scheme === "https" ? listLocalAddresses() : [];
-  const preferred = local.filter((address) => advertised.some((url) => dialTarget(url)?.host === address));
+  const preferred = local.filter((address) =>
+    advertised.some((url) => parseDialTarget(url)?.host === address),
+  );
   const hosts = [...new Set([...preferred, "127.0.0.1", ...local])].slice(0, ADDRESSES_MAX);
   return hosts.map((each) => `${scheme}://${joinHostPort(each, port)}`);
 }

@@ -5,15 +5,15 @@ import { getDowngradeEnabled, getMembers, getVersion, type RemoteCluster } from 
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
 import { dial } from "#wire/client/dial.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import type { AskAgent } from "../ports/network.ts";
-import type { Failure } from "../rules/explain-failure.ts";
+import type { AccessFailure } from "../rules/explain-access-failure.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
 import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/peer-traffic.ts";
 import { type ClusterVersions, parseMinor } from "../rules/turnover/check-version.ts";
-import { clockUntil } from "../support/clock-until.ts";
+import { createAbortableClock } from "../support/abortable-clock.ts";
 import { skipSilentAgents } from "../support/skip-silent-agents.ts";
 import { classifyPeerFailure } from "./classify-failure.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
@@ -34,11 +34,11 @@ export class PeerProbe {
   constructor(access: ClusterAccess, signal: AbortSignal, askAgent?: AskAgent) {
     this.#access = access;
     this.#options = { tls: access.peerTls.options, timeoutMs: REQUEST_TIMEOUT_MS, signal };
-    this.#askAgent = askAgent && skipSilentAgents(askAgent, clockUntil(signal));
+    this.#askAgent = askAgent && skipSilentAgents(askAgent, createAbortableClock(signal));
   }
 
   /** Returns the peer's view of its cluster, or why the request failed. */
-  members(url: string): Promise<RemoteCluster | Failure> {
+  readMembers(url: string): Promise<RemoteCluster | AccessFailure> {
     if (!this.#access.allowsPeer(url))
       return Promise.resolve({
         cause: "unreachable",
@@ -48,8 +48,8 @@ export class PeerProbe {
   }
 
   /** Returns the views of the peers that respond. */
-  async views(urls: readonly string[]): Promise<readonly RemoteCluster[]> {
-    const answers = await Promise.all(urls.map((url) => this.members(url)));
+  async readViews(urls: readonly string[]): Promise<readonly RemoteCluster[]> {
+    const answers = await Promise.all(urls.map((url) => this.readMembers(url)));
     return answers.filter((answer) => "members" in answer);
   }
 
@@ -57,10 +57,10 @@ export class PeerProbe {
    * Finds out whether a member responds, only accepts connections, or is gone. Also returns the member lists that it
    * responds with.
    */
-  async reach(
+  async probeMember(
     { peerUrls }: Member,
     clusterId: bigint,
-  ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly RemoteCluster[] }> {
+  ): Promise<{ state: "answering" | "listening" | "gone"; readViews: readonly RemoteCluster[] }> {
     let pauseCheck: Promise<boolean[]> | undefined;
     const checkPaused = (): Promise<boolean[]> => {
       pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url)));
@@ -72,19 +72,19 @@ export class PeerProbe {
       () => void checkPaused().catch(() => undefined),
       REQUEST_TIMEOUT_MS - DIAL_TIMEOUT_MS,
     );
-    const all = await this.views(peerUrls);
+    const all = await this.readViews(peerUrls);
     clearTimeout(timer);
     // Another cluster may have been given the address of a dead machine.
     const views = all.filter((view) => view.clusterId === clusterId);
-    if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", views };
-    return { state: (await checkPaused()).includes(true) ? "listening" : "gone", views };
+    if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", readViews: views };
+    return { state: (await checkPaused()).includes(true) ? "listening" : "gone", readViews: views };
   }
 
   /**
    * Returns the hash of a member's keys, or undefined if it gives none, like early releases of etcd 3.4.
    * @param revision 0 for the newest.
    */
-  hash(
+  readHash(
     { peerUrls: [url = ""] }: Member,
     clusterId: bigint,
     revision: number,
@@ -94,14 +94,14 @@ export class PeerProbe {
   }
 
   async #isPaused(url: string): Promise<boolean> {
-    return (await isListening(url)) && !(await this.#isStranger(url));
+    return (await isListening(url)) && !(await this.#isOtherProgram(url));
   }
 
   /**
    * Whether another program listens at the URL. A paused member sends nothing at all, so a foreign certificate, a TLS
    * alert or another protocol must come from another program.
    */
-  async #isStranger(url: string): Promise<boolean> {
+  async #isOtherProgram(url: string): Promise<boolean> {
     const found = await probeConnection(url, this.#access.peerTls, DIAL_TIMEOUT_MS);
     if (found.type !== "connected") return ["wantsCertificate", "noTls", "tls"].includes(found.type);
     return found.shown === undefined
@@ -109,8 +109,8 @@ export class PeerProbe {
       : found.shown.refusal !== undefined;
   }
 
-  async versions(voters: readonly Member[]): Promise<ClusterVersions> {
-    const ask = async (url: string) => {
+  async readVersions(voters: readonly Member[]): Promise<ClusterVersions> {
+    const queryVersion = async (url: string) => {
       const { server, cluster, isNode } = await getVersion(url, this.#options);
       // A downgrade begins by lowering the cluster version, so we only need to ask members whose own version is higher.
       const isAhead = (parseMinor(server) ?? 0) > (parseMinor(cluster) ?? Number.POSITIVE_INFINITY);
@@ -118,14 +118,14 @@ export class PeerProbe {
       return { server, cluster, isNode, isDowngrading };
     };
     const asked = voters.map(({ peerUrls }) =>
-      Promise.any(peerUrls.filter(this.#access.allowsPeer).map(ask)).catch(() => undefined),
+      Promise.any(peerUrls.filter(this.#access.allowsPeer).map(queryVersion)).catch(() => undefined),
     );
     const answers = (await Promise.all(asked)).filter((answer) => answer !== undefined);
     return { voters: answers, isDowngrading: answers.some(({ isDowngrading }) => isDowngrading) };
   }
 
   /** Returns the traffic counters by member ID, leaving out members whose counters cannot be read. */
-  async traffic(members: readonly Member[]): Promise<ReadonlyMap<bigint, PeerTraffic>> {
+  async readTraffic(members: readonly Member[]): Promise<ReadonlyMap<bigint, PeerTraffic>> {
     // A member that has not published its client URLs serves no metrics yet, not even to its agent.
     const started = members.filter(({ clientUrls }) => clientUrls.length > 0);
     const all = await Promise.all(
@@ -163,7 +163,7 @@ export class PeerProbe {
  * still replaying its log.
  */
 async function isListening(url: string): Promise<boolean> {
-  const target = dialTarget(url);
+  const target = parseDialTarget(url);
   if (target === undefined) return false;
   const socket = await dial({ ...target, secure: false }, { dialTimeoutMs: DIAL_TIMEOUT_MS }).catch(
     () => undefined,

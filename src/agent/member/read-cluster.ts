@@ -1,6 +1,6 @@
 /** Reads a cluster's current members through one member. It writes nothing, and needs no permission on any key. */
 
-import type { ClusterView } from "#client/signed/next-report.ts";
+import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
@@ -19,7 +19,9 @@ const ANY_KEY = rpc.newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
  * @throws EnvironmentError cluster_unavailable without a quorum or from a removed member, or learner_not_ready.
  * @throws RefusedError join_denied if the member rejects the credentials.
  */
-export async function readCluster(member: Pick<MemberConnection, "call" | "endpoint">): Promise<ClusterView> {
+export async function readCluster(
+  member: Pick<MemberConnection, "call" | "endpoint">,
+): Promise<ObservedCluster> {
   const deadline = performance.now() + TIMEOUT_MS;
   try {
     // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.
@@ -34,7 +36,7 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
       members: members.map(toReportedMember),
       isLeader: status === undefined || status.leader === header.memberId,
       leader: status?.leader ? formatId(status.leader) : undefined,
-      alarms: status?.errors.flatMap(alarmIn).toSorted(compareAlarms).slice(0, ALARMS_MAX),
+      alarms: status?.errors.flatMap(parseAlarm).toSorted(compareAlarms).slice(0, ALARMS_MAX),
     };
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
@@ -68,7 +70,7 @@ function ignoreDenial(error: unknown): undefined {
  * Parses an alarm from the status, which lists alarms as text. We use the status because an `Alarm` call would add an
  * entry to the Raft log.
  */
-function alarmIn(error: string): readonly ReportedAlarm[] {
+function parseAlarm(error: string): readonly ReportedAlarm[] {
   const [, id = "0", type] = /^(?:memberID:(\d{1,20}) +)?alarm:([A-Z]{1,16}) *$/.exec(error) ?? [];
   return type === undefined ? [] : [{ member: formatId(BigInt.asUintN(64, BigInt(id))), type }];
 }

@@ -2,13 +2,13 @@
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
-import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
-import { flagsOf } from "#lib/flags/flags.ts";
-import { type Environment, type ParsedFlags, valuesOf } from "#lib/flags/parse.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
+import { mergeFlagGroups } from "#lib/flags/flags.ts";
+import { type Environment, type ParsedFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
-import type { Credentials } from "./cluster-access.ts";
+import type { MemberCredentials } from "./cluster-access.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues } from "./join-flags.ts";
 
@@ -43,15 +43,18 @@ export function readJoinCommand(
 ): JoinCommand {
   const { address } = flags.values;
   const etcd = wrapped.supply({ name: flags.values.name, "data-dir": flags.values.dataDir });
-  const inherited = Object.entries(flagsOf(JOIN_FLAGS)).filter(
+  const inherited = Object.entries(mergeFlagGroups(JOIN_FLAGS)).filter(
     ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
   );
-  const values: JoinValues = { ...flags.values, ...valuesOf(Object.fromEntries(inherited), etcd.agentFlags) };
+  const values: JoinValues = {
+    ...flags.values,
+    ...resolveFlagValues(Object.fromEntries(inherited), etcd.agentFlags),
+  };
   if (values.watchdog > 0 && values.watchdog < WATCHDOG_MS_MIN)
     throw new UsageError(`--watchdog ${values.watchdog / 1000}s would kill a member that is only busy`, {
       advice: `set it to at least ${WATCHDOG_MS_MIN / 1000}s, or to 0s to turn it off`,
     });
-  const tls = discoveryTls(values);
+  const tls = getDiscoveryTlsFiles(values);
   const config: NodeConfig = {
     ...etcd.config,
     ...((tls.caFile || tls.certFile) && { discoveryTls: tls }),
@@ -90,15 +93,15 @@ export function readJoinCommand(
     throw new UsageError("the join URL is missing", {
       advice: "set QUORATE_JOIN_URL, --secret-file or --discovery; `quorate new --signed` creates one",
     });
-  if (!hasJoinUrl) rejectSignedOnly(settings, values);
-  rejectSharedPort(settings, values);
+  if (!hasJoinUrl) assertNoSignedOnlyFlags(settings, values);
+  assertOwnStatusPort(settings, values);
   const fallsBackToProxy = values.discoveryFallback === "proxy" || settings.policy.isProxy;
   const { watchdog: watchdogMs, listenStatus: statusAddress } = values;
   return { etcd, settings, hasJoinUrl, address, config, fallsBackToProxy, watchdogMs, statusAddress };
 }
 
 /** Picks the credentials out of the flags, so that the others, including the join URL, are not passed along. */
-function toCredentials(values: JoinValues): Credentials {
+function toCredentials(values: JoinValues): MemberCredentials {
   const { cacert, cert, key, user, password, insecureTransport, insecureSkipTlsVerify } = values;
   return { cacert, cert, key, user, password, insecureTransport, insecureSkipTlsVerify };
 }
@@ -107,7 +110,10 @@ function toCredentials(values: JoinValues): Credentials {
  * Throws if a flag needs a join URL. These flags do, because only a signed report says which cluster to join, and the
  * keys for backups and for the agent's port come from the secret.
  */
-function rejectSignedOnly({ policy, agentPort }: AgentSettings, { address, listenStatus }: JoinValues): void {
+function assertNoSignedOnlyFlags(
+  { policy, agentPort }: AgentSettings,
+  { address, listenStatus }: JoinValues,
+): void {
   const uses = {
     "--address": address !== "",
     "--join-only": policy.joinOnly,
@@ -129,7 +135,7 @@ function rejectSignedOnly({ policy, agentPort }: AgentSettings, { address, liste
  * Throws if `--listen-status` has a port of the member or the agent. The status port opens first, so it would take that
  * port away from them.
  */
-function rejectSharedPort({ member }: AgentSettings, { agentPort, listenStatus }: JoinValues): void {
+function assertOwnStatusPort({ member }: AgentSettings, { agentPort, listenStatus }: JoinValues): void {
   if (listenStatus === undefined || listenStatus.port === 0) return;
   const { port } = listenStatus;
   const uses = {

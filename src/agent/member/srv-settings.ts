@@ -4,25 +4,25 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { systemAddresses, systemResolver } from "#lib/resolver.ts";
-import { checkAdvertised, checkUnique, ownUrls } from "#node/bootstrap/cluster-checks.ts";
-import { srvMembers } from "#node/bootstrap/srv-members.ts";
+import { resolveWithSystem, systemResolver } from "#lib/resolver.ts";
+import { checkAdvertised, checkUnique, getOwnPeerUrls } from "#node/bootstrap/cluster-checks.ts";
+import { findSrvMembers } from "#node/bootstrap/srv-members.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 
 /** Looks up the SRV records, and returns etcd's settings for its first start, by flag name. @throws RefusedError */
-export async function srvSettings(
+export async function resolveSrvSettings(
   config: NodeConfig,
   logger: Logger,
   signal: AbortSignal,
 ): Promise<Readonly<Record<string, string>>> {
   const addresses = new RetryingResolver(systemResolver, logger, signal);
   const role = config.proxy === "off" ? "member" : "proxy";
-  const cluster = await srvMembers(config, role, { names: systemResolver, addresses, logger });
+  const cluster = await findSrvMembers(config, role, { names: systemResolver, addresses, logger });
   if (role === "proxy") return { "initial-cluster": cluster.text };
   await checkAdvertised(cluster, config.name, config.advertisePeerUrls, addresses);
   checkUnique(cluster);
   for (const { host } of [...cluster.members.values()].flat().map(parseUrl)) {
-    await systemAddresses(host).catch((cause: unknown) => {
+    await resolveWithSystem(host).catch((cause: unknown) => {
       throw new RefusedError(
         "srv_lookup",
         `etcd cannot resolve ${host}, and cannot use addresses because ${config.peerTls.certFile} is not valid for this member's`,
@@ -36,6 +36,6 @@ export async function srvSettings(
   }
   return {
     "initial-cluster": cluster.text,
-    "initial-advertise-peer-urls": ownUrls(cluster, config.name).join(","),
+    "initial-advertise-peer-urls": getOwnPeerUrls(cluster, config.name).join(","),
   };
 }

@@ -1,6 +1,6 @@
 /** Asks the peers whether this machine's member may start with the data on its disk. */
 import type { Member } from "#etcd/members/member.ts";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
 import {
   decideRestart,
@@ -12,7 +12,7 @@ import {
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
 import { chooseTarget } from "../rules/next-step.ts";
 import type { LocalMachine } from "../state/local-machine.ts";
-import { closing } from "../support/closing.ts";
+import { withConnection } from "../support/with-connection.ts";
 import { withScope } from "../support/with-scope.ts";
 import { toNewcomer } from "./join-cluster.ts";
 import { Restart } from "./restart.ts";
@@ -38,16 +38,16 @@ export async function checkRestart(
   signal: AbortSignal,
 ): Promise<RestartDecision> {
   try {
-    return await withScope(signal, (scope) => judge(local, check, scope));
+    return await withScope(signal, (scope) => evaluateRestart(local, check, scope));
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     // Intact data starts even with a wrong secret or wrong credentials. The upkeep logs those errors later.
     const { damage } = check.data;
     return damage === undefined ? START : { type: "wait", reason: `${damage}, and ${error.message}` };
   }
 }
 
-async function judge(
+async function evaluateRestart(
   local: LocalMachine,
   { data, introduction, isDry }: RestartCheck,
   signal: AbortSignal,
@@ -89,16 +89,16 @@ async function judge(
   const network = machine.openMembers(local.askAgent, signal);
   const allUrls = [...new Set(listUrls([...data.members, ...(other?.members ?? [])]))];
   const listMembers = (id: bigint): Promise<readonly Member[] | undefined> => {
-    const ask = async (url: string): Promise<readonly Member[]> => {
-      const [view] = await network.views([url]);
+    const queryPeer = async (url: string): Promise<readonly Member[]> => {
+      const [view] = await network.readViews([url]);
       if (view?.clusterId !== id) throw new Error(`${url} is no peer`);
       return view.members;
     };
-    return Promise.any(allUrls.map(ask)).catch(() => undefined);
+    return Promise.any(allUrls.map(queryPeer)).catch(() => undefined);
   };
   const cluster = network.openCluster({ id: self.clusterId, peerUrls: allUrls });
   const ports = { cluster, listMembers, isServing: (member: Member) => network.isServing(member), clock };
-  return closing(cluster, signal, () => new Restart(self, ports).decide(isDry));
+  return withConnection(cluster, signal, () => new Restart(self, ports).decide(isDry));
 }
 
 function toOwnData({ damage, clusterId, memberId }: DataStatus): OwnData {

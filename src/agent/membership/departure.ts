@@ -6,26 +6,26 @@
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { labelOf, sharesUrl } from "../rules/decide-join.ts";
-import { decideLeave, type Goal, type LeaveDecision, type Roster } from "../rules/decide-leave.ts";
+import { formatMemberLabel, sharesUrl } from "../rules/decide-join.ts";
+import { decideLeave, type LeaveDecision, type LeaveGoal, type Roster } from "../rules/decide-leave.ts";
 import type { JoinLock, RunningCluster } from "../rules/survey.ts";
 import type { JoinClock } from "../support/wait-log.ts";
-import { locked, poll, validMs } from "./replacement.ts";
+import { getChangeTimeoutMs, poll, withClusterLock } from "./replacement.ts";
 
 /**
  * An election makes members look unhealthy for a moment, so a rejection or a member's silence only counts once it has
  * lasted this long.
  */
-const CERTAIN_MS = 3000;
+const CONFIRM_AFTER_MS = 3000;
 
 /** Only `readRoster` opens a connection. The methods throw the same errors as those of `RunningCluster`. */
 export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remove"> {
-  roster(): Promise<Roster>;
+  readRoster(): Promise<Roster>;
   moveLeader(id: bigint, timeoutMs: number): Promise<void>;
   /** Records that the member leaves on purpose, so that its machine does not join again. */
   markLeft(member: Member): Promise<void>;
   /** Whether `markLeft` has recorded a member with this name or hexadecimal ID. */
-  remembersLeft(name: string): Promise<boolean>;
+  isMarkedLeft(name: string): Promise<boolean>;
 }
 
 export interface LeaveRequest {
@@ -38,9 +38,9 @@ export interface LeaveRequest {
 }
 
 export interface DepartureEvents {
-  waits(reason: EnvironmentError): void;
-  elected(member: Member): void;
-  removed(member: Member): void;
+  onWait(reason: EnvironmentError): void;
+  onLeaderMoved(member: Member): void;
+  onRemoved(member: Member): void;
 }
 
 export class Departure {
@@ -65,8 +65,8 @@ export class Departure {
   }
 
   /** Waits until the cluster has a quorum and accepts the credentials. Changes nothing. */
-  roster(): Promise<Roster> {
-    return this.#poll(() => this.#cluster.roster());
+  readRoster(): Promise<Roster> {
+    return this.#poll(() => this.#cluster.readRoster());
   }
 
   /**
@@ -76,20 +76,22 @@ export class Departure {
    * @throws RefusedError
    */
   async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly Member[] | undefined> {
-    const { members } = await this.roster();
-    const [member, ...twins] = members.filter((each) => each.name === name || formatId(each.id) === name);
+    const { members } = await this.readRoster();
+    const [member, ...duplicates] = members.filter(
+      (each) => each.name === name || formatId(each.id) === name,
+    );
     if (member === undefined) {
       if (!isOwn) await this.#checkLeft(name, members);
       return members;
     }
-    if (twins.length > 0)
+    if (duplicates.length > 0)
       throw new RefusedError(
         "duplicate_name",
-        `${[member, ...twins].map(labelOf).join(" and ")} have the same name`,
+        `${[member, ...duplicates].map(formatMemberLabel).join(" and ")} have the same name`,
         { advice: "set --name to one of the IDs" },
       );
     // The token may be resized while the command waits.
-    await this.#reach(async () => ({
+    await this.#runUntilGoal(async () => ({
       id: member.id,
       wantedSize: readSize && ((await readSize()) ?? "unknown"),
     }));
@@ -98,15 +100,15 @@ export class Departure {
 
   async #checkLeft(name: string, members: readonly Member[]): Promise<void> {
     const hasLeft = await this.#poll(async () => {
-      await this.#cluster.roster();
-      return this.#cluster.remembersLeft(name);
+      await this.#cluster.readRoster();
+      return this.#cluster.isMarkedLeft(name);
     });
     if (hasLeft) return;
     throw new RefusedError(
       "member_unknown",
       `${name} is not a member, and no member has left under that name`,
       {
-        advice: `set --name to one of ${members.map(labelOf).toSorted().join(", ")}`,
+        advice: `set --name to one of ${members.map(formatMemberLabel).toSorted().join(", ")}`,
       },
     );
   }
@@ -116,37 +118,37 @@ export class Departure {
    * @throws RefusedError
    */
   shrink(size: number): Promise<void> {
-    return this.#reach(() => Promise.resolve({ size }));
+    return this.#runUntilGoal(() => Promise.resolve({ size }));
   }
 
-  async #reach(readGoal: () => Promise<Goal>): Promise<void> {
-    let refusedAtMs: number | undefined;
+  async #runUntilGoal(readGoal: () => Promise<LeaveGoal>): Promise<void> {
+    let rejectedAtMs: number | undefined;
     await this.#poll(async () => {
       const goal = await readGoal();
       for (;;) {
-        const decision = this.#decide(goal, await this.#cluster.roster());
+        const decision = this.#decide(goal, await this.#cluster.readRoster());
         const nowMs = this.#clock.now();
-        refusedAtMs = decision.type === "reject" ? (refusedAtMs ?? nowMs) : undefined;
-        if (decision.type === "reject" && nowMs - (refusedAtMs ?? nowMs) >= CERTAIN_MS)
+        rejectedAtMs = decision.type === "reject" ? (rejectedAtMs ?? nowMs) : undefined;
+        if (decision.type === "reject" && nowMs - (rejectedAtMs ?? nowMs) >= CONFIRM_AFTER_MS)
           throw new RefusedError("removal_refused", decision.reason);
         // Postpone the point of urgency, so that a long wait for a replacement does not use up the time for handing
         // over the leadership.
         if (decision.type === "hold") this.#urgentAtMs = (nowMs + this.#endMs) / 2;
-        if ("reason" in decision) throw toWait(decision);
+        if ("reason" in decision) throw toWaitError(decision);
         // A removal is finished here. A shrink still takes the lock, to be sure that no machine is about to join with
         // the old size.
         if (decision.type === "done" && "id" in goal) return true;
-        if (await locked(this.#cluster, (lock) => this.#step(goal, lock))) return true;
+        if (await withClusterLock(this.#cluster, (lock) => this.#takeStep(goal, lock))) return true;
       }
     });
   }
 
   /** Performs one step under the lock, and returns whether the goal has been reached. */
-  async #step(goal: Goal, lock: JoinLock): Promise<boolean> {
+  async #takeStep(goal: LeaveGoal, lock: JoinLock): Promise<boolean> {
     const startMs = this.#clock.now();
-    const seen = await this.#cluster.roster();
+    const seen = await this.#cluster.readRoster();
     const decision = this.#decide(goal, seen);
-    if ("reason" in decision) throw toWait(decision);
+    if ("reason" in decision) throw toWaitError(decision);
     // A shrink clears the record's voter count, because joining machines would grow the cluster back to it.
     const record = "size" in goal ? seen.record && { ...seen.record, voters: 0 } : seen.record;
     // A learner that is removed only because it is in the way has not left on purpose, so its machine may join again.
@@ -155,23 +157,23 @@ export class Departure {
     await lock.write(record?.step === "done" && record.voters === 0 ? undefined : record);
     if (decision.type === "done") return true;
     const { type, member } = decision;
-    const timeoutMs = validMs(startMs, this.#clock);
+    const timeoutMs = getChangeTimeoutMs(startMs, this.#clock);
     if (type === "elect") {
       await this.#cluster.moveLeader(member.id, timeoutMs);
-      this.#events.elected(member);
+      this.#events.onLeaderMoved(member);
       return false;
     }
     await this.#cluster.remove(member.id, timeoutMs);
-    this.#events.removed(member);
+    this.#events.onRemoved(member);
     if (record?.step === "promote" && sharesUrl(member, record))
       await lock.write(record.voters > 0 ? { ...record, step: "done" } : undefined);
     return "id" in goal && isChosen;
   }
 
-  #decide(goal: Goal, seen: Roster): LeaveDecision {
+  #decide(goal: LeaveGoal, seen: Roster): LeaveDecision {
     const isUrgent = this.#clock.now() >= this.#urgentAtMs;
     // A dead member does not count as a copy of the data, so its removal need not wait for the cluster to be complete.
-    const isDead = "id" in goal && this.#watchSilence(goal.id, seen) >= CERTAIN_MS;
+    const isDead = "id" in goal && this.#watchSilence(goal.id, seen) >= CONFIRM_AFTER_MS;
     return decideLeave(isDead ? { id: goal.id } : goal, seen, isUrgent);
   }
 
@@ -185,11 +187,11 @@ export class Departure {
   }
 
   #poll<T>(attempt: () => Promise<T>): Promise<T> {
-    return poll(this.#clock, (error) => this.#events.waits(error), attempt);
+    return poll(this.#clock, (error) => this.#events.onWait(error), attempt);
   }
 }
 
-function toWait(decision: Extract<LeaveDecision, { reason: string }>): EnvironmentError {
+function toWaitError(decision: Extract<LeaveDecision, { reason: string }>): EnvironmentError {
   const options = decision.type === "hold" ? { advice: decision.advice } : {};
   return new EnvironmentError("unavailable", decision.reason, options);
 }

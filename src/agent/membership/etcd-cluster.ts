@@ -11,12 +11,12 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import type { ClusterLocation, OpenCluster } from "../ports/network.ts";
-import { votersOf } from "../rules/decide-join.ts";
+import { listVoters } from "../rules/decide-join.ts";
 import { LEFT_KEY } from "../rules/join-record.ts";
 import type { Admission, JoinLock, Survey } from "../rules/survey.ts";
 import { MemberLink } from "./member-link.ts";
 import { StuckLeader } from "./stuck-leader.ts";
-import { isSame, peerUrlsOf, verifyMember } from "./verify-member.ts";
+import { isSameMemberList, listMemberPeerUrls, verifyMember } from "./verify-member.ts";
 
 export class EtcdCluster implements OpenCluster {
   readonly #location: ClusterLocation;
@@ -43,15 +43,15 @@ export class EtcdCluster implements OpenCluster {
   async survey(): Promise<Survey> {
     const { members, record, alarm } = await this.#read(await this.#connect());
     const probe = this.#probe;
-    const reach = await Promise.all(members.map((member) => probe.reach(member, this.#location.id)));
+    const reach = await Promise.all(members.map((member) => probe.probeMember(member, this.#location.id)));
     const answering = members.filter((_, at) => reach[at]?.state === "answering");
-    this.#answering = idsOf(answering);
+    this.#answering = toIdSet(answering);
     const agreeing = members.filter((_, at) =>
-      reach[at]?.views.some((view) => isSame(view.members, members)),
+      reach[at]?.readViews.some((view) => isSameMemberList(view.members, members)),
     );
     const [versions, counted] = await Promise.all([
-      probe.versions(votersOf({ members: agreeing })),
-      probe.traffic(agreeing),
+      probe.readVersions(listVoters({ members: agreeing })),
+      probe.readTraffic(agreeing),
     ]);
     // Drop the metrics of a member that claims to lead, unless the verified member names it as the leader.
     const traffic = [...counted].filter(([id, { isLeader }]) => !isLeader || id === this.#leaderId);
@@ -61,7 +61,7 @@ export class EtcdCluster implements OpenCluster {
       record,
       alarm,
       answering: this.#answering,
-      listening: idsOf(members.filter((_, at) => reach[at]?.state === "listening")),
+      listening: toIdSet(members.filter((_, at) => reach[at]?.state === "listening")),
       traffic: new Map(traffic),
       hasLearners: !versions.voters.some(({ server }) => /^3\.[0-3]\./.test(server)),
       versions,
@@ -69,13 +69,18 @@ export class EtcdCluster implements OpenCluster {
   }
 
   tryLock(): Promise<JoinLock | undefined> {
-    return this.#surveyed.tryLock();
+    return this.#surveyedLink.tryLock();
   }
 
   async add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission> {
     const { member, members } = await this.#stuck.watch(
-      this.#surveyed.call("cannot add this machine", Cluster.MemberAdd, { peerUrls, isLearner }, timeoutMs),
-      this.#surveyed.leadership(this.#members, this.#answering),
+      this.#surveyedLink.call(
+        "cannot add this machine",
+        Cluster.MemberAdd,
+        { peerUrls, isLearner },
+        timeoutMs,
+      ),
+      this.#surveyedLink.describeLeadership(this.#members, this.#answering),
     );
     if (member === undefined)
       throw new EnvironmentError("peer_answer", "the cluster did not return the added member");
@@ -83,7 +88,7 @@ export class EtcdCluster implements OpenCluster {
   }
 
   async remove(id: bigint, timeoutMs: number): Promise<void> {
-    await this.#surveyed.call(
+    await this.#surveyedLink.call(
       `cannot remove member ${formatId(id)}`,
       Cluster.MemberRemove,
       { id },
@@ -93,22 +98,22 @@ export class EtcdCluster implements OpenCluster {
 
   async promote(id: bigint, timeoutMs: number): Promise<void> {
     const problem = `cannot promote learner ${formatId(id)}`;
-    await this.#surveyed.call(problem, Cluster.MemberPromote, { id }, timeoutMs);
+    await this.#surveyedLink.call(problem, Cluster.MemberPromote, { id }, timeoutMs);
   }
 
   /** Whether `quorate leave` or a shrink has removed the member. */
   async hasLeft(id: bigint): Promise<boolean> {
-    return (await this.#surveyed.get(LEFT_KEY)).split(" ").includes(formatId(id));
+    return (await this.#surveyedLink.get(LEFT_KEY)).split(" ").includes(formatId(id));
   }
 
-  async differs(learner: Member, voters: readonly Member[]): Promise<boolean> {
-    const hashOf = (member: Member, revision: number) =>
-      this.#probe.hash(member, this.#location.id, revision);
-    const own = await hashOf(learner, 0);
+  async hasDifferentKeys(learner: Member, voters: readonly Member[]): Promise<boolean> {
+    const readHash = (member: Member, revision: number) =>
+      this.#probe.readHash(member, this.#location.id, revision);
+    const own = await readHash(learner, 0);
     if (own?.type !== "hash") return false;
     let isCompared = false;
     for (const voter of voters) {
-      const other = await hashOf(voter, own.revision);
+      const other = await readHash(voter, own.revision);
       if (other?.type === "hash" && other.hash === own.hash) return false;
       // A voter that is lagging or has compacted the revision counts as differing for now. A later attempt gets past
       // that.
@@ -121,7 +126,7 @@ export class EtcdCluster implements OpenCluster {
    * Checks that the credentials have the root role, which member changes need, by making a call that changes nothing.
    */
   async checkRole(): Promise<void> {
-    await this.#surveyed.call(undefined, Auth.RoleList, {});
+    await this.#surveyedLink.call(undefined, Auth.RoleList, {});
   }
 
   close(): void {
@@ -129,7 +134,7 @@ export class EtcdCluster implements OpenCluster {
     this.#link?.connection.close();
   }
 
-  get #surveyed(): MemberLink {
+  get #surveyedLink(): MemberLink {
     return must(this.#link, () => "a lock or a change must follow a survey");
   }
 
@@ -141,7 +146,11 @@ export class EtcdCluster implements OpenCluster {
     this.#attempts++;
     // Add the URLs from the discovery service only from the second attempt on, so that a slow service cannot delay a
     // machine that finds the cluster without it.
-    const peerUrls = [...peerUrlsOf(this.#members), ...given, ...(isRetry ? ((await listed?.()) ?? []) : [])];
+    const peerUrls = [
+      ...listMemberPeerUrls(this.#members),
+      ...given,
+      ...(isRetry ? ((await listed?.()) ?? []) : []),
+    ];
     const search = {
       clusterId,
       peerUrls,
@@ -174,4 +183,4 @@ export class EtcdCluster implements OpenCluster {
   }
 }
 
-const idsOf = (members: readonly Member[]): ReadonlySet<bigint> => new Set(members.map(({ id }) => id));
+const toIdSet = (members: readonly Member[]): ReadonlySet<bigint> => new Set(members.map(({ id }) => id));

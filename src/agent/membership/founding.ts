@@ -4,14 +4,18 @@
  * a service that lies.
  */
 
-import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  type InitialCluster,
+} from "#client/registration/initial-cluster.ts";
 import type { Registrant } from "#client/registration/rules.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
-import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
-import { foundingToken } from "#wire/signed/founding-token.ts";
-import { checkFounderProtection } from "#wire/signed/judge-protection.ts";
+import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import { checkFounderProtection } from "#wire/signed/check-protection.ts";
+import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Descriptor,
@@ -21,10 +25,10 @@ import {
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
 import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
-import { isTwin, supersedes } from "#wire/signed/supersedes.ts";
+import { isSameFounder, supersedes } from "#wire/signed/supersedes.ts";
 import type { NonceMark } from "../ports/nonce-mark.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
-import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
+import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */
 const POLL = { minMs: 500, maxMs: 15_000, quietPerPause: 120 };
@@ -33,7 +37,7 @@ const RETRY = { minMs: 1000, maxMs: 30_000, askedMaxMs: 300_000 };
 const LOST_FOUNDERS = "; if most founders are lost, get a new join URL with `quorate new --signed`";
 
 /** The token's messages, after their signatures have been verified. */
-export interface TokenState {
+export interface FoundingTokenState {
   readonly descriptor: (Descriptor & { readonly envelope: Envelope }) | undefined;
   readonly registrations: readonly SignedRegistration[];
 }
@@ -46,12 +50,12 @@ export interface FoundingPorts {
     readonly report: Report | undefined;
     /** The Retry-After of the last response. */
     readonly retryAfterMs?: number;
-    read(): Promise<TokenState>;
-    post(message: Omit<SignedRegistration, "token"> | Envelope): Promise<TokenState>;
+    read(): Promise<FoundingTokenState>;
+    post(message: Omit<SignedRegistration, "token"> | Envelope): Promise<FoundingTokenState>;
     checkClock(): void;
   };
   /** Implemented by `PeerProbe`. Returns the member lists of the peers that respond. */
-  readonly probe: { views(urls: readonly string[]): Promise<readonly PeerView[]> };
+  readonly probe: { readViews(urls: readonly string[]): Promise<readonly PeerView[]> };
   /** Implemented by `FounderChecks`, which documents the errors. */
   readonly checks: {
     beforeRegistration(others: readonly SignedRegistration[]): Promise<void>;
@@ -87,7 +91,7 @@ export class Founding {
   readonly #self: Founder;
   readonly #ports: FoundingPorts;
   /** The newest descriptor so far. It is kept so that the service cannot roll it back. */
-  #descriptor: TokenState["descriptor"];
+  #descriptor: FoundingTokenState["descriptor"];
   /**
    * Why this machine must not be a founder. It is never cleared, or spare machines would found a second cluster after
    * the service has lost its registry.
@@ -106,7 +110,7 @@ export class Founding {
   /** Waits, without a time limit, until this machine may found the cluster or knows which one to join. @throws RefusedError */
   async begin(): Promise<FoundingResult> {
     const { clock, logger, mark } = this.#ports;
-    const wait = waitLog(logger, clock.now);
+    const wait = createWaitLog(logger, clock.now);
     for (;;) {
       try {
         const step = await this.#advance();
@@ -115,10 +119,10 @@ export class Founding {
         this.#failures = 0;
         wait(step.reason);
       } catch (error) {
-        wait(reasonToWait(error));
+        wait(toWaitReason(error));
         this.#failures++;
       }
-      await clock.sleep(this.#pauseMs());
+      await clock.sleep(this.#getPauseMs());
     }
   }
 
@@ -126,12 +130,12 @@ export class Founding {
    * Returns the step that `begin` would take next, without changing anything.
    * @throws the errors of `begin`.
    */
-  async look(): Promise<FoundingStep> {
+  async previewStep(): Promise<FoundingStep> {
     try {
       return await this.#decide(await this.#ports.token.read());
     } catch (error) {
       if (!hasCode(error, "token_unknown")) throw error;
-      return { type: "wait", reason: reasonToWait(error) };
+      return { type: "wait", reason: toWaitReason(error) };
     }
   }
 
@@ -146,7 +150,7 @@ export class Founding {
     return next.type === "register" ? this.#decide(await this.#register(current.registrations)) : next;
   }
 
-  async #decide(state: TokenState): Promise<FoundingStep> {
+  async #decide(state: FoundingTokenState): Promise<FoundingStep> {
     this.#remember(state);
     this.#yieldToCopy(state);
     const descriptor = this.#descriptor;
@@ -154,31 +158,31 @@ export class Founding {
     const { registrations } = state;
     const nonce = this.#ports.mark.read();
     const own = registrations.find((each) => each.nonce === nonce);
-    const isListed = own !== undefined && isTwin(own, this.#self);
+    const isListed = own !== undefined && isSameFounder(own, this.#self);
     if (isListed) this.#registeredAt = own.time;
     if (descriptor !== undefined && registrations.length === descriptor.size) {
       if (!isListed) this.#excluded ??= describeExclusion(own);
       const cluster =
-        this.#excluded ?? this.#outsideWindow(descriptor) ?? (await this.#found(descriptor, state));
+        this.#excluded ?? this.#checkWindow(descriptor) ?? (await this.#prepareFounding(descriptor, state));
       if (typeof cluster !== "string") return { type: "found", cluster };
-      return report === undefined ? awaitReport(cluster, LOST_FOUNDERS) : { type: "join", report };
+      return report === undefined ? toWaitForReport(cluster, LOST_FOUNDERS) : { type: "join", report };
     }
     if (report !== undefined) return { type: "join", report };
     if (descriptor === undefined || descriptor.foundUntil === 0)
-      return awaitReport("the token has no founders");
+      return toWaitForReport("the token has no founders");
     const count = `${registrations.length} of ${descriptor.size} founders have registered`;
-    const outside = this.#outsideWindow(descriptor);
+    const outside = this.#checkWindow(descriptor);
     // A machine that is excluded keeps waiting even after the founding window has ended, because a recovery may need
     // its status or its backups.
     if (this.#excluded !== undefined)
-      return awaitReport(outside === undefined ? this.#excluded : `${outside}, ${this.#excluded}`);
+      return toWaitForReport(outside === undefined ? this.#excluded : `${outside}, ${this.#excluded}`);
     if (outside === undefined && isListed && isSameProtection(own.protection, this.#self.protection))
-      return { type: "wait", reason: `${count}: ${namesOf(registrations)}` };
+      return { type: "wait", reason: `${count}: ${formatNames(registrations)}` };
     // If a founder already runs, then either the token was completed just now or the service has lost registrations.
-    if ((await this.#ports.probe.views(urlsOf(registrations))).length > 0)
-      return awaitReport(`only ${count}, but one of them already runs`);
+    if ((await this.#ports.probe.readViews(listFounderUrls(registrations))).length > 0)
+      return toWaitForReport(`only ${count}, but one of them already runs`);
     this.#ports.token.checkClock();
-    if (outside !== undefined) throw this.#windowError(descriptor, outside, count);
+    if (outside !== undefined) throw this.#createWindowError(descriptor, outside, count);
     const others = this.#listOthers(registrations);
     for (const other of others) checkDistinct(this.#self, other);
     checkFounderProtection(this.#self.protection, others);
@@ -189,27 +193,30 @@ export class Founding {
    * Makes the last checks before founding. Returns the initial cluster, or the reason why this machine must not found
    * it.
    */
-  async #found(descriptor: Descriptor, { registrations }: TokenState): Promise<InitialCluster | string> {
-    const token = foundingToken(this.#ports.token.key.token, registrations);
+  async #prepareFounding(
+    descriptor: Descriptor,
+    { registrations }: FoundingTokenState,
+  ): Promise<InitialCluster | string> {
+    const token = deriveFoundingToken(this.#ports.token.key.token, registrations);
     const names = registrations.map(({ name }) => name);
-    const urls = urlsOf(registrations);
+    const urls = listFounderUrls(registrations);
     if (new Set(names).size < names.length || new Set(urls).size < urls.length)
       return "the discovery service lists a name or a peer URL twice";
     if (new Set(registrations.map(({ nonce }) => nonce)).size < registrations.length)
       return "the discovery service lists one machine twice";
-    const others = registrations.filter((each) => !isTwin(each, this.#self));
+    const others = registrations.filter((each) => !isSameFounder(each, this.#self));
     await this.#ports.checks.beforeStart(others);
-    const cluster = initialCluster(registrations.map(valueFor), token);
+    const cluster = buildInitialCluster(registrations.map(toMemberValue), token);
     const clusterId = foundCluster(cluster.members, token).id;
-    const own = memberId(this.#self.peerUrls, token);
+    const own = computeMemberId(this.#self.peerUrls, token);
     const { report } = this.#ports.token;
     const reported = report === undefined ? [] : [report];
-    const probed = await this.#ports.probe.views([
-      ...new Set([...urls, ...reported.flatMap(({ members }) => urlsOf(members))]),
+    const probed = await this.#ports.probe.readViews([
+      ...new Set([...urls, ...reported.flatMap(({ members }) => listFounderUrls(members))]),
     ]);
     // Other parts of the agent read the token too, so a report may have arrived during the probe.
     const latest = this.#ports.token.report;
-    for (const view of latest === undefined ? probed : [viewOf(latest), ...probed]) {
+    for (const view of latest === undefined ? probed : [toPeerView(latest), ...probed]) {
       if (view.clusterId !== clusterId)
         return `a founder runs in another cluster, ${formatId(view.clusterId)}`;
       // A member publishes its client URLs when it first runs.
@@ -220,7 +227,7 @@ export class Founding {
     }
     checkFounderProtection(this.#self.protection, others);
     // Check the window again, because the machine may have been paused during the probe.
-    return this.#outsideWindow(descriptor) ?? cluster;
+    return this.#checkWindow(descriptor) ?? cluster;
   }
 
   /**
@@ -231,11 +238,11 @@ export class Founding {
   #listOthers(registrations: readonly SignedRegistration[]): readonly SignedRegistration[] {
     const nonce = this.#ports.mark.read();
     return registrations.filter(
-      (each) => each.time > this.#registeredAt || (each.nonce !== nonce && !isTwin(each, this.#self)),
+      (each) => each.time > this.#registeredAt || (each.nonce !== nonce && !isSameFounder(each, this.#self)),
     );
   }
 
-  #register(registrations: readonly SignedRegistration[]): Promise<TokenState> {
+  #register(registrations: readonly SignedRegistration[]): Promise<FoundingTokenState> {
     const { mark, token, clock } = this.#ports;
     const { name, peerUrls, agentPort, protection } = this.#self;
     const nonce = mark.read() ?? mark.create();
@@ -261,46 +268,46 @@ export class Founding {
    * If a copy of this disk has taken over the registration, drops the nonce, so that this machine continues as a new
    * one.
    */
-  #yieldToCopy({ registrations }: TokenState): void {
+  #yieldToCopy({ registrations }: FoundingTokenState): void {
     const { mark } = this.#ports;
     const nonce = mark.read();
     const own = registrations.find((each) => each.nonce === nonce);
-    if (own !== undefined && own.time > this.#registeredAt && !isTwin(own, this.#self)) mark.remove();
+    if (own !== undefined && own.time > this.#registeredAt && !isSameFounder(own, this.#self)) mark.remove();
   }
 
   /**
    * Reads the token, and creates it again if the service has lost it. Until the cluster runs, only the waiting founders
    * can do that.
    */
-  async #readOrRestore(): Promise<TokenState> {
+  async #readOrRestore(): Promise<FoundingTokenState> {
     const { token } = this.#ports;
     const descriptor = this.#descriptor;
     try {
       return await token.read();
     } catch (error) {
       if (!hasCode(error, "token_unknown") || descriptor === undefined) throw error;
-      if ((this.#excluded ?? this.#outsideWindow(descriptor)) !== undefined) throw error;
+      if ((this.#excluded ?? this.#checkWindow(descriptor)) !== undefined) throw error;
       return token.post(descriptor.envelope);
     }
   }
 
-  #remember({ descriptor, registrations }: TokenState): void {
+  #remember({ descriptor, registrations }: FoundingTokenState): void {
     if (descriptor !== undefined && descriptor.time >= (this.#descriptor?.time ?? 0))
       this.#descriptor = descriptor;
-    const state = namesOf(registrations);
+    const state = formatNames(registrations);
     if (state !== this.#change.state || this.#change.atMs === 0)
       this.#change = { state, atMs: this.#ports.clock.now() };
   }
 
   /** Returns why this machine's clock is outside the founding window, or undefined if it is inside. */
-  #outsideWindow({ time, foundUntil }: Descriptor): string | undefined {
+  #checkWindow({ time, foundUntil }: Descriptor): string | undefined {
     const date = this.#ports.clock.date();
-    if (date > foundUntil) return `the token's founding window ended at ${iso(foundUntil)}`;
+    if (date > foundUntil) return `the token's founding window ended at ${formatIsoTime(foundUntil)}`;
     if (date >= time - CLOCK_SKEW_MAX_MS) return undefined;
-    return `this machine's clock is before the token's creation at ${iso(time)}`;
+    return `this machine's clock is before the token's creation at ${formatIsoTime(time)}`;
   }
 
-  #windowError({ time }: Descriptor, outside: string, count: string): RefusedError {
+  #createWindowError({ time }: Descriptor, outside: string, count: string): RefusedError {
     if (this.#ports.clock.date() < time)
       return new RefusedError("wrong_clock", `${outside}; correct the wrong clock, and try again`);
     return new RefusedError(
@@ -311,7 +318,7 @@ export class Founding {
     );
   }
 
-  #pauseMs(): number {
+  #getPauseMs(): number {
     const { clock, token } = this.#ports;
     const askedMs = Math.min(token.retryAfterMs ?? 0, RETRY.askedMaxMs);
     if (this.#failures > 0)
@@ -321,12 +328,12 @@ export class Founding {
 }
 
 /** Converts an error to a reason to wait. Rethrows the error if waiting cannot help. */
-function reasonToWait(error: unknown): string {
+function toWaitReason(error: unknown): string {
   if (error instanceof EnvironmentError && error.code !== "data_dir") return error.message;
   if (!hasCode(error, "token_unknown") && !hasCode(error, "key_required")) throw error;
   // For an unknown token, the service's own message already includes the advice below.
-  if (hasCode(error, "token_unknown")) return messageOf(error);
-  return `${messageOf(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
+  if (hasCode(error, "token_unknown")) return getErrorMessage(error);
+  return `${getErrorMessage(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
 }
 
 /** @throws RefusedError if the other founder has this machine's name or one of its peer URLs. */
@@ -350,21 +357,21 @@ function checkDistinct(self: Registrant, other: Registrant): void {
  */
 function describeExclusion(own: Registrant | undefined): string {
   if (own === undefined) return "other machines have registered as the founders";
-  return `the token was completed while this machine was ${valueFor(own)}, so it can found the cluster only with that name and address`;
+  return `the token was completed while this machine was ${toMemberValue(own)}, so it can found the cluster only with that name and address`;
 }
 
-function awaitReport(reason: string, advice = ""): FoundingStep {
+function toWaitForReport(reason: string, advice = ""): FoundingStep {
   return { type: "wait", reason: `${reason}, and the cluster has not reported its members yet${advice}` };
 }
 
-function viewOf({ clusterId, members }: Report): PeerView {
+function toPeerView({ clusterId, members }: Report): PeerView {
   return {
     clusterId: BigInt(`0x${clusterId}`),
     members: members.map(({ id, clientUrls }) => ({ id: BigInt(`0x${id}`), clientUrls })),
   };
 }
 
-const valueFor = ({ name, peerUrls }: Registrant): string => memberValue(name, peerUrls);
-const namesOf = (all: readonly Registrant[]): string => all.map(({ name }) => name).join(", ");
-const urlsOf = (all: readonly Registrant[]): string[] => all.flatMap(({ peerUrls }) => peerUrls);
-const iso = (ms: number): string => new Date(ms).toISOString();
+const toMemberValue = ({ name, peerUrls }: Registrant): string => formatMemberValue(name, peerUrls);
+const formatNames = (all: readonly Registrant[]): string => all.map(({ name }) => name).join(", ");
+const listFounderUrls = (all: readonly Registrant[]): string[] => all.flatMap(({ peerUrls }) => peerUrls);
+const formatIsoTime = (ms: number): string => new Date(ms).toISOString();

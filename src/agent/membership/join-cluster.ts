@@ -5,20 +5,20 @@ import type { Member } from "#etcd/members/member.ts";
 import type { Clock, Machine } from "../ports/machine.ts";
 import type { MemberNetwork, OpenCluster } from "../ports/network.ts";
 import type { Newcomer } from "../rules/decide-join.ts";
-import { existingCluster } from "../rules/existing-cluster.ts";
+import { buildExistingCluster } from "../rules/existing-cluster.ts";
 import type { JoinTarget } from "../rules/next-step.ts";
 import type { Admission } from "../rules/survey.ts";
-import { getStepBackMs } from "../rules/turnover/watch-learner.ts";
+import { getVacancyBackoffMs } from "../rules/turnover/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { closing } from "../support/closing.ts";
-import { type JoinLogger, waitLog } from "../support/wait-log.ts";
-import { checkMachine, checkNoProxy } from "./checks/check-machine.ts";
+import { createWaitLog, type JoinLogger } from "../support/wait-log.ts";
+import { withConnection } from "../support/with-connection.ts";
+import { checkLocalMachine, checkNoProxy } from "./checks/check-local-machine.ts";
 import { NewcomerChecks } from "./checks/newcomer-checks.ts";
 import { createLearnerProbe } from "./checks/probe-learner.ts";
-import { type Entry, type EntryChecks, poll, Replacement } from "./replacement.ts";
+import { type JoinChecks, type JoinOutcome, poll, Replacement } from "./replacement.ts";
 
 /** `new` and `existing` are values of `--initial-cluster-state`. */
-export type Start =
+export type MemberStart =
   | { readonly type: "new" | "existing"; readonly cluster: InitialCluster }
   | { readonly type: "full"; readonly reason: string; readonly cluster: InitialCluster };
 
@@ -31,7 +31,7 @@ const IF_FULL =
   "to wait for a place, set --discovery-fallback wait; to add a member, give it its own name and address and run `quorate token resize` (see `quorate docs cluster/replace resize-the-cluster`)";
 
 /** Restarts the join when a newer report has changed the token's size. */
-class Resized extends Error {}
+class ResizedError extends Error {}
 
 /**
  * Waits, without a time limit, until the cluster has added this machine or does not need it.
@@ -43,32 +43,32 @@ export async function joinCluster(
   getTarget: () => JoinTarget,
   logger: JoinLogger,
   signal: AbortSignal,
-): Promise<Start> {
+): Promise<MemberStart> {
   const { machine, token, askAgent } = context;
   const network = machine.openMembers(askAgent, signal);
   const clock = machine.clock(signal);
   const checks = new NewcomerChecks(context, network, signal);
   if (machine.policy.isProxy) {
-    const wait = waitLog(logger, clock.now);
-    const startProxy = async (): Promise<Start> => {
-      const members = listMembers(getTarget());
+    const wait = createWaitLog(logger, clock.now);
+    const startProxy = async (): Promise<MemberStart> => {
+      const members = listTargetMembers(getTarget());
       await checks.checkProxy(members);
-      return { type: "full", reason: AS_PROXY, cluster: existingCluster(members, token.name) };
+      return { type: "full", reason: AS_PROXY, cluster: buildExistingCluster(members, token.name) };
     };
     return poll(clock, ({ message }) => wait(message), startProxy);
   }
   checkNoProxy(machine, getTarget().members);
-  await checkMachine(context, signal);
-  const entryChecks: EntryChecks = {
+  await checkLocalMachine(context, signal);
+  const joinChecks: JoinChecks = {
     beforeStep: (seen, step) => checks.beforeStep(seen, step),
-    afterFailedSurvey: () => checks.diagnose(listMembers(getTarget())),
+    afterFailedSurvey: () => checks.diagnose(listTargetMembers(getTarget())),
   };
 
-  const enter = async (): Promise<Entry> => {
+  const join = async (): Promise<JoinOutcome> => {
     const { size } = getTarget();
     const sleep = async (ms: number): Promise<void> => {
       await clock.sleep(ms);
-      if (getTarget().size !== size) throw new Resized();
+      if (getTarget().size !== size) throw new ResizedError();
     };
     const readSize = async (): Promise<number> => {
       await Promise.race([token.refresh(0), clock.sleep(CONFIRM_MS)]);
@@ -80,32 +80,32 @@ export async function joinCluster(
     const replacement = new Replacement(cluster, { now: clock.now, sleep }, logger, probe);
     const self = {
       ...toNewcomer(machine, size),
-      stepBackMs: getStepBackMs(context.countUnpromoted(clusterId)),
+      stepBackMs: getVacancyBackoffMs(context.countUnpromoted(clusterId)),
     };
     try {
-      return await closing(cluster, signal, () => replacement.enter(self, readSize, entryChecks));
+      return await withConnection(cluster, signal, () => replacement.join(self, readSize, joinChecks));
     } catch (error) {
-      if (error instanceof Resized) return enter();
+      if (error instanceof ResizedError) return join();
       throw error;
     }
   };
-  const entry = await enter();
-  if (entry.type === "full")
+  const outcome = await join();
+  if (outcome.type === "full")
     return {
       type: "full",
-      reason: `${entry.reason}; ${IF_FULL}`,
-      cluster: existingCluster(entry.members, token.name),
+      reason: `${outcome.reason}; ${IF_FULL}`,
+      cluster: buildExistingCluster(outcome.members, token.name),
     };
-  await awaitAgreement(network, entry, clock);
-  const self = { id: entry.memberId, name: machine.contact.name };
-  return { type: "existing", cluster: existingCluster(entry.members, token.name, self) };
+  await awaitAgreement(network, outcome, clock);
+  const self = { id: outcome.memberId, name: machine.contact.name };
+  return { type: "existing", cluster: buildExistingCluster(outcome.members, token.name, self) };
 }
 
 /**
  * Returns the target's members without duplicates. After a recovery, a member may be listed twice, and the later entry
  * is the newer one.
  */
-export function listMembers({ members }: JoinTarget): readonly Member[] {
+export function listTargetMembers({ members }: JoinTarget): readonly Member[] {
   const byId = new Map(members.map((each) => [each.id, { ...each, id: BigInt(`0x${each.id}`) }]));
   return [...byId.values()];
 }
@@ -138,7 +138,7 @@ async function awaitAgreement(
     clock.now() < untilMs;
     await clock.sleep(AGREEMENT.pauseMs)
   ) {
-    const views = await network.views(urls);
+    const views = await network.readViews(urls);
     if (views.every((view) => view.members.some(({ id }) => id === memberId))) return;
   }
 }

@@ -2,7 +2,7 @@
 
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
@@ -10,7 +10,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
-import { votersOf } from "../rules/decide-join.ts";
+import { listVoters } from "../rules/decide-join.ts";
 import type { Roster } from "../rules/decide-leave.ts";
 import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/join-record.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
@@ -44,15 +44,15 @@ export class LeaderCluster implements ShrinkingCluster {
     return must(this.#link, () => "a lock or a change must follow a roster");
   }
 
-  async roster(): Promise<Roster> {
+  async readRoster(): Promise<Roster> {
     for (let isSecond = false; ; isSecond = true) {
       if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
       const seen = await this.link.read();
       this.#members = seen.members;
       this.#leaderId = seen.leaderId;
       if (seen.leaderId === this.link.memberId) {
-        const healthy = await this.#healthy();
-        const isComplete = votersOf(seen).every(({ id }) => healthy.has(id));
+        const healthy = await this.#findHealthy();
+        const isComplete = listVoters(seen).every(({ id }) => healthy.has(id));
         return {
           ...seen,
           healthy,
@@ -77,7 +77,7 @@ export class LeaderCluster implements ShrinkingCluster {
       { id },
       timeoutMs,
     );
-    await this.#stuck.watch(call, this.link.leadership(this.#members, this.#answering, id));
+    await this.#stuck.watch(call, this.link.describeLeadership(this.#members, this.#answering, id));
   }
 
   async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
@@ -91,7 +91,7 @@ export class LeaderCluster implements ShrinkingCluster {
     await link.put(LEFT_KEY, withLeft(await link.get(LEFT_KEY), id));
   }
 
-  async remembersLeft(name: string): Promise<boolean> {
+  async isMarkedLeft(name: string): Promise<boolean> {
     const values = [await this.link.get(LEFT_KEY), await this.link.get(LEFT_NAMES_KEY)];
     return values.some((value) => value.split(" ").includes(encodeURIComponent(name)));
   }
@@ -103,12 +103,12 @@ export class LeaderCluster implements ShrinkingCluster {
 
   async #connect(): Promise<void> {
     this.#drop(this.#link?.connection);
-    const voters = votersOf({ members: this.#members });
+    const voters = listVoters({ members: this.#members });
     const leader = voters.filter(({ id }) => id === this.#leaderId);
     this.#leaderId = undefined;
-    const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#prove(member));
+    const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#connectAndVerify(member));
     const first = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
-      const reasons = errors.map(messageOf).join("; ");
+      const reasons = errors.map(getErrorMessage).join("; ");
       const causes = errors.map(({ cause }: Error) => classifyClientFailure(cause).cause);
       const isLeaderless = causes.includes("no-leader");
       if (2 * causes.filter((cause) => cause === "client-certificate").length > voters.length)
@@ -128,15 +128,15 @@ export class LeaderCluster implements ShrinkingCluster {
     this.#link = new MemberLink(first);
   }
 
-  async #healthy(): Promise<ReadonlySet<bigint>> {
+  async #findHealthy(): Promise<ReadonlySet<bigint>> {
     const healthy = new Set<bigint>();
     const check = async (member: Member): Promise<void> => {
       try {
-        this.#drop(await this.#prove(member));
+        this.#drop(await this.#connectAndVerify(member));
       } catch (error) {
         // A learner rejects watches, so this particular rejection shows that it is running.
         const isRejected =
-          error instanceof Error && messageOf(error.cause) === RPC_ERRORS.learnerUnsupported.message;
+          error instanceof Error && getErrorMessage(error.cause) === RPC_ERRORS.learnerUnsupported.message;
         if (!member.isLearner || !isRejected) return;
       }
       healthy.add(member.id);
@@ -161,7 +161,7 @@ export class LeaderCluster implements ShrinkingCluster {
    * Connects to a member, and verifies that the server has that member's IDs and a leader. It does not send the
    * password.
    */
-  async #prove({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
+  async #connectAndVerify({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
     const identity = { clusterId: this.#clusterId, memberId };
     let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS for the password" : ""}`;
     let cause: unknown;
@@ -169,11 +169,11 @@ export class LeaderCluster implements ShrinkingCluster {
       const connection = new MemberConnection(url, { ...this.#access, identity });
       this.#open.add(connection);
       try {
-        await connection.prove();
+        await connection.verify();
         return connection;
       } catch (error) {
         this.#drop(connection);
-        problem = `${url}: ${messageOf(error)}`;
+        problem = `${url}: ${getErrorMessage(error)}`;
         cause = error;
       }
     }

@@ -4,18 +4,18 @@ import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { EtcdError, unavailable } from "#wire/etcd/etcd-error.ts";
+import { createUnavailableError, EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import type { Operation } from "#wire/etcd/keyspace.ts";
+import type { TxnOperation } from "#wire/etcd/keyspace.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
-import { alarmAdvice } from "../rules/alarm-advice.ts";
-import { votersOf } from "../rules/decide-join.ts";
+import { getAlarmAdvice } from "../rules/alarm-advice.ts";
+import { listVoters } from "../rules/decide-join.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, parseJoinRecord } from "../rules/join-record.ts";
 import type { JoinLock, Survey } from "../rules/survey.ts";
-import { explained } from "./explained.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
 import type { Leadership } from "./stuck-leader.ts";
+import { withClusterErrors } from "./with-cluster-errors.ts";
 
 const TIMEOUT_MS = 5000;
 
@@ -31,7 +31,7 @@ export class MemberLink {
 
   constructor(connection: MemberConnection) {
     this.connection = connection;
-    this.#keys = new EtcdKeyspace({ call: this.#call, stream: noWatch, close: () => connection.close() });
+    this.#keys = new EtcdKeyspace({ call: this.#call, stream: rejectWatch, close: () => connection.close() });
   }
 
   get memberId(): bigint | undefined {
@@ -45,7 +45,7 @@ export class MemberLink {
     request: Q,
     timeoutMs = TIMEOUT_MS,
   ): Promise<R> {
-    return explained(problem, this.#call(method, request, { timeoutMs }));
+    return withClusterErrors(problem, this.#call(method, request, { timeoutMs }));
   }
 
   /**
@@ -56,35 +56,35 @@ export class MemberLink {
     const record = parseJoinRecord(await this.get(JOIN_RECORD_KEY));
     const { members } = await this.call(undefined, Cluster.MemberList, { linearizable: true });
     const { leader, errors } = await this.call(undefined, Maintenance.Status, {});
-    return { members, record, alarm: alarmAdvice(errors), leaderId: leader };
+    return { members, record, alarm: getAlarmAdvice(errors), leaderId: leader };
   }
 
   /** Returns the key's value, or "" if the key does not exist. */
   async get(key: string): Promise<string> {
-    const { pairs } = await explained(undefined, this.#keys.range({ key }, TIMEOUT_MS));
+    const { pairs } = await withClusterErrors(undefined, this.#keys.range({ key }, TIMEOUT_MS));
     return pairs[0]?.value ?? "";
   }
 
   async put(key: string, value: string): Promise<void> {
     const txn = this.#keys.txn({ compare: [], success: [{ type: "put", key, value }] }, TIMEOUT_MS);
-    await explained(`cannot write ${key}`, txn);
+    await withClusterErrors(`cannot write ${key}`, txn);
   }
 
   /** Takes the cluster's lock. Returns undefined if another machine holds it. */
   async tryLock(): Promise<JoinLock | undefined> {
     const locking = this.#keys.tryLock(JOIN_LOCK_KEY, LOCK_TTL_SECONDS, TIMEOUT_MS);
-    const held = await explained(`cannot lock ${JOIN_LOCK_KEY}`, locking);
+    const held = await withClusterErrors(`cannot lock ${JOIN_LOCK_KEY}`, locking);
     if (held === undefined) return undefined;
     return {
       release: () => held.release(),
       write: async (record) => {
         const key = JOIN_RECORD_KEY;
-        const change: Operation =
+        const change: TxnOperation =
           record === undefined
             ? { type: "delete", key }
             : { type: "put", key, value: JSON.stringify(record) };
         const txn = this.#keys.txn({ compare: [held.fence], success: [change] }, TIMEOUT_MS);
-        if (!(await explained(`cannot write ${key}`, txn)).succeeded)
+        if (!(await withClusterErrors(`cannot write ${key}`, txn)).succeeded)
           throw new EnvironmentError(
             "lock_lost",
             "the lock has expired, so this machine checks the members again",
@@ -94,10 +94,14 @@ export class MemberLink {
   }
 
   /** Describes the cluster for `StuckLeader`. */
-  leadership(members: readonly Member[], answering: ReadonlySet<bigint>, leavingId?: bigint): Leadership {
+  describeLeadership(
+    members: readonly Member[],
+    answering: ReadonlySet<bigint>,
+    leavingId?: bigint,
+  ): Leadership {
     return {
       leaderId: this.memberId,
-      voters: votersOf({ members }).map(({ id }) => id),
+      voters: listVoters({ members }).map(({ id }) => id),
       answering,
       leavingId,
       moveTo: (targetId) => this.call(undefined, Maintenance.MoveLeader, { targetId }),
@@ -105,7 +109,8 @@ export class MemberLink {
   }
 
   readonly #call: EtcdClient["call"] = async (method, request, { timeoutMs }) => {
-    if (this.failure !== undefined && method.path !== Lease.LeaseRevoke.path) throw unavailable(this.failure);
+    if (this.failure !== undefined && method.path !== Lease.LeaseRevoke.path)
+      throw createUnavailableError(this.failure);
     try {
       return await this.connection.call(method, request, performance.now() + timeoutMs);
     } catch (error) {
@@ -115,6 +120,6 @@ export class MemberLink {
   };
 }
 
-function noWatch(): never {
-  throw unavailable("a joining machine does not watch keys");
+function rejectWatch(): never {
+  throw createUnavailableError("a joining machine does not watch keys");
 }

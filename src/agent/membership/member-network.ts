@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { clusterAccess } from "../member/cluster-access.ts";
+import { openClusterAccess } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import type { AskAgent, MemberNetwork } from "../ports/network.ts";
 import { observeProtection } from "./checks/observe-protection.ts";
@@ -18,10 +18,10 @@ export function openMemberNetwork(
   signal: AbortSignal,
 ): MemberNetwork {
   setMaxListeners(0, signal);
-  const access = clusterAccess(settings.member, settings.credentials);
+  const access = openClusterAccess(settings.member, settings.credentials);
   const probe = new PeerProbe(access, signal, askAgent);
   return {
-    views: (urls) => probe.views(urls),
+    readViews: (urls) => probe.readViews(urls),
     isServing: (member) => probe.isServing(member),
     observeProtection: (member) => observeProtection(member, access, settings.member.derivedTls),
     openCluster: (location) => new EtcdCluster(location, access, probe),

@@ -2,7 +2,7 @@
 
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { untilAborted } from "../support/until-aborted.ts";
+import { raceWithAbort } from "../support/race-with-abort.ts";
 import type { JoinLogger } from "../support/wait-log.ts";
 import { FounderChecks } from "./checks/founder-checks.ts";
 import { Founding, type FoundingPorts } from "./founding.ts";
@@ -21,10 +21,10 @@ export function openFounding(context: AgentContext, logger: JoinLogger, signal: 
     get retryAfterMs() {
       return token.retryAfterMs;
     },
-    read: () => untilAborted(token.read(), signal),
+    read: () => raceWithAbort(token.read(), signal),
     post(message) {
       signal.throwIfAborted();
-      return untilAborted(token.post(message), signal);
+      return raceWithAbort(token.post(message), signal);
     },
     checkClock: () => token.checkClock(),
   };

@@ -1,21 +1,25 @@
 /** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
 import { checkMemberName } from "#client/registration/check-member-name.ts";
-import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  type InitialCluster,
+} from "#client/registration/initial-cluster.ts";
 import { ADOPT_ADVICE, ClusterFullError, type Registrant } from "#client/registration/rules.ts";
-import { clusterByToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
+import { bootstrapWithToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { TokenClient } from "#client/token-client.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { memberId } from "#wire/proto/member-id.ts";
-import { clusterAccess, credentialsIn } from "../member/cluster-access.ts";
+import { computeMemberId } from "#wire/proto/member-id.ts";
+import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
 import { mayHaveVoted } from "../member/has-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
-import { waitLog } from "../support/wait-log.ts";
-import type { Start } from "./join-cluster.ts";
+import { createWaitLog } from "../support/wait-log.ts";
+import type { MemberStart } from "./join-cluster.ts";
 
 const RETRY_MS = { min: 1000, max: 30_000 };
 
@@ -49,17 +53,17 @@ export class OpenJoiner {
     this.#options = options;
     this.#self = { name: config.name, peerUrls: config.advertisePeerUrls };
     this.#token = new TokenClient(config, config.discoveryTls, signal);
-    this.#probe = new PeerProbe(clusterAccess(config, credentialsIn({})), signal);
-    this.#id = memberId(config.advertisePeerUrls, this.#token.protocol.token);
-    this.#markDir = dataPaths(config).member;
-    this.#mark = registrationMark(this.#markDir, this.#token.protocol.token, this.#id);
+    this.#probe = new PeerProbe(openClusterAccess(config, readEtcdctlCredentials({})), signal);
+    this.#id = computeMemberId(config.advertisePeerUrls, this.#token.protocol.token);
+    this.#markDir = getDataPaths(config).member;
+    this.#mark = openRegistrationMark(this.#markDir, this.#token.protocol.token, this.#id);
   }
 
-  async prepare(): Promise<Start> {
+  async prepare(): Promise<MemberStart> {
     const { logger, signal } = this.#options;
-    const wait = waitLog(logger, () => performance.now());
+    const wait = createWaitLog(logger, () => performance.now());
     for (let pauseMs = RETRY_MS.min; ; pauseMs = Math.min(RETRY_MS.max, 2 * pauseMs)) {
-      const situation = await this.#situation().catch((error: unknown) => {
+      const situation = await this.#readSituation().catch((error: unknown) => {
         if (!(error instanceof EnvironmentError)) throw error;
         wait(error.message);
         return undefined;
@@ -73,34 +77,35 @@ export class OpenJoiner {
 
   /** Performs the dry run, and returns the decision and its reason. */
   async explain(): Promise<string> {
-    const { type, reason } = await this.#situation();
+    const { type, reason } = await this.#readSituation();
     return `${type === "full" ? "do not join" : "bootstrap a new cluster"}: ${reason}`;
   }
 
-  async #situation(): Promise<Situation> {
+  async #readSituation(): Promise<Situation> {
     const { size, values } = await this.#token.read();
-    const cluster = initialCluster(values, this.#token.protocol.token);
-    const views = () => this.#probe.views([...cluster.members.values()].flat());
-    const isRegistered = values.includes(memberValue(this.#self.name, this.#self.peerUrls));
+    const cluster = buildInitialCluster(values, this.#token.protocol.token);
+    const readViews = () => this.#probe.readViews([...cluster.members.values()].flat());
+    const isRegistered = values.includes(formatMemberValue(this.#self.name, this.#self.peerUrls));
     if (values.length < size) {
       const reason = `${values.length} of ${size} members have registered`;
-      if ((await views()).length === 0) return { type: "register", isRegistered, reason };
+      if ((await readViews()).length === 0) return { type: "register", isRegistered, reason };
       // A member already runs, so either the token was completed just now or it has lost registrations.
       const problem = `only ${reason}, but one of them already runs; registering could found a second cluster`;
       throw new EnvironmentError("token_behind", problem);
     }
     // The mark alone does not prove that this member has never voted, because nothing removes it once etcd runs.
-    if (!isRegistered || !this.#mark.exists() || mayHaveVoted(this.#options.config)) return full(cluster);
+    if (!isRegistered || !this.#mark.exists() || mayHaveVoted(this.#options.config))
+      return toFullResult(cluster);
     const clusterId = foundCluster(cluster.members, cluster.token).id;
-    const isAwaited = (await views())
+    const isAwaited = (await readViews())
       .filter((view) => view.clusterId === clusterId)
       .every(({ members }) => members.find(({ id }) => id === this.#id)?.clientUrls.length === 0);
     return isAwaited
       ? { type: "new", cluster, reason: "this machine has registered, and has not run yet" }
-      : full(cluster);
+      : toFullResult(cluster);
   }
 
-  async #register(isRegistered: boolean): Promise<Start> {
+  async #register(isRegistered: boolean): Promise<MemberStart> {
     // It is safe to restore a missing mark: no founder runs before the token is complete, so a disk that was lost
     // before now held no votes.
     if (isRegistered) this.#mark.put();
@@ -108,17 +113,17 @@ export class OpenJoiner {
     try {
       return {
         type: "new",
-        cluster: await clusterByToken(protocol, this.#self, { ...this.#options, mark: this.#mark }),
+        cluster: await bootstrapWithToken(protocol, this.#self, { ...this.#options, mark: this.#mark }),
       };
     } catch (error) {
       if (!(error instanceof ClusterFullError)) throw error;
       removeRegistrationMark(this.#markDir);
-      return full(initialCluster(error.values, protocol.token));
+      return toFullResult(buildInitialCluster(error.values, protocol.token));
     }
   }
 }
 
-function full(cluster: InitialCluster): Extract<Start, { type: "full" }> {
+function toFullResult(cluster: InitialCluster): Extract<MemberStart, { type: "full" }> {
   const count = cluster.members.size;
   const reason = `the cluster is full (${count} of ${count} members have registered), and this machine has no data; ${ADOPT_ADVICE}`;
   return { type: "full", cluster, reason };

@@ -1,16 +1,16 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
-import { labelOf } from "../rules/decide-join.ts";
+import { formatMemberLabel } from "../rules/decide-join.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { clockUntil } from "../support/clock-until.ts";
-import { closing } from "../support/closing.ts";
+import { createAbortableClock } from "../support/abortable-clock.ts";
+import { withConnection } from "../support/with-connection.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
-import { reportMemory } from "../token/report-memory.ts";
+import { openReportMemory } from "../token/report-memory.ts";
 import { Departure, type DepartureEvents } from "./departure.ts";
 import { LeaderCluster } from "./leader-cluster.ts";
 
@@ -33,11 +33,11 @@ export interface Removal {
 export function removeMembers<T>(removal: Removal, work: (departure: Departure) => Promise<T>): Promise<T> {
   const { token, signal, timeoutMs, note } = removal;
   const cluster = new LeaderCluster(removal.cluster, removal.access);
-  const print = (line: string): void => void process.stdout.write(`${printable(line)}\n`);
+  const print = (line: string): void => void process.stdout.write(`${toPrintable(line)}\n`);
   let reason: EnvironmentError | undefined;
   let hasRemoved = false;
   const events: DepartureEvents = {
-    waits(error) {
+    onWait(error) {
       // Fail at once, because waiting does not fix a rejected certificate.
       if (error.code === "certificate_rejected")
         throw new EnvironmentError(error.code, error.problem, { advice: removal.certificateAdvice });
@@ -45,16 +45,16 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
       reason = error;
       note(`waiting: ${error.message}`);
     },
-    elected: (member) => print(`Moved the leadership to ${labelOf(member)}`),
-    removed(member) {
+    onLeaderMoved: (member) => print(`Moved the leadership to ${formatMemberLabel(member)}`),
+    onRemoved(member) {
       reason = undefined;
       hasRemoved = true;
-      print(`Removed ${labelOf(member)}`);
+      print(`Removed ${formatMemberLabel(member)}`);
     },
   };
-  return closing(cluster, signal, async () => {
+  return withConnection(cluster, signal, async () => {
     try {
-      return await work(new Departure(cluster, clockUntil(signal), events, timeoutMs));
+      return await work(new Departure(cluster, createAbortableClock(signal), events, timeoutMs));
     } catch (error) {
       if (!signal.aborted) throw error;
       const advice =
@@ -72,10 +72,10 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
         await reportCluster({
           token,
           readCluster: read,
-          memory: reportMemory(token.key.token),
+          memory: openReportMemory(token.key.token),
           date: Date.now,
         }).catch((error: unknown) =>
-          note(`the token lists the change only after the members' next report: ${messageOf(error)}`),
+          note(`the token lists the change only after the members' next report: ${getErrorMessage(error)}`),
         );
     }
   });

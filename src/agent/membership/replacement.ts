@@ -10,21 +10,21 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import {
-  awaitLearner,
   decideJoin,
+  decidePromotion,
   findJoiningLearner,
+  formatMemberLabel,
   type JoinDecision,
-  labelOf,
+  listVoters,
   type Newcomer,
   removeIfStalled,
   sharesUrl,
-  votersOf,
 } from "../rules/decide-join.ts";
 import type { JoinRecord } from "../rules/join-record.ts";
-import { type Observation, observe } from "../rules/liveness.ts";
+import { type Observation, toObservation } from "../rules/liveness.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/survey.ts";
 import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/turnover/watch-learner.ts";
-import { type JoinClock, type JoinLogger, waitLog } from "../support/wait-log.ts";
+import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-log.ts";
 
 /** The pause between two surveys. */
 export const POLL_MS = 1000;
@@ -39,7 +39,7 @@ const PROMOTION = { quickForMs: 5000, pauseMs: 250 };
 
 export type ProbeLearner = (learner: Member, seen: Survey) => Promise<LearnerEvidence>;
 
-export type Entry =
+export type JoinOutcome =
   | ({ readonly type: "added" } & Admission)
   | { readonly type: "full"; readonly reason: string; readonly members: readonly Member[] };
 
@@ -47,7 +47,7 @@ export type Entry =
  * Hooks for the checks during a join. Each may throw an EnvironmentError to make the machine wait, or any other error
  * to end the join.
  */
-export interface EntryChecks {
+export interface JoinChecks {
   /** Runs outside the lock. */
   beforeStep(seen: Observation, step: JoinDecision["type"]): Promise<void>;
   afterFailedSurvey(): Promise<void>;
@@ -60,7 +60,7 @@ export class Replacement {
   readonly #probe: ProbeLearner | undefined;
   #seen: Observation | undefined;
   #learner: LearnerWatch | undefined;
-  #isAddRefused = false;
+  #isAddRejected = false;
   #yieldMs = 0;
   #vacantSinceMs: number | undefined;
   /**
@@ -83,10 +83,14 @@ export class Replacement {
    * Waits, without a time limit, until this machine has been added or is not needed.
    * @param readSize Reads the token again under the lock, because a shrink lowers the size before it opens a vacancy.
    */
-  enter(self: Newcomer, readSize = () => Promise.resolve(self.size), checks?: EntryChecks): Promise<Entry> {
-    const wait = waitLog(this.#logger, this.#clock.now);
+  join(
+    self: Newcomer,
+    readSize = () => Promise.resolve(self.size),
+    checks?: JoinChecks,
+  ): Promise<JoinOutcome> {
+    const wait = createWaitLog(this.#logger, this.#clock.now);
     const onFailure = (error: EnvironmentError): void => {
-      if (error.code === "unhealthy") this.#isAddRefused = true;
+      if (error.code === "unhealthy") this.#isAddRejected = true;
       wait(error.message);
     };
     return poll(this.#clock, onFailure, async () => {
@@ -100,12 +104,12 @@ export class Replacement {
       if (type === "full") return { type, reason, members: seen.members };
       if (type === "wait") {
         wait(reason, decision.leftMs);
-        if (!(await this.#waitOut(seen, decision.leftMs))) return undefined;
+        if (!(await this.#sleepUntilReplaceable(seen, decision.leftMs))) return undefined;
         await checks?.beforeStep(seen, "remove");
       }
-      return locked(this.#cluster, async (lock) => {
+      return withClusterLock(this.#cluster, async (lock) => {
         self = { ...self, size: await readSize() };
-        return this.#change(self, lock);
+        return this.#changeMembers(self, lock);
       });
     });
   }
@@ -116,7 +120,10 @@ export class Replacement {
    * lock makes the final decision.
    * @returns whether the time is up.
    */
-  async #waitOut({ startMs, endMs }: Observation, leftMs: number | undefined): Promise<boolean> {
+  async #sleepUntilReplaceable(
+    { startMs, endMs }: Observation,
+    leftMs: number | undefined,
+  ): Promise<boolean> {
     if (leftMs === undefined) return false;
     const dueMs = startMs + leftMs;
     const { now, sleep } = this.#clock;
@@ -127,7 +134,7 @@ export class Replacement {
 
   /** Completes this machine's join after its member has started, and retries until no step is left. */
   async finish(self: Registrant): Promise<void> {
-    const wait = waitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
+    const wait = createWaitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
     const attempt = (): Promise<boolean> => this.tryFinish(self).then(() => true);
     const { now } = this.#clock;
     const quickUntilMs = now() + PROMOTION.quickForMs;
@@ -138,10 +145,10 @@ export class Replacement {
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
   async tryFinish(self: Registrant): Promise<void> {
-    if (unfinished(self, await this.#observeWithLearner()) === undefined) return;
-    await locked(this.#cluster, async (lock) => {
+    if (findJoiningSelf(self, await this.#observeWithLearner()) === undefined) return;
+    await withClusterLock(this.#cluster, async (lock) => {
       const seen = await this.observe();
-      const member = unfinished(self, seen);
+      const member = findJoiningSelf(self, seen);
       if (member !== undefined) await this.#promote(member, seen, lock);
     });
   }
@@ -149,13 +156,13 @@ export class Replacement {
   /** Looks at the joining learner once, and removes it if it has stalled. @throws the errors of RunningCluster. */
   async removeStalledLearner(replaceAfterMs: number): Promise<void> {
     if (removeIfStalled(await this.#observeWithLearner(), replaceAfterMs) === undefined) return;
-    await locked(this.#cluster, async (lock) => {
+    await withClusterLock(this.#cluster, async (lock) => {
       const seen = await this.observe();
       const decision = removeIfStalled(seen, replaceAfterMs);
       if (decision === undefined) return;
       const { record } = seen;
       await lock.write(record);
-      await this.#cluster.remove(decision.member.id, this.#validMs(seen));
+      await this.#cluster.remove(decision.member.id, this.#getChangeTimeoutMs(seen));
       this.#logRemoval(decision);
       await lock.write(record !== undefined && record.voters > 0 ? { ...record, step: "done" } : undefined);
     });
@@ -190,9 +197,9 @@ export class Replacement {
     const startMs = this.#clock.now();
     const survey = await this.#cluster.survey();
     const isContinued = previous !== undefined && previous.connection === survey.connection;
-    this.#isAddRefused &&= isContinued;
+    this.#isAddRejected &&= isContinued;
     if (!isContinued) this.#learner = undefined;
-    this.#seen = observe(isContinued ? previous : undefined, {
+    this.#seen = toObservation(isContinued ? previous : undefined, {
       ...survey,
       startMs,
       endMs: this.#clock.now(),
@@ -202,7 +209,7 @@ export class Replacement {
   }
 
   #decide(self: Newcomer, seen: Observation): JoinDecision {
-    const decision = decideJoin(self, seen, this.#isAddRefused);
+    const decision = decideJoin(self, seen, this.#isAddRejected);
     // The back-off starts again with each new vacancy. Otherwise two broken machines could take turns filling it.
     this.#vacantSinceMs = decision.type === "add" ? (this.#vacantSinceMs ?? seen.startMs) : undefined;
     const yieldMs = Math.max(this.#yieldMs, self.stepBackMs ?? 0);
@@ -217,7 +224,7 @@ export class Replacement {
    * Performs member changes under the lock. The lock is held from a removal until the addition, so that no other
    * machine takes the vacancy.
    */
-  async #change(self: Newcomer, lock: JoinLock): Promise<Entry | undefined> {
+  async #changeMembers(self: Newcomer, lock: JoinLock): Promise<JoinOutcome | undefined> {
     for (;;) {
       const seen = await this.observe();
       const decision = this.#decide(self, seen);
@@ -228,9 +235,9 @@ export class Replacement {
       else {
         // For a learner, keep the existing record: if the removal fails and the learner comes back, it still needs that
         // record.
-        await lock.write(member.isLearner ? seen.record : recordOf("remove", self, seen));
-        await this.#cluster.remove(member.id, this.#validMs(seen));
-        this.#isAddRefused = false;
+        await lock.write(member.isLearner ? seen.record : buildJoinRecord("remove", self, seen));
+        await this.#cluster.remove(member.id, this.#getChangeTimeoutMs(seen));
+        this.#isAddRejected = false;
         // Back off after removing our own learner. Otherwise a machine that fails at every start would block the
         // vacancy with one new learner after another.
         if (member.isLearner && sharesUrl(member, self)) this.#yieldMs = YIELD_MS;
@@ -239,11 +246,15 @@ export class Replacement {
     }
   }
 
-  async #add(self: Newcomer, seen: Observation, lock: JoinLock): Promise<Entry> {
-    await lock.write(recordOf("add", self, seen));
-    const admission = await this.#cluster.add(self.peerUrls, seen.hasLearners, this.#validMs(seen));
+  async #add(self: Newcomer, seen: Observation, lock: JoinLock): Promise<JoinOutcome> {
+    await lock.write(buildJoinRecord("add", self, seen));
+    const admission = await this.#cluster.add(
+      self.peerUrls,
+      seen.hasLearners,
+      this.#getChangeTimeoutMs(seen),
+    );
     // This fails if the addition was delayed past the lease. The new member then never starts, and is removed.
-    await lock.write(recordOf("promote", self, seen));
+    await lock.write(buildJoinRecord("promote", self, seen));
     this.#logger.info(MSG.machineAdded, {
       "member-id": formatId(admission.memberId),
       learner: seen.hasLearners,
@@ -255,24 +266,25 @@ export class Replacement {
   async #promote(member: Member, seen: Observation, lock: JoinLock): Promise<void> {
     const { record } = seen;
     if (member.isLearner) {
-      const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
-      const differs = member.id !== this.#comparedId && (await this.#cluster.differs(member, witnesses));
+      const answeringVoters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
+      const differs =
+        member.id !== this.#comparedId && (await this.#cluster.hasDifferentKeys(member, answeringVoters));
       this.#differingId = differs ? member.id : undefined;
       if (differs)
         throw new EnvironmentError(
           "learner_not_ready",
-          `the keys of learner ${labelOf(member)} differ from the voters'`,
+          `the keys of learner ${formatMemberLabel(member)} differ from the voters'`,
           { advice: "if that lasts, stop it and move its data directory aside" },
         );
       this.#comparedId = member.id;
       await lock.write(record);
-      await this.#cluster.promote(member.id, this.#validMs(seen));
-      this.#logger.info("promoted the learner to a voting member", { member: labelOf(member) });
+      await this.#cluster.promote(member.id, this.#getChangeTimeoutMs(seen));
+      this.#logger.info("promoted the learner to a voting member", { member: formatMemberLabel(member) });
     }
     // Keep the record's voter count while a voter does not respond, because that voter's removal may still be in
     // flight.
     const voters =
-      votersOf(seen).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
+      listVoters(seen).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
     await lock.write(
       record !== undefined && voters < record.voters ? { ...record, step: "done" } : undefined,
     );
@@ -281,13 +293,13 @@ export class Replacement {
   #logRemoval({ member, reason }: { readonly member: Member; readonly reason: string }): void {
     const isDead = !member.isLearner || this.#seen?.liveness.get(member.id)?.type === "silent";
     this.#logger.info(isDead ? MSG.deadMemberRemoved : "removed a stalled learner", {
-      member: labelOf(member),
+      member: formatMemberLabel(member),
       reason,
     });
   }
 
-  #validMs({ startMs }: Observation): number {
-    return validMs(startMs, this.#clock);
+  #getChangeTimeoutMs({ startMs }: Observation): number {
+    return getChangeTimeoutMs(startMs, this.#clock);
   }
 }
 
@@ -296,7 +308,7 @@ export class Replacement {
  * change conditional on a key, so call this immediately before each one.
  * @throws EnvironmentError stale_survey if the survey is too old.
  */
-export function validMs(startMs: number, clock: JoinClock): number {
+export function getChangeTimeoutMs(startMs: number, clock: JoinClock): number {
   const leftMs = startMs + SURVEY_VALID_MS - clock.now();
   if (leftMs > 0) return leftMs;
   throw new EnvironmentError(
@@ -323,7 +335,7 @@ export async function poll<T>(
 }
 
 /** Runs `work` under the cluster's lock. @throws EnvironmentError locked if another machine holds it. */
-export async function locked<T>(
+export async function withClusterLock<T>(
   cluster: Pick<RunningCluster, "tryLock">,
   work: (lock: JoinLock) => Promise<T>,
 ): Promise<T> {
@@ -336,12 +348,12 @@ export async function locked<T>(
   }
 }
 
-function recordOf(
+function buildJoinRecord(
   step: JoinRecord["step"],
   { name, peerUrls, size }: Newcomer,
   seen: Observation,
 ): JoinRecord {
-  const voters = Math.max(votersOf(seen).length, seen.record?.voters ?? 0);
+  const voters = Math.max(listVoters(seen).length, seen.record?.voters ?? 0);
   return { step, name, peerUrls, voters: voters > size ? voters : 0 };
 }
 
@@ -349,11 +361,11 @@ function recordOf(
  * Returns this machine's member if the join record says that it is still joining.
  * @throws EnvironmentError if it is a learner that cannot be promoted yet.
  */
-function unfinished(self: Registrant, seen: Observation): Member | undefined {
+function findJoiningSelf(self: Registrant, seen: Observation): Member | undefined {
   const { record, members } = seen;
   if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;
   const member = members.find((each) => sharesUrl(each, self));
-  const next = member?.isLearner ? awaitLearner(member, seen) : undefined;
+  const next = member?.isLearner ? decidePromotion(member, seen) : undefined;
   if (next?.type === "wait") throw new EnvironmentError("learner_not_ready", next.reason);
   return member;
 }

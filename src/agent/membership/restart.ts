@@ -7,21 +7,21 @@ import {
   hasMoved,
   type RestartDecision,
   type ReturningMachine,
-  rejectCopy,
+  rejectCopiedDisk,
   START,
 } from "../rules/decide-restart.ts";
-import { type Observation, observe } from "../rules/liveness.ts";
+import { type Observation, toObservation } from "../rules/liveness.ts";
 import type { JoinLock, RunningCluster } from "../rules/survey.ts";
 import type { JoinClock } from "../support/wait-log.ts";
 import { LOCK_TTL_SECONDS, POLL_MS } from "./replacement.ts";
 
 /** An election can make a survey fail. After failures for this long, the cluster counts as having no quorum. */
-const PATIENCE_MS = 3000;
+const SURVEY_RETRY_MS = 3000;
 /**
  * If the member cannot get the lock within this time, it starts without it. That is long enough for another machine's
  * lock to expire.
  */
-const CLAIM_MS = 2 * LOCK_TTL_SECONDS * 1000;
+const LOCK_WAIT_MS = 2 * LOCK_TTL_SECONDS * 1000;
 
 export interface RestartPorts {
   readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: bigint): Promise<boolean> };
@@ -66,11 +66,11 @@ export class Restart {
     // In a dry run, a missing log is no problem: the learner may be running and still receiving it.
     if (own !== undefined && !hasMoved(own, self))
       return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#observe(), data.nodeId) : START;
-    if (own !== undefined && (await isServing(own))) return rejectCopy(own);
+    if (own !== undefined && (await isServing(own))) return rejectCopiedDisk(own);
     const first = await this.#observe();
     if (first === undefined) return own === undefined ? { ...START, isUnlisted: true } : START;
     if (!first.members.some(({ id }) => id === data.nodeId)) return this.#decideBySurvey(first, data.nodeId);
-    return this.#takeOver(isDry ? undefined : await this.#claim());
+    return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock());
   }
 
   async #decideBySurvey(seen: Observation | undefined, nodeId: bigint): Promise<RestartDecision> {
@@ -83,7 +83,7 @@ export class Restart {
    * Decides whether the member may start at a new address. If it may, the lock is left to expire, so that a second copy
    * of the disk has to wait and sees this member running before it decides.
    */
-  async #takeOver(lock: JoinLock | undefined): Promise<RestartDecision> {
+  async #decideAtNewAddress(lock: JoinLock | undefined): Promise<RestartDecision> {
     const before = await this.#observe();
     await this.#ports.clock.sleep(POLL_MS);
     const decision = decideRestart(this.#self, (await this.#observe(before)) ?? before);
@@ -91,10 +91,10 @@ export class Restart {
     return decision;
   }
 
-  async #claim(): Promise<JoinLock | undefined> {
+  async #acquireLock(): Promise<JoinLock | undefined> {
     const { clock, cluster } = this.#ports;
-    for (const untilMs = clock.now() + CLAIM_MS; clock.now() < untilMs; await clock.sleep(POLL_MS)) {
-      const lock = await cluster.tryLock().catch(expected);
+    for (const untilMs = clock.now() + LOCK_WAIT_MS; clock.now() < untilMs; await clock.sleep(POLL_MS)) {
+      const lock = await cluster.tryLock().catch(ignoreUnavailable);
       if (lock !== undefined) return lock || undefined;
     }
     return undefined;
@@ -103,9 +103,9 @@ export class Restart {
   async #observe(previous?: Observation): Promise<Observation | undefined> {
     const { clock, cluster } = this.#ports;
     const { data } = this.#self;
-    for (const untilMs = clock.now() + PATIENCE_MS; ; await clock.sleep(POLL_MS)) {
+    for (const untilMs = clock.now() + SURVEY_RETRY_MS; ; await clock.sleep(POLL_MS)) {
       const startMs = clock.now();
-      const survey = await cluster.survey().catch(expected);
+      const survey = await cluster.survey().catch(ignoreUnavailable);
       if (survey !== false) {
         // A response from this member's old address does not prove that a copy is running, because another member may
         // have that address now. Metrics do prove it, because they include the member ID. They may be the only evidence
@@ -115,7 +115,7 @@ export class Restart {
             (id) => data.type !== "member" || id !== data.nodeId || survey.traffic.has(id),
           ),
         );
-        return observe(previous, { ...survey, answering, startMs, endMs: clock.now() });
+        return toObservation(previous, { ...survey, answering, startMs, endMs: clock.now() });
       }
       if (clock.now() >= untilMs) return undefined;
     }
@@ -123,7 +123,7 @@ export class Restart {
 }
 
 /** Turns an unavailable cluster into `false`, because it gives no evidence either way. Rethrows all other errors. */
-function expected(error: unknown): false {
+function ignoreUnavailable(error: unknown): false {
   if (error instanceof EnvironmentError) return false;
   throw error;
 }

@@ -6,7 +6,7 @@
 import { hasCode } from "#lib/errors.ts";
 
 /** etcd rejects changes for 5 seconds after a peer has connected. */
-const PATIENCE_MS = 8000;
+const STUCK_AFTER_MS = 8000;
 
 /** The cluster at the time of a change. */
 export interface Leadership {
@@ -45,7 +45,7 @@ export class StuckLeader {
     } catch (error) {
       if (!hasCode(error, "unhealthy") || !voters.every((id) => answering.has(id))) throw error;
       this.#rejected = { situation, sinceMs };
-      if (this.#now() - sinceMs < PATIENCE_MS) throw error;
+      if (this.#now() - sinceMs < STUCK_AFTER_MS) throw error;
       this.#stuck.add(leaderId);
       const successor = voters.find((id) => !this.#stuck.has(id) && id !== leavingId);
       if (successor !== undefined) await leadership.moveTo(successor).catch(() => undefined);

@@ -8,18 +8,18 @@ import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { clusterAccess } from "../member/cluster-access.ts";
+import { openClusterAccess } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import type { ClusterLocation } from "../ports/network.ts";
 import { decideMove } from "../rules/decide-move.ts";
 import { hasMoved } from "../rules/decide-restart.ts";
 import { JOIN_RECORD_KEY } from "../rules/join-record.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { closing } from "../support/closing.ts";
-import { waitLog } from "../support/wait-log.ts";
-import { explained } from "./explained.ts";
+import { createWaitLog } from "../support/wait-log.ts";
+import { withConnection } from "../support/with-connection.ts";
 import { POLL_MS } from "./replacement.ts";
-import { type Search, verifyMember } from "./verify-member.ts";
+import { type MemberSearch, verifyMember } from "./verify-member.ts";
+import { withClusterErrors } from "./with-cluster-errors.ts";
 
 const TIMEOUT_MS = 5000;
 /**
@@ -46,31 +46,33 @@ export async function updatePeerUrls(
   const { machine, askAgent } = context;
   const { logger } = machine;
   const { now, sleep } = machine.clock(signal);
-  const access = clusterAccess(member, credentials);
+  const access = openClusterAccess(member, credentials);
   const probe = new PeerProbe(access, signal, askAgent);
   const search = { clusterId, peerUrls, leaderId: undefined, failedId: undefined, access, probe };
-  const wait = waitLog(logger, now, "waiting to update this member's peer URLs");
+  const wait = createWaitLog(logger, now, "waiting to update this member's peer URLs");
   const self = { id: own.id, peerUrls: member.advertisePeerUrls };
   let isDue = hasMoved(own, self);
   const attempt = async (connection: MemberConnection): Promise<void> => {
-    const deadline = (): number => performance.now() + TIMEOUT_MS;
+    const getDeadline = (): number => performance.now() + TIMEOUT_MS;
     // etcd 3.4 has no linearizable member list, but the list is current after a linearizable read.
-    await connection.call(KV.Range, newRangeRequest({ key: Buffer.from(JOIN_RECORD_KEY) }), deadline());
-    const { members } = await connection.call(Cluster.MemberList, { linearizable: true }, deadline());
+    await connection.call(KV.Range, newRangeRequest({ key: Buffer.from(JOIN_RECORD_KEY) }), getDeadline());
+    const { members } = await connection.call(Cluster.MemberList, { linearizable: true }, getDeadline());
     const decision = decideMove(self, members);
     if (decision.type === "stay") return;
     isDue = true;
     if (decision.type === "reject") throw new RefusedError("member_moved", decision.reason);
     if (decision.type !== "update") throw new EnvironmentError("member_moved", decision.reason);
     await checkNewUrls(search, self.peerUrls);
-    await connection.call(Cluster.MemberUpdate, self, deadline());
+    await connection.call(Cluster.MemberUpdate, self, getDeadline());
     logger.info("updated this member's peer URLs", { from: decision.from, to: self.peerUrls });
   };
   for (; ; await sleep(isDue ? POLL_MS : QUIET_MS)) {
     try {
       const current = { ...search, peerUrls: context.introducedUrls ?? peerUrls };
       const connection = await connect(current, member.advertiseClientUrls, own.id, signal);
-      return await closing(connection, signal, () => explained(undefined, attempt(connection)));
+      return await withConnection(connection, signal, () =>
+        withClusterErrors(undefined, attempt(connection)),
+      );
     } catch (error) {
       if (error instanceof RefusedError && !isDue) return;
       if (!(error instanceof EnvironmentError)) throw error;
@@ -85,8 +87,8 @@ export async function updatePeerUrls(
  * Checks that a new URL reaches this cluster. A URL that does not work, or that the certificate does not cover, would
  * cut the member off.
  */
-async function checkNewUrls({ probe, clusterId }: Search, urls: readonly string[]): Promise<void> {
-  const answers = await Promise.all(urls.map((url) => probe.members(url)));
+async function checkNewUrls({ probe, clusterId }: MemberSearch, urls: readonly string[]): Promise<void> {
+  const answers = await Promise.all(urls.map((url) => probe.readMembers(url)));
   if (answers.some((answer) => "clusterId" in answer && answer.clusterId === clusterId)) return;
   const reasons = answers.map((answer) => ("text" in answer ? answer.text : "another cluster answers there"));
   throw new EnvironmentError(
@@ -103,7 +105,7 @@ async function checkNewUrls({ probe, clusterId }: Search, urls: readonly string[
  * another member, because this one cannot serve requests while it needs a snapshot.
  */
 async function connect(
-  search: Search,
+  search: MemberSearch,
   clientUrls: readonly string[],
   memberId: bigint,
   signal: AbortSignal,
@@ -114,7 +116,7 @@ async function connect(
     const close = (): void => connection.close();
     signal.addEventListener("abort", close);
     try {
-      await connection.prove();
+      await connection.verify();
       return connection;
     } catch {
       close();

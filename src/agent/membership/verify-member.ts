@@ -10,15 +10,15 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
-import { labelOf, votersOf } from "../rules/decide-join.ts";
-import { explainFailure, type Failure } from "../rules/explain-failure.ts";
+import { formatMemberLabel, listVoters } from "../rules/decide-join.ts";
+import { type AccessFailure, explainAccessFailure } from "../rules/explain-access-failure.ts";
 
 /** The maximum number of URLs to contact from one list. */
 const URLS_MAX = 64;
 /** Together, these polls cover several heartbeats. */
-const HEARING = { polls: 10, pauseMs: 200 };
+const TRAFFIC_POLLING = { polls: 10, pauseMs: 200 };
 
-export interface Search {
+export interface MemberSearch {
   readonly clusterId: bigint;
   /** From signed reports, or from a member that was verified earlier. */
   readonly peerUrls: readonly string[];
@@ -31,22 +31,24 @@ export interface Search {
 }
 
 /** For each peer URL, the members that it lists or the reason why it does not count. */
-type Views = Map<string, readonly Member[] | Failure>;
+type Views = Map<string, readonly Member[] | AccessFailure>;
 
 /**
  * Connects to a verified member, preferably the leader. It does not send the password.
  * @throws the EnvironmentError of `explainAccessFailure`.
  */
-export async function verifyMember(search: Search): Promise<MemberConnection> {
+export async function verifyMember(search: MemberSearch): Promise<MemberConnection> {
   const { clusterId, access } = search;
   const views: Views = new Map();
   // In the first round, only the known addresses vote. Otherwise an impostor could outvote them by listing members of
   // its own.
-  const members = await agreedMembers(search, search.peerUrls, views);
-  const current = await agreedMembers(search, peerUrlsOf(members), views);
-  const agreeing = current.filter(({ peerUrls }) => peerUrls.some((url) => isSame(views.get(url), current)));
-  const failures: Failure[] = [];
-  for (const { id: memberId, clientUrls } of await candidatesAmong(agreeing, search)) {
+  const members = await findAgreedMembers(search, search.peerUrls, views);
+  const current = await findAgreedMembers(search, listMemberPeerUrls(members), views);
+  const agreeing = current.filter(({ peerUrls }) =>
+    peerUrls.some((url) => isSameMemberList(views.get(url), current)),
+  );
+  const failures: AccessFailure[] = [];
+  for (const { id: memberId, clientUrls } of await listCandidates(agreeing, search)) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
         failures.push({ cause: "unreachable", text: `${url} has no TLS for the password` });
@@ -54,7 +56,7 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
       }
       const connection = new MemberConnection(url, { ...access, identity: { clusterId, memberId } });
       try {
-        await connection.prove();
+        await connection.verify();
         return connection;
       } catch (error) {
         connection.close();
@@ -64,52 +66,52 @@ export async function verifyMember(search: Search): Promise<MemberConnection> {
   }
   // Count the voters that respond, because an etcd that was restarted without a quorum does not even report that it has
   // no leader.
-  const answering = votersOf({ members: agreeing }).length;
-  const voters = votersOf({ members: current }).length;
+  const answering = listVoters({ members: agreeing }).length;
+  const voters = listVoters({ members: current }).length;
   if (answering <= voters / 2) {
     const text = `only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`;
     const rejections = listFailures(views).filter(({ cause }) => cause === "peer-certificate");
     failures.unshift({ cause: "minority", text }, ...rejections);
   }
   if (failures.length === 0) fail("no voting member that answers has published its client URLs");
-  throw explainFailure(failures);
+  throw explainAccessFailure(failures);
 }
 
 /** Lists the failures in sorted order, so that the same failures always give the same log line. */
-function listFailures(views: Views): readonly Failure[] {
+function listFailures(views: Views): readonly AccessFailure[] {
   return [...views.values()].filter((view) => "cause" in view).toSorted((a, b) => (a.text < b.text ? -1 : 1));
 }
 
 /** Asks the peers for their member lists, and returns the list that more than half of those that respond agree on. */
-async function agreedMembers(
-  { clusterId, probe }: Search,
+async function findAgreedMembers(
+  { clusterId, probe }: MemberSearch,
   peerUrls: readonly string[],
   views: Views,
 ): Promise<readonly Member[]> {
   const urls = [...new Set(peerUrls)].slice(0, URLS_MAX);
-  const ask = async (url: string): Promise<readonly Member[] | Failure> => {
-    const view = await probe.members(url);
+  const queryPeer = async (url: string): Promise<readonly Member[] | AccessFailure> => {
+    const view = await probe.readMembers(url);
     if ("cause" in view) return view;
     if (view.clusterId === clusterId) return view.members;
     const text = `${url} belongs to cluster ${formatId(view.clusterId)}, not to the token's cluster ${formatId(clusterId)}`;
     return { cause: "other-cluster", text };
   };
-  await Promise.all(urls.map(async (url) => views.set(url, views.get(url) ?? (await ask(url)))));
+  await Promise.all(urls.map(async (url) => views.set(url, views.get(url) ?? (await queryPeer(url)))));
   const answers = urls.flatMap((url) => {
     const list = views.get(url);
     return list === undefined || "cause" in list ? [] : [{ url, list }];
   });
-  if (answers.length === 0) throw explainFailure(listFailures(views));
+  if (answers.length === 0) throw explainAccessFailure(listFailures(views));
   // A member with several peer URLs has one vote.
   const known = answers.flatMap(({ list }) => list);
-  const areTwins = (...both: string[]): boolean =>
+  const isSameMember = (...both: string[]): boolean =>
     known.some((member) => both.every((url) => member.peerUrls.includes(url)));
   const votes = answers.filter(
     ({ url, list }, at) =>
-      !answers.slice(0, at).some((each) => isSame(each.list, list) && areTwins(each.url, url)),
+      !answers.slice(0, at).some((each) => isSameMemberList(each.list, list) && isSameMember(each.url, url)),
   );
   const winner = votes.find(
-    ({ list }) => votes.filter((each) => isSame(each.list, list)).length > votes.length / 2,
+    ({ list }) => votes.filter((each) => isSameMemberList(each.list, list)).length > votes.length / 2,
   );
   return (
     winner?.list ??
@@ -124,20 +126,20 @@ async function agreedMembers(
  * Returns the voters to try, in order. An impostor can copy the member list and claim to lead. So if other members
  * expose their traffic counters, at least one of them must be receiving messages from a candidate.
  */
-async function candidatesAmong(members: readonly Member[], search: Search): Promise<readonly Member[]> {
-  const first = await search.probe.traffic(members);
+async function listCandidates(members: readonly Member[], search: MemberSearch): Promise<readonly Member[]> {
+  const first = await search.probe.readTraffic(members);
   const rank = ({ id }: Member): number => {
     if (id === search.failedId) return -1;
     if (first.get(id)?.isLeader) return 2;
     return id === search.leaderId ? 1 : 0;
   };
-  const voters = votersOf({ members }).toSorted((a, b) => rank(b) - rank(a));
+  const voters = listVoters({ members }).toSorted((a, b) => rank(b) - rank(a));
   let now = first;
   for (let poll = 0; ; poll++) {
     const heard = voters.filter(({ id }) => {
-      const witnesses = [...first].filter(([witness]) => witness !== id);
-      const counted = witnesses.map(([witness, { receivedBytes }]) => [
-        now.get(witness)?.receivedBytes,
+      const observers = [...first].filter(([observerId]) => observerId !== id);
+      const counted = observers.map(([observerId, { receivedBytes }]) => [
+        now.get(observerId)?.receivedBytes,
         receivedBytes,
       ]);
       return (
@@ -145,26 +147,29 @@ async function candidatesAmong(members: readonly Member[], search: Search): Prom
         counted.some(([after, before]) => (after?.get(id) ?? 0) > (before?.get(id) ?? 0))
       );
     });
-    const isOver = poll === HEARING.polls;
+    const isOver = poll === TRAFFIC_POLLING.polls;
     if (heard[0] === voters[0] || (isOver && heard.length > 0)) return heard;
     // Followers hear only from the leader, so they cannot vouch for each other.
     if (isOver && ![...now.values()].some(({ isLeader }) => isLeader))
       fail(
-        `the leader's /metrics are unavailable to vouch for ${voters.map(labelOf).join(" or ")}`,
+        `the leader's /metrics are unavailable to vouch for ${voters.map(formatMemberLabel).join(" or ")}`,
         "open the agent's port between the machines, or the client port if the leader has no agent",
       );
-    if (isOver) fail(`no other member hears from ${voters.map(labelOf).join(" or ")}`);
-    await sleep(HEARING.pauseMs);
-    now = await search.probe.traffic(members);
+    if (isOver) fail(`no other member hears from ${voters.map(formatMemberLabel).join(" or ")}`);
+    await sleep(TRAFFIC_POLLING.pauseMs);
+    now = await search.probe.readTraffic(members);
   }
 }
 
 /** Whether a peer's answer is this list of members, in any order. */
-export function isSame(view: readonly Member[] | Failure | undefined, members: readonly Member[]): boolean {
-  return view !== undefined && !("cause" in view) && fingerprint(view) === fingerprint(members);
+export function isSameMemberList(
+  view: readonly Member[] | AccessFailure | undefined,
+  members: readonly Member[],
+): boolean {
+  return view !== undefined && !("cause" in view) && toFingerprint(view) === toFingerprint(members);
 }
 
-function fingerprint(members: readonly Member[]): string {
+function toFingerprint(members: readonly Member[]): string {
   const each = members.map(({ id, peerUrls, clientUrls }) => [
     `${id}`,
     peerUrls.toSorted(),
@@ -176,7 +181,7 @@ function fingerprint(members: readonly Member[]): string {
     .join();
 }
 
-export function peerUrlsOf(members: readonly Pick<Member, "peerUrls">[]): readonly string[] {
+export function listMemberPeerUrls(members: readonly Pick<Member, "peerUrls">[]): readonly string[] {
   return members.flatMap(({ peerUrls }) => peerUrls);
 }
 

@@ -1,10 +1,10 @@
 /** The agent's Prometheus metrics. docs/reference/metrics.md lists them. */
 import { Registry } from "@prometheus-io/client";
-import { Metrics, type Sample } from "#lib/metrics.ts";
+import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
 import { isBackupOverdue } from "../rules/backups/backup-status.ts";
 import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
-import { judgeServing, type Readiness } from "../rules/readiness/judge-serving.ts";
+import { assessServing, type Readiness } from "../rules/readiness/assess-serving.ts";
 import { findShortage } from "../rules/required-space.ts";
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
@@ -20,7 +20,7 @@ const ALARM_TYPES = ["NOSPACE", "CORRUPT"];
 export function formatMetrics(machine: MachineStatus | undefined, stop: Readiness): Promise<string> {
   const registry = new Registry();
   const gauges = new Gauges(registry);
-  const isServing = machine !== undefined && judgeServing(machine).isReady;
+  const isServing = machine !== undefined && assessServing(machine).isReady;
   gauges.addLabelled("build_info", "The version of quorate that the agent runs.", "version", [[VERSION, 1]]);
   gauges.addLabelled("activity", "What the agent is doing.", "activity", [
     [machine?.activity.type ?? "starting", 1],
@@ -42,7 +42,8 @@ function addCluster(gauges: Gauges, { member, data, size, alarms }: MachineStatu
   const role = isLearner ? "learner" : (member?.role ?? "none");
   const voters = members?.filter((each) => !each.isLearner);
   const raised =
-    alarms && ALARM_TYPES.map((type): Sample => [type, Number(alarms.some((each) => each.type === type))]);
+    alarms &&
+    ALARM_TYPES.map((type): MetricSample => [type, Number(alarms.some((each) => each.type === type))]);
   gauges.addLabelled("member_role", "The role of this machine's member.", "role", [[role, 1]]);
   gauges.add("voters", "Voting members of the cluster, whether or not they run.", voters?.length);
   gauges.add("wanted_voters", "The number of voting members that the token asks for.", size);
@@ -51,8 +52,8 @@ function addCluster(gauges: Gauges, { member, data, size, alarms }: MachineStatu
 
 function addMachine(gauges: Gauges, machine: MachineStatus): void {
   const { member, faults, freeBytes, freeWalBytes } = machine;
-  const kinds = faults.map(({ kind }): Sample => [kind, 1]);
-  const disks: Sample[] = [["data", freeBytes]];
+  const kinds = faults.map(({ kind }): MetricSample => [kind, 1]);
+  const disks: MetricSample[] = [["data", freeBytes]];
   if (freeWalBytes !== undefined) disks.push(["wal", freeWalBytes]);
   const isShort = findShortage(machine, member?.dbBytes ?? 0) !== undefined;
   gauges.addLabelled(
@@ -119,7 +120,7 @@ class Gauges {
     if (value !== undefined) this.#metrics.computedGauge(name, help, () => Number(value));
   }
 
-  addLabelled(name: string, help: string, label: string, samples: readonly Sample[]): void {
+  addLabelled(name: string, help: string, label: string, samples: readonly MetricSample[]): void {
     this.#metrics.computedGauge(name, help, () => samples, [label]);
   }
 }

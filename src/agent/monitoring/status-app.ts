@@ -3,12 +3,12 @@
  * path or bucket.
  */
 import { type Context, Hono } from "hono";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { judgeServing, type Readiness } from "../rules/readiness/judge-serving.ts";
+import { assessServing, type Readiness } from "../rules/readiness/assess-serving.ts";
 import { formatMetrics, METRICS_CONTENT_TYPE } from "./format-metrics.ts";
 import { shareNextRun } from "./share-next-run.ts";
 
@@ -36,7 +36,7 @@ export function createStatusApp(getSource: () => StatusSource | undefined, logge
 
   app.get("/readyz", async (c) => {
     const status = await readStatus();
-    return respond(c, status === undefined ? STARTING : judgeServing(status));
+    return respond(c, status === undefined ? STARTING : assessServing(status));
   });
   app.get("/safe-to-stop", async (c) => respond(c, await checkStop()));
   app.get("/metrics", async (c) => {
@@ -47,12 +47,12 @@ export function createStatusApp(getSource: () => StatusSource | undefined, logge
 
   app.notFound((c) => c.text("not found; this port serves GET /readyz, /safe-to-stop and /metrics\n", 404));
   app.onError((error, c) => {
-    if (!isExpected(error)) logBug(logger, `GET ${c.req.path}`, error);
+    if (!isExpectedError(error)) logBug(logger, `GET ${c.req.path}`, error);
     return respond(c, FAILED);
   });
   return app;
 }
 
 function respond(c: Context, { isReady, reason }: Readiness): Response {
-  return c.text(`${printable(reason)}\n`, isReady ? 200 : 503, { "cache-control": "no-store" });
+  return c.text(`${toPrintable(reason)}\n`, isReady ? 200 : 503, { "cache-control": "no-store" });
 }

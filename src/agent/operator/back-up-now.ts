@@ -1,9 +1,9 @@
 /** Carries out `quorate backup --now`: every destination that the members use gets one new backup. */
-import { EnvironmentError, isExpected, type Problem, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import type { AgentNetwork } from "../ports/network.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
-import { type ClusterView, findMembership } from "../rules/status/cluster-view.ts";
+import { type ClusterStatusView, findMembership } from "../rules/status/cluster-status-view.ts";
 import type { CollectedBackups } from "./collect-backups.ts";
 
 const SLOW_MS = 30_000;
@@ -16,7 +16,7 @@ const SLOW_MS = 30_000;
  */
 export async function backUpNow(
   network: AgentNetwork,
-  view: ClusterView,
+  view: ClusterStatusView,
   signal: AbortSignal,
   onSlow: (note: string) => void = () => undefined,
 ): Promise<CollectedBackups> {
@@ -34,7 +34,7 @@ export async function backUpNow(
       const backup = await network.connect(address, signal).backUp({ taken: [...byName.keys()] });
       byName.set(backup.name, { ...backup, machines: [...(byName.get(backup.name)?.machines ?? []), name] });
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       const { problem, advice } = toProblem(error);
       failures.push({ problem: `${name}: ${problem}`, advice });
     } finally {
@@ -55,7 +55,7 @@ export async function backUpNow(
   return { backups: [...byName.values()], warnings };
 }
 
-function explainNone(members: readonly AnsweringMachine[], view: ClusterView): EnvironmentError {
+function explainNone(members: readonly AnsweringMachine[], view: ClusterStatusView): EnvironmentError {
   if (view.machines.length === 0) {
     const answers = [...view.failures].map(([address, { text }]) => `${address}: ${text}`);
     return new EnvironmentError("agent_unreachable", ["no agent has answered", ...answers].join("; "), {

@@ -12,12 +12,12 @@ export async function confirmSize(
   cluster: ClusterMembers & { readonly size?: number | undefined },
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const ask = async (address: string): Promise<number | undefined> => {
+  const querySize = async (address: string): Promise<number | undefined> => {
     const { data, size } = await network.connect(address, signal).status();
     return data?.clusterId === cluster.clusterId ? size : undefined;
   };
   const addresses = cluster.members.flatMap(listAgentAddresses);
-  const answers = await Promise.all(addresses.map((address) => ask(address).catch(() => undefined)));
+  const answers = await Promise.all(addresses.map((address) => querySize(address).catch(() => undefined)));
   const sizes = [cluster.size, ...answers].filter((each) => each !== undefined);
   return sizes.length === 0 ? undefined : Math.max(...sizes);
 }

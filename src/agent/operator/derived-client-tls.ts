@@ -1,5 +1,5 @@
 /** The certificates with which a holder of the secret calls the members. They exist only in memory. */
-import { nodeTls } from "#lib/node-tls.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -17,7 +17,7 @@ export async function deriveClientTls(key: TokenKey, purpose: "peer CA" | "clien
   const { DerivedAuthority } = await import("../member/derived-authority.ts");
   const authority = new DerivedAuthority(key, purpose);
   const identity = authority.issue({ commonName: ROOT_USER, hosts: [], usages: ["client"] });
-  const secureContext = nodeTls().createSecureContext(identity);
+  const secureContext = loadNodeTls().createSecureContext(identity);
   // Skip the host name check. Every machine can issue a certificate for any host, so the check would only break
   // aliases. An application still cannot pose as a member, because its certificate is not valid for a server.
   return { options: () => ({ secureContext, checkServerIdentity: () => undefined }) };

@@ -2,7 +2,7 @@
 import { accessSync, constants } from "node:fs";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
-import { codeOf, EnvironmentError, isExpected, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, isExpectedError, RefusedError } from "#lib/errors.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { getSocketPath } from "../api/local-socket.ts";
 import { type PortRecord, readPortRecord } from "../api/port-record.ts";
@@ -30,7 +30,7 @@ export function findLocalAgent(key: TokenKey, dataDir = "", mayBeStopped = false
   const record = readPortRecord(directory);
   const socketError = checkSocket(directory);
   const isOther = record !== undefined && !key.matchesAny([record.token, record.previousToken]);
-  const isStopped = record !== undefined && codeOf(socketError?.cause) === "ENOENT";
+  const isStopped = record !== undefined && getErrorCode(socketError?.cause) === "ENOENT";
   if (dataDir !== "" && socketError !== undefined && !(mayBeStopped && isStopped)) throw socketError;
   if (dataDir !== "" && isOther)
     throw new RefusedError("other_cluster", `the agent in ${dataDir} has another join URL`, {
@@ -55,7 +55,7 @@ function findPackagedDirectory(key: TokenKey): string | undefined {
       ? PACKAGED_DATA_DIR
       : undefined;
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return undefined;
   }
 }
@@ -66,7 +66,7 @@ function checkSocket(dataDir: string): EnvironmentError | undefined {
     accessSync(path, constants.W_OK);
     return undefined;
   } catch (cause) {
-    if (codeOf(cause) === "EACCES")
+    if (getErrorCode(cause) === "EACCES")
       return new EnvironmentError("agent_unreachable", `cannot open ${path}: permission denied`, {
         advice: "run the command as root, or as the member's user",
         cause,

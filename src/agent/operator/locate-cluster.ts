@@ -1,10 +1,10 @@
 /** Finds the members of a join URL's cluster: from this machine's agent, from the token's report, or from the other agents. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SignedToken } from "#client/signed/signed-token.ts";
-import { EnvironmentError, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
-import { findMachines, type Hints, readHints } from "../recovery/find-machines.ts";
+import { findMachines, type MachineHints, readHints } from "../recovery/find-machines.ts";
 import type { Contact } from "../rules/contact.ts";
 import { type ClusterMembers, hasLeader, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
@@ -13,7 +13,7 @@ import { chooseCluster } from "./choose-cluster.ts";
 
 const POLL_INTERVAL_MS = 1000;
 
-export interface ClusterLocation extends ClusterMembers {
+export interface LocatedCluster extends ClusterMembers {
   /** One for each member whose protection is known. */
   readonly protections: readonly Protection[];
   /** The token's size, as the report has it or as the agent last read it. */
@@ -31,7 +31,7 @@ export interface ClusterSearch {
   readonly waitMs: number;
   readonly note: (text: string) => void;
   /** If the report fails this check, the agents are asked for a newer member list. */
-  readonly isCurrent?: (reported: ClusterLocation) => Promise<boolean>;
+  readonly isCurrent?: (reported: LocatedCluster) => Promise<boolean>;
   /** The advice on how to run the command without the discovery service. */
   readonly bypass?: string;
 }
@@ -41,13 +41,13 @@ export interface ClusterSearch {
  * responds at their URLs.
  * @throws RefusedError incomplete; EnvironmentError unavailable, agent_unreachable; the signal's reason.
  */
-export async function locateCluster(search: ClusterSearch): Promise<ClusterLocation> {
+export async function locateCluster(search: ClusterSearch): Promise<LocatedCluster> {
   const { token, agents, signal, isCurrent } = search;
   const deadline = performance.now() + search.waitMs;
-  const nearby = describeMachine(chooseCluster(await askLocalAgent(search)));
+  const nearby = describeMachine(chooseCluster(await queryLocalAgent(search)));
   if (nearby !== undefined) return nearby;
   for (let round = 0; ; round++) {
-    const hints: Hints = token === undefined ? { contacts: [] } : await readHints(token);
+    const hints: MachineHints = token === undefined ? { contacts: [] } : await readHints(token);
     const { report } = hints;
     const contacts = [...hints.contacts, ...(search.contacts ?? [])];
     const reported = report && describeReport(report);
@@ -63,7 +63,7 @@ export async function locateCluster(search: ClusterSearch): Promise<ClusterLocat
   }
 }
 
-function describeReport({ clusterId, members, health, size }: Report): ClusterLocation {
+function describeReport({ clusterId, members, health, size }: Report): LocatedCluster {
   return {
     clusterId,
     members,
@@ -72,7 +72,7 @@ function describeReport({ clusterId, members, health, size }: Report): ClusterLo
   };
 }
 
-function describeMachine(machine: MachineStatus | undefined): ClusterLocation | undefined {
+function describeMachine(machine: MachineStatus | undefined): LocatedCluster | undefined {
   const { member, protection, size } = machine ?? {};
   return (
     member?.cluster && { ...member.cluster, size, protections: protection === undefined ? [] : [protection] }
@@ -82,21 +82,21 @@ function describeMachine(machine: MachineStatus | undefined): ClusterLocation | 
 /**
  * Returns the local agent's status, but only if its member has a leader. Otherwise the member may have missed changes.
  */
-async function askLocalAgent({ agents, signal }: ClusterSearch): Promise<readonly MachineStatus[]> {
+async function queryLocalAgent({ agents, signal }: ClusterSearch): Promise<readonly MachineStatus[]> {
   const path = agents.local?.socketPath;
   if (path === undefined) return [];
   try {
     const status = await agents.network.connect(path, signal).status();
     return hasLeader(status.member) ? [status] : [];
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return [];
   }
 }
 
 function explainAbsence(
   { token, bypass = "set --machine to a member's address" }: ClusterSearch,
-  { error, contacts }: Hints,
+  { error, contacts }: MachineHints,
   { machines, failures }: MachineSurvey,
 ): Error {
   if (error !== undefined) {

@@ -1,11 +1,11 @@
 /** Chooses the credentials with which an operator's command calls the members' client URLs. */
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import {
-  type Credentials,
-  clientAccess,
   isSecure,
+  type MemberCredentials,
   type OperatorAccess,
-  operatorAccess,
+  openClientAccess,
+  openOperatorAccess,
 } from "../member/cluster-access.ts";
 import { deriveClientTls } from "./derived-client-tls.ts";
 import { findLocalAgent } from "./local-agent.ts";
@@ -18,18 +18,18 @@ export interface MemberAccess extends OperatorAccess {
 /**
  * Uses the certificate files from the flags, or else the local agent's files, or else derives a certificate from the
  * secret.
- * @throws the same errors as `operatorAccess`.
+ * @throws the same errors as `openOperatorAccess`.
  */
 export async function openMemberAccess(
   key: TokenKey,
-  credentials: Credentials,
+  credentials: MemberCredentials,
   local = findLocalAgent(key),
 ): Promise<MemberAccess> {
   const chosen = hasTlsSettings(credentials)
     ? credentials
     : { ...credentials, ...local?.record?.clientFiles };
-  if (hasTlsSettings(chosen)) return { ...operatorAccess(chosen), isDerived: false };
-  const { user } = clientAccess(chosen);
+  if (hasTlsSettings(chosen)) return { ...openOperatorAccess(chosen), isDerived: false };
+  const { user } = openClientAccess(chosen);
   return {
     user,
     tls: await deriveClientTls(key, "client CA"),
@@ -45,6 +45,6 @@ export function explainCertificates({ isDerived }: Pick<MemberAccess, "isDerived
     : "check --cacert, --cert and --key, and their ETCDCTL_ variables; leave them all out unless the cluster has its own CA for clients";
 }
 
-function hasTlsSettings({ cacert, cert, key, insecureSkipTlsVerify }: Credentials): boolean {
+function hasTlsSettings({ cacert, cert, key, insecureSkipTlsVerify }: MemberCredentials): boolean {
   return cacert !== "" || cert !== "" || key !== "" || insecureSkipTlsVerify;
 }

@@ -3,7 +3,7 @@ import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from "n
 import { lstatSync, readFileSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { resolve } from "node:path";
-import { EnvironmentError, isExpected, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
@@ -46,10 +46,10 @@ export async function writeCredentials(
   try {
     return await issueInto(key, request);
   } catch (cause) {
-    if (isExpected(cause) || !(cause instanceof Error && "syscall" in cause)) throw cause;
+    if (isExpectedError(cause) || !(cause instanceof Error && "syscall" in cause)) throw cause;
     throw new EnvironmentError(
       "disk_error",
-      `cannot write credentials to ${request.dir}: ${messageOf(cause)}`,
+      `cannot write credentials to ${request.dir}: ${getErrorMessage(cause)}`,
       {
         advice: "set --dir to a directory that this user can write, and check its free space",
         cause,

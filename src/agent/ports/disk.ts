@@ -12,12 +12,12 @@ export interface Disk {
   /** Writes the agent's state durably and atomically, with one rename. */
   writeState(state: AgentState): void;
   /** Returns the free space of the data directory's file system, or 0 if it is unknown. Never throws. */
-  freeBytes(): number;
+  getFreeBytes(): number;
   /**
    * Returns the free space for `--wal-dir`, or undefined unless it is on another file system than the data directory.
    * Never throws.
    */
-  freeWalBytes(): number | undefined;
+  getFreeWalBytes(): number | undefined;
 
   /**
    * Reads a stopped member's data. It checks the whole log, but only the head of the database. Returns undefined if

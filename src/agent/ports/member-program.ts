@@ -20,10 +20,10 @@ export interface MemberProgram {
    */
   findProxyVariable(peerUrl: string): string | undefined;
   /** @throws EnvironmentError if the program cannot be run. */
-  start(options: StartOptions): Promise<MemberProcess>;
+  start(options: MemberStartOptions): Promise<MemberProcess>;
 }
 
-export interface StartOptions {
+export interface MemberStartOptions {
   /** The values of `--initial-cluster-state` and `--initial-cluster`. Undefined for a member with data. */
   readonly initial?: { readonly type: "new" | "existing"; readonly cluster: InitialCluster } | undefined;
   /** Whether to keep the end of the member's log for `MemberExit.log`. The whole log is passed on in either case. */

@@ -3,7 +3,7 @@
 import type { Member } from "#etcd/members/member.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import type { PeerAnswer } from "../rules/machine-survey.ts";
+import type { PeerProbeResult } from "../rules/machine-survey.ts";
 import type { RunningCluster } from "../rules/survey.ts";
 import type { AgentApi } from "./agent-api.ts";
 
@@ -11,7 +11,7 @@ export interface AgentNetwork {
   /** Returns a client, but does not connect yet. @param address `HOST:PORT`, or the path of the local socket. */
   connect(address: string, signal: AbortSignal): AgentApi;
   /** Finds out what responds at a peer URL. Never rejects. */
-  probePeer(url: string, signal: AbortSignal): Promise<PeerAnswer>;
+  probePeer(url: string, signal: AbortSignal): Promise<PeerProbeResult>;
 }
 
 /**
@@ -22,7 +22,7 @@ export type AskAgent = (member: Pick<Member, "id" | "peerUrls">) => Promise<Mach
 /** Calls the members directly, at their peer and client ports. */
 export interface MemberNetwork {
   /** Returns the member list of each peer that responds. This needs no quorum and no login, so it is only a hint. */
-  views(
+  readViews(
     urls: readonly string[],
   ): Promise<readonly { readonly clusterId: bigint; readonly members: readonly Member[] }[]>;
   /** Whether a member with this ID is running, according to its agent or its own metrics. */

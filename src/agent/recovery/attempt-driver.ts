@@ -1,10 +1,10 @@
 /** Steps 5 and 6 of a recovery, on the chosen machine: check, freeze, ask again, build, and commit or abort. */
 
 import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
-import { hasCode, isExpected, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
+import { hasCode, isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { findWeakness } from "#wire/signed/judge-protection.ts";
+import { findWeakness } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentApi } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
@@ -97,7 +97,7 @@ export class AttemptDriver {
         return this.#drive(signal);
       });
     } catch (error) {
-      if (!isExpected(error) && this.isOpen && !stopping.aborted) logBug(logger, "recover", error);
+      if (!isExpectedError(error) && this.isOpen && !stopping.aborted) logBug(logger, "recover", error);
       await this.#abort(
         stopping.aborted ? { problem: `${contact.name} was stopped`, advice: AGAIN } : toProblem(error),
         stopping,
@@ -117,7 +117,7 @@ export class AttemptDriver {
     const { id, generation, clusterId } = this.attempt;
     const { source } = this.#order;
 
-    this.#begin("check");
+    this.#beginStep("check");
     disk.discard();
     const before = await this.#findMachines(signal);
     await this.#awaitCalls(before, signal);
@@ -130,13 +130,13 @@ export class AttemptDriver {
     this.#checkProtection(before);
     if (source.backup !== undefined) await this.#fetchBackup(source.backup, signal);
 
-    this.#begin("freeze");
+    this.#beginStep("freeze");
     const frozen = await this.#freeze(before, signal);
     const plan = confirmPlan(this.#order, frozen);
     await member.tryStart(signal);
 
     if (plan.backsUp) {
-      this.#begin("back-up");
+      this.#beginStep("back-up");
       const { data } = plan.source.machine;
       // Label the backup with the database's revision, not the log's. The log's last entries may never be committed,
       // and after an abort their revision would make the cluster look rolled back.
@@ -149,7 +149,7 @@ export class AttemptDriver {
       store.remember((state) => holdBackup(state, { backup, generation }, machine.clock(signal).date()));
     }
 
-    this.#begin("build");
+    this.#beginStep("build");
     const from =
       source.backup === undefined
         ? ({ type: "data", folder: source.folder } as const)
@@ -217,12 +217,12 @@ export class AttemptDriver {
     const listed = [machine.contact, ...(data?.members ?? []).map((member) => addresses.withPort(member))];
     for (const untilMs = clock.now() + CALL_BACK.limitMs; ; await clock.sleep(CALL_BACK.pauseMs)) {
       const known = [SELF, ...[...listed, ...addresses.listCallers(clock.now())].flatMap(listAgentAddresses)];
-      const stranger = machines.find(({ address }) => !known.includes(address));
-      if (stranger === undefined) return;
+      const untrusted = machines.find(({ address }) => !known.includes(address));
+      if (untrusted === undefined) return;
       if (clock.now() >= untilMs)
         throw new RefusedError(
           "not_recovered",
-          `${stranger.name} at ${stranger.address} answers, but has not called ${machine.contact.name} back`,
+          `${untrusted.name} at ${untrusted.address} answers, but has not called ${machine.contact.name} back`,
           { advice: `let the machines reach each other's agent port, and ${AGAIN}; ${WITHOUT_SERVICE}` },
         );
     }
@@ -259,7 +259,7 @@ export class AttemptDriver {
     this.sparesOwnMember = false;
     await Promise.all(before.machines.filter(isSelf).map(freeze));
 
-    const askAgain = async (machine: AnsweringMachine): Promise<AnsweringMachine> => {
+    const inspectAgain = async (machine: AnsweringMachine): Promise<AnsweringMachine> => {
       const status = await call(machine, (agent) =>
         agent.inspect({ origin: this.#order.request.origin, reusesListing: true }),
       );
@@ -271,7 +271,7 @@ export class AttemptDriver {
     };
     // Skip the free-space check this time. It has passed before, and the fetched backup has since used some of that
     // space.
-    const machines = (await Promise.all(before.machines.map(askAgain))).map((each) => ({
+    const machines = (await Promise.all(before.machines.map(inspectAgain))).map((each) => ({
       ...each,
       freeBytes: Number.MAX_SAFE_INTEGER,
     }));
@@ -312,7 +312,7 @@ export class AttemptDriver {
     });
   }
 
-  #begin(step: AttemptStep): void {
+  #beginStep(step: AttemptStep): void {
     if (!this.isOpen) throw new RefusedError("attempt_superseded", "the attempt has ended");
     this.#local.driving = { id: this.attempt.id, step };
     this.#local.machine.logger.info("recovering the cluster", { command: this.attempt.command, step });
@@ -323,7 +323,7 @@ async function withAdvice<T>(work: Promise<T>, action: string, advice: string): 
   try {
     return await work;
   } catch (cause) {
-    if (!isExpected(cause) || cause.code === "attempt_superseded") throw cause;
+    if (!isExpectedError(cause) || cause.code === "attempt_superseded") throw cause;
     throw new RefusedError("not_recovered", `${action}: ${cause.problem}`, { advice, cause });
   }
 }

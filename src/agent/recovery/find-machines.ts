@@ -1,6 +1,6 @@
 /** Steps 1 and 2 of a recovery, which `quorate status` shares: find the machines, and ask each of them. */
 import type { VerifiedState } from "#client/signed/verify-state.ts";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import type { Announcement, Report } from "#wire/signed/messages.ts";
 import { type InspectionQuery, NoAnswerError } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
@@ -11,14 +11,14 @@ import type {
   AnsweringMachine,
   ConnectionFailure,
   MachineSurvey,
-  PeerAnswer,
+  PeerProbeResult,
 } from "../rules/machine-survey.ts";
 
 /** The maximum number of addresses to ask, so that no response can make the search endless. */
 const TARGETS_MAX = 1024;
 
 /** The machines that the discovery service lists. They only tell the command where to ask. */
-export interface Hints {
+export interface MachineHints {
   readonly contacts: readonly Contact[];
   readonly report?: Report | undefined;
   readonly announcements?: readonly Announcement[] | undefined;
@@ -28,7 +28,7 @@ export interface Hints {
   readonly error?: Error | undefined;
 }
 
-export interface Search {
+export interface MachineSearch {
   readonly network: AgentNetwork;
   /** `HOST:PORT`, or the path of the local socket. */
   readonly addresses: readonly string[];
@@ -41,13 +41,13 @@ export interface Search {
 }
 
 /** Reads the token. If the service fails, this returns no contacts and the error, instead of throwing. */
-export async function readHints(token: { read(): Promise<VerifiedState> }): Promise<Hints> {
+export async function readHints(token: { read(): Promise<VerifiedState> }): Promise<MachineHints> {
   try {
     const { descriptor, registrations, report, announcements = [] } = await token.read();
     const contacts = [...(report?.members ?? registrations), ...announcements];
     return { contacts, report, announcements, size: (report ?? descriptor)?.size };
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return { contacts: [], error };
   }
 }
@@ -60,10 +60,10 @@ export async function findMachines({
   query,
   date,
   signal,
-}: Search): Promise<MachineSurvey> {
+}: MachineSearch): Promise<MachineSurvey> {
   const machines = new Map<string, AnsweringMachine>();
   const failures = new Map<string, ConnectionFailure>();
-  const peers = new Map<string, PeerAnswer>();
+  const peers = new Map<string, PeerProbeResult>();
   const asked = new Set<string>();
   const isNew = (target: string): boolean => {
     if (asked.has(target) || asked.size >= TARGETS_MAX) return false;
@@ -71,7 +71,7 @@ export async function findMachines({
     return true;
   };
 
-  const ask = async (address: string): Promise<void> => {
+  const queryAgent = async (address: string): Promise<void> => {
     const agent = network.connect(address, signal);
     try {
       const status = await (query === undefined ? agent.status() : agent.inspect(query));
@@ -82,7 +82,7 @@ export async function findMachines({
       machines.set(status.instance, { ...status, address, clockAheadMs: status.time - date() });
       await visit(listContacts(status));
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       failures.set(
         address,
         error instanceof NoAnswerError ? error.failure : { type: "error", text: error.message },
@@ -95,12 +95,12 @@ export async function findMachines({
   const visit = async (listed: readonly Contact[]): Promise<void> => {
     const urls = listed.flatMap(({ peerUrls }) => peerUrls);
     await Promise.all([
-      ...listed.flatMap(listAgentAddresses).filter(isNew).map(ask),
+      ...listed.flatMap(listAgentAddresses).filter(isNew).map(queryAgent),
       ...urls.filter(isNew).map(probe),
     ]);
   };
 
-  await Promise.all([...addresses.filter(isNew).map(ask), visit(contacts)]);
+  await Promise.all([...addresses.filter(isNew).map(queryAgent), visit(contacts)]);
   signal.throwIfAborted();
   const byName = (a: AnsweringMachine, b: AnsweringMachine): number =>
     NAMES.compare(a.name, b.name) || NAMES.compare(a.instance, b.instance);

@@ -2,7 +2,7 @@
  * Follows an attempt, and then the growth of the new cluster. The operator's command only watches, so it can be
  * interrupted at any point.
  */
-import { EnvironmentError, isExpected, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { AgentNetwork } from "../ports/network.ts";
@@ -44,7 +44,7 @@ export async function followAttempt(
 ): Promise<void> {
   const show = printOnce(ports);
   for (; ; await ports.clock.sleep(POLL_MS)) {
-    const { aborted, lineage, driving } = await askUntilAnswer(ports, chosen);
+    const { aborted, lineage, driving } = await pollStatus(ports, chosen);
     if (lineage?.clusterId === attempt.clusterId) return;
     const abort = aborted.find(({ id }) => id === attempt.id);
     if (abort !== undefined)
@@ -75,7 +75,7 @@ export async function followGrowth(
   const showReasons = printOnce(ports);
   let progress = { count: 0, atMs: clock.now() };
   for (; ; await clock.sleep(POLL_MS)) {
-    const { member, activity, lineage, size = 0 } = await askUntilAnswer(ports, first);
+    const { member, activity, lineage, size = 0 } = await pollStatus(ports, first);
     if (activity.type === "failed")
       throw new RefusedError(
         "not_recovered",
@@ -133,12 +133,12 @@ async function explainAbsence(
     const { activity, member } = await network.connect(address, signal).status();
     return `${name} (${activity.reason ?? member?.fault?.problem ?? "its member has not caught up"})`;
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return `${name} (${error.problem})`;
   }
 }
 
-async function askUntilAnswer(
+async function pollStatus(
   { network, clock, signal }: FollowPorts,
   { name, address }: AnsweringMachine,
 ): Promise<MachineStatus> {
@@ -146,7 +146,7 @@ async function askUntilAnswer(
     try {
       return await network.connect(address, signal).status();
     } catch (cause) {
-      if (!isExpected(cause)) throw cause;
+      if (!isExpectedError(cause)) throw cause;
       if (clock.now() >= untilMs)
         throw new EnvironmentError(
           "timeout",

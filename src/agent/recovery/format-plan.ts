@@ -1,7 +1,7 @@
 /** Formats the plan that the operator reads before an irreversible step: a short table, and three sentences. Pure. */
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { nameSource } from "../rules/choose-source.ts";
 import { type FullPlan, listLeftIds } from "../rules/confirm-plan.ts";
@@ -117,7 +117,7 @@ function describeData(
 }
 
 /** Lists the facts that the operator should know although they do not change the plan. */
-export function listWarnings(
+export function listPlanWarnings(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,
   { origin, time }: RecoveryRequest,

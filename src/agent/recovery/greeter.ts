@@ -2,9 +2,9 @@
  * Regularly exchanges greetings with the other machines' agents. Through these greetings, agents learn each other's
  * ports, end a freeze, and fence the members of a replaced cluster (step 8 of a recovery).
  */
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { applyGreeting, type Channel, type Greeting } from "../rules/agent-state.ts";
+import { applyGreeting, type Greeting, type GreetingChannel } from "../rules/agent-state.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import { hasMoved } from "../rules/decide-restart.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
@@ -48,7 +48,7 @@ export class Greeter {
   }
 
   /** Implements `AgentApi.greet`. */
-  answer(greeting: Greeting): Greeting {
+  handleGreeting(greeting: Greeting): Greeting {
     const { from, serving } = greeting;
     this.#local.addresses.add(from, this.#now());
     this.#apply(greeting, "request");
@@ -155,12 +155,13 @@ export class Greeter {
       return answer;
     } catch (error) {
       // Most of these addresses are expected to be silent, and `quorate status` shows those that should not be.
-      if (!isExpected(error) && !this.#signal.aborted) logBug(machine.logger, "call another agent", error);
+      if (!isExpectedError(error) && !this.#signal.aborted)
+        logBug(machine.logger, "call another agent", error);
       return undefined;
     }
   }
 
-  #apply(greeting: Greeting, channel: Channel): void {
+  #apply(greeting: Greeting, channel: GreetingChannel): void {
     const { store, data, machine } = this.#local;
     const before = store.current.lineage?.clusterId;
     store.remember((state) => applyGreeting(state, greeting, channel, data?.clusterId));

@@ -4,7 +4,7 @@
  */
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
-import { EnvironmentError, hasCode, isExpected, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { NoAnswerError } from "../ports/agent-api.ts";
 import type { Attempt } from "../rules/attempt.ts";
@@ -15,16 +15,16 @@ import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts
 import { planRecovery, type RecoveryDecision } from "../rules/plan-recovery.ts";
 import { formatCommand, formatExactCommand, type RecoveryRequest } from "../rules/recovery-request.ts";
 import type { SilentMember } from "../rules/silent-members.ts";
-import { findMachines, type Hints } from "./find-machines.ts";
+import { findMachines, type MachineHints } from "./find-machines.ts";
 import { type FollowPorts, followAttempt, followGrowth } from "./follow-attempt.ts";
-import { formatPlan, formatSources, joinNames, listWarnings } from "./format-plan.ts";
+import { formatPlan, formatSources, joinNames, listPlanWarnings } from "./format-plan.ts";
 
 const POLL_MS = 500;
 const LOST_TOKEN_ADVICE =
   "check the join URL; if the service has lost the token, add --size to create it again, or name the machines with --machine";
 
 export interface RecoveryPorts extends FollowPorts {
-  readonly readHints: () => Promise<Hints>;
+  readonly readHints: () => Promise<MachineHints>;
   /** The local socket, and `--machine`. */
   readonly addresses: readonly string[];
   /** 32 random hex digits. */
@@ -89,7 +89,7 @@ export async function recoverCluster(
     ...(hints.error === undefined
       ? []
       : [`The discovery service could not say which machines there are: ${toProblem(hints.error).problem}.`]),
-    ...listWarnings(decision, survey, request, hints.report, clock.date()),
+    ...listPlanWarnings(decision, survey, request, hints.report, clock.date()),
   ];
   const printBlock = (lines: readonly string[]): void => {
     if (lines.length > 0) for (const line of [...lines, ""]) print(line);
@@ -109,7 +109,7 @@ export async function recoverCluster(
   try {
     await ports.network.connect(chosen.address, ports.signal).recover(order);
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     // If there was no response, the order may still have arrived. Go on, because the machine's status will show whether
     // it did.
     if (!(error instanceof NoAnswerError))
@@ -127,7 +127,7 @@ export async function recoverCluster(
  * command could restore the very state that the operator wants to undo.
  */
 function adviseExactCommand(cause: unknown, command: string): unknown {
-  if (!isExpected(cause)) return cause;
+  if (!isExpectedError(cause)) return cause;
   const advice = `${cause.advice}; to repeat this restore, use \`quorate ${command}\` with your other flags, because a later backup may now hold the state that you want to undo`;
   const Kind = cause instanceof RefusedError ? RefusedError : EnvironmentError;
   return new Kind(cause.code, cause.problem, { advice, cause });
@@ -158,7 +158,7 @@ async function planWhenSettled(ports: RecoveryPorts, wanted: Omit<RecoveryReques
       },
     };
     const decision = planRecovery(survey, request);
-    if (clock.now() - sinceMs >= choosePatienceMs(decision, survey, request, ports.waitMs))
+    if (clock.now() - sinceMs >= chooseSettleMs(decision, survey, request, ports.waitMs))
       return { decision, survey, request, hints };
   }
 }
@@ -167,7 +167,7 @@ async function planWhenSettled(ports: RecoveryPorts, wanted: Omit<RecoveryReques
  * Returns how long to keep surveying before accepting this decision. A member notices that it has lost its quorum only
  * after an election timeout, and an ordinary election looks just like a lost quorum.
  */
-function choosePatienceMs(
+function chooseSettleMs(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,
   { time, from }: RecoveryRequest,

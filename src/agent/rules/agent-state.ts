@@ -102,7 +102,7 @@ export function recordAttempt(state: AgentState, attempt: OpenAttempt): AgentSta
   const attemptedGeneration = Math.max(state.attemptedGeneration, attempt.isOwn ? 0 : attempt.generation);
   if (state.attempts.some(({ id }) => id === attempt.id)) return { ...state, attemptedGeneration };
   const isOver = state.aborted.some(({ id }) => id === attempt.id) || !isPending(attempt, state.lineage);
-  if (isOver || state.attempts.some((other) => isHigher(other, attempt))) throw supersededError();
+  if (isOver || state.attempts.some((other) => isHigher(other, attempt))) throw createSupersededError();
   const rest = abortOwn(state, () => true, SUPERSEDED);
   return {
     ...rest,
@@ -139,7 +139,7 @@ export function abortAfterRestart(state: AgentState, self: Contact): AgentState 
  * @throws RefusedError attempt_superseded
  */
 export function commitAttempt(state: AgentState, id: string, lineage: Lineage): AgentState {
-  if (!state.attempts.some((each) => each.id === id)) throw supersededError();
+  if (!state.attempts.some((each) => each.id === id)) throw createSupersededError();
   return { ...state, attempts: [], lineage, mayFence: true, founding: "install" };
 }
 
@@ -180,7 +180,7 @@ export function rememberLearner(state: AgentState, clusterId: string): AgentStat
  * How a greeting arrived: as a request at this agent's port, or as the answer from an address on this machine's own
  * disk. Answers from all other addresses are ignored, because a forged report can name any address.
  */
-export type Channel = "request" | "answer";
+export type GreetingChannel = "request" | "answer";
 
 /**
  * Updates the state from another agent's greeting: drops the attempts that it has aborted, and may adopt its lineage.
@@ -189,13 +189,13 @@ export type Channel = "request" | "answer";
 export function applyGreeting(
   state: AgentState,
   greeting: Greeting,
-  channel: Channel,
+  channel: GreetingChannel,
   dataClusterId: string | undefined,
 ): AgentState {
   const { lineage, serving, abortedIds } = greeting;
   const open = state.attempts.filter(({ id }) => !abortedIds.includes(id));
-  const thawed = open.length === state.attempts.length ? state : { ...state, attempts: open };
-  if (lineage === undefined) return thawed;
+  const unfrozen = open.length === state.attempts.length ? state : { ...state, attempts: open };
+  if (lineage === undefined) return unfrozen;
   const isServing = serving?.clusterId === lineage.clusterId;
   const mayFence = channel === "request";
   if (lineage.clusterId === state.lineage?.clusterId) {
@@ -203,12 +203,12 @@ export function applyGreeting(
     // Keep the known lineage, so that an answer cannot add to one that this agent passes on. The exception is a
     // request, which replaces a lineage that only came from an answer.
     const known = mayFence && !state.mayFence ? lineage : state.lineage;
-    return { ...thawed, lineage: { ...known, members }, mayFence: mayFence || state.mayFence };
+    return { ...unfrozen, lineage: { ...known, members }, mayFence: mayFence || state.mayFence };
   }
-  if (!isSuccessor(state, lineage, isServing, dataClusterId)) return thawed;
+  if (!isSuccessor(state, lineage, isServing, dataClusterId)) return unfrozen;
   // Abort only the attempts that do not replace the new lineage's cluster. An attempt that resolves a split in favour
   // of this side receives the other side's lineage as soon as it calls there, and must survive that.
-  const rest = abortOwn(thawed, (each) => !isPending(each, lineage), SUPERSEDED);
+  const rest = abortOwn(unfrozen, (each) => !isPending(each, lineage), SUPERSEDED);
   const attempts = rest.attempts.filter((each) => isPending(each, lineage));
   const founding = state.founding === "install" ? state.founding : undefined;
   return { ...rest, attempts, lineage, mayFence, founding };
@@ -243,6 +243,6 @@ function abortOwn(state: AgentState, matches: (attempt: Attempt) => boolean, why
   };
 }
 
-export function supersededError(): RefusedError {
+export function createSupersededError(): RefusedError {
   return new RefusedError("attempt_superseded", SUPERSEDED.problem, { advice: SUPERSEDED.advice });
 }

@@ -7,7 +7,7 @@
  * Describes the alarm and how to clear it, or returns undefined if there is none.
  * @param errors The errors in a member's status, such as `memberID:8630161756594109333 alarm:NOSPACE `.
  */
-export function alarmAdvice(errors: readonly string[]): string | undefined {
+export function getAlarmAdvice(errors: readonly string[]): string | undefined {
   const has = (alarm: string): boolean => errors.some((text) => text.includes(`alarm:${alarm}`));
   if (has("CORRUPT"))
     return (

@@ -8,7 +8,7 @@ import { listData } from "./silent-members.ts";
 /** An election or a normal start takes less time than this. */
 export const ELECTION_MS = 5000;
 
-export type News = Pick<Announcement, "kind" | "reason">;
+export type AnnouncementContent = Pick<Announcement, "kind" | "reason">;
 
 /**
  * Returns the announcement that this machine should make, or undefined if all is well.
@@ -19,7 +19,7 @@ export function chooseAnnouncement(
   status: MachineStatus,
   reportedId: string | undefined,
   leaderlessMs: number,
-): News | undefined {
+): AnnouncementContent | undefined {
   const { activity, data, member, lineage, faults } = status;
   const lost = listData(status).find(({ hasLostWrites }) => hasLostWrites);
   if (lost !== undefined)

@@ -9,10 +9,10 @@ import { hasLeader, type ListedBackup } from "./machine-status.ts";
 import type { AnsweringMachine } from "./machine-survey.ts";
 import { formatCommand, formatTime, type RecoveryRequest, type SourceId } from "./recovery-request.ts";
 import {
-  hasRoom,
+  hasDiskSpace,
+  hasNewerLog,
   isComplete,
-  isNewer,
-  isRetired,
+  isInactive,
   isSameSource,
   type RecoverySource,
 } from "./recovery-source.ts";
@@ -62,8 +62,8 @@ export function nameSource(
   { machine, data }: Pick<RecoverySource, "machine" | "data">,
   machines: readonly AnsweringMachine[],
 ): string {
-  const hasTwin = machines.some((other) => other !== machine && other.name === machine.name);
-  const name = hasTwin ? (listAgentAddresses(machine)[0] ?? machine.instance) : machine.name;
+  const hasDuplicateName = machines.some((other) => other !== machine && other.name === machine.name);
+  const name = hasDuplicateName ? (listAgentAddresses(machine)[0] ?? machine.instance) : machine.name;
   return data?.folder === undefined ? name : `${name}/${data.folder}`;
 }
 
@@ -94,11 +94,11 @@ function chooseNewest(options: SourceOptions): SourceChoice {
     );
   const original = pickBackup("latest", listOriginals(best, options.sources.filter(isUsable), options));
   if (original !== undefined) return describeConflict(MAY_BE_COPY, [original, best], machines);
-  const retired = cluster.sources.find((source) => isRetired(source) && isNewer(source, best));
-  if (retired !== undefined && !isComplete(best, cluster.sources))
+  const inactive = cluster.sources.find((source) => isInactive(source) && hasNewerLog(source, best));
+  if (inactive !== undefined && !isComplete(best, cluster.sources))
     return describeConflict(
       "the newest data belongs to a member that was removed",
-      [retired, best],
+      [inactive, best],
       machines,
     );
   return { type: "source", source: best };
@@ -120,7 +120,7 @@ function rankWithinCluster(
     .toSorted(
       (a, b) =>
         prefer(isSettled, a, b) ||
-        prefer(isRetired, b, a) ||
+        prefer(isInactive, b, a) ||
         comparePositions(b.lastEntry, a.lastEntry) ||
         prefer(({ data }) => data !== undefined, a, b) ||
         prefer((source) => isSameSource(source, accepted), a, b) ||
@@ -238,7 +238,7 @@ export function findBackup<T extends ListedBackup>(
  */
 function compareMachines(a: RecoverySource, b: RecoverySource): number {
   return (
-    prefer(hasRoom, a, b) ||
+    prefer(hasDiskSpace, a, b) ||
     prefer(({ machine }) => machine.member?.role === "leader", a, b) ||
     prefer(({ machine }) => machine.data?.state === "intact", a, b)
   );

@@ -1,6 +1,6 @@
 /** Turns a plan into the chosen machine's order, and checks there that the plan still holds. Pure. */
 import { RefusedError } from "#lib/errors.ts";
-import { supersededError } from "./agent-state.ts";
+import { createSupersededError } from "./agent-state.ts";
 import { isHigher } from "./attempt.ts";
 import { listAgentAddresses, toContact } from "./contact.ts";
 import { listOpenAttempts } from "./known-clusters.ts";
@@ -43,7 +43,7 @@ export function createOrder(
 /** Plans again with new answers. @throws RefusedError not_recovered or attempt_superseded, unless the order still holds. */
 export function confirmPlan(order: RecoveryOrder, survey: MachineSurvey): FullPlan {
   const { machines, failures } = survey;
-  if (listOpenAttempts(machines).some((other) => isHigher(other, order))) throw supersededError();
+  if (listOpenAttempts(machines).some((other) => isHigher(other, order))) throw createSupersededError();
   for (const expected of order.machines) {
     if (machines.some(({ instance }) => instance === expected.instance)) continue;
     const [failure] = listAgentAddresses(expected).flatMap((address) => failures.get(address) ?? []);

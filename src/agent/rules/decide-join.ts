@@ -31,18 +31,20 @@ export type JoinDecision = { readonly reason: string } & (
  * Chooses a newcomer's next step from one observation of the cluster.
  * @param isAddRejected Whether the cluster has just rejected this machine's addition because a member is down.
  */
-export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: boolean): JoinDecision {
+export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boolean): JoinDecision {
   const isAlive = ({ id }: Member): boolean => seen.liveness.get(id)?.type === "alive";
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
   const full = self.isSpare ? "wait" : "full";
-  const twin = own.find(isAlive);
-  if (twin !== undefined) return { type: full, reason: describeTwin(twin, self, seen) };
+  const duplicate = own.find(isAlive);
+  if (duplicate !== undefined) return { type: full, reason: describeDuplicate(duplicate, self, seen) };
 
-  const voters = votersOf(seen);
+  const voters = listVoters(seen);
   const size = Math.max(self.size, seen.record?.voters ?? 0);
   const hasVacancy = voters.length < size;
   const count = `${voters.length} of ${size} voting members`;
-  const [missing] = voters.filter((member) => !isAlive(member)).toSorted((a, b) => byAbsence(a, b, seen));
+  const [missing] = voters
+    .filter((member) => !isAlive(member))
+    .toSorted((a, b) => compareAbsence(a, b, seen));
   if (!hasVacancy && missing === undefined)
     return { type: full, reason: `the cluster is full (${count}) and no member is dead` };
 
@@ -51,12 +53,12 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
   if (learner !== undefined)
     return (
       removeIfStalled(seen, self.replaceAfterMs) ??
-      (isAlive(learner) ? awaitLearner(learner, seen) : removeIfDead(learner, self, seen))
+      (isAlive(learner) ? decidePromotion(learner, seen) : removeIfDead(learner, self, seen))
     );
   if (own[0] !== undefined) return removeIfDead(own[0], self, seen);
   // Before etcd 3.4, a new member is added as a voter and raises the quorum before it runs, so dead voters must be
   // removed first.
-  const mayAdd = hasVacancy && !isAddRefused && seen.hasLearners;
+  const mayAdd = hasVacancy && !isAddRejected && seen.hasLearners;
   if (missing !== undefined && !mayAdd) return removeIfDead(missing, self, seen);
   return { type: "add", reason: `the cluster has ${count}` };
 }
@@ -65,18 +67,18 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRefused: bool
  * Describes a live member that has this machine's name or peer URL. etcd publishes its name at each start, so if a copy
  * of a member's disk has run here, the original is now listed under this machine's name.
  */
-function describeTwin(twin: Member, self: Newcomer, seen: Observation): string {
-  const member = describeMember(twin, seen);
-  if (sharesUrl(twin, self)) return `${member}; it has this machine's peer URL`;
-  return `${member}; it has this machine's name, so choose another --name, or restart the member at ${twin.peerUrls.join(",")} if a copy of its disk has run here`;
+function describeDuplicate(duplicate: Member, self: Newcomer, seen: Observation): string {
+  const member = describeLiveness(duplicate, seen);
+  if (sharesUrl(duplicate, self)) return `${member}; it has this machine's peer URL`;
+  return `${member}; it has this machine's name, so choose another --name, or restart the member at ${duplicate.peerUrls.join(",")} if a copy of its disk has run here`;
 }
 
 /**
  * Decides whether to promote a learner or to wait. Any machine may promote the learner that the join record names, in
  * case the learner's own machine fails to.
  */
-export function awaitLearner(member: Member, { record, answering, learner }: Observation): JoinDecision {
-  const label = `learner ${labelOf(member)}`;
+export function decidePromotion(member: Member, { record, answering, learner }: Observation): JoinDecision {
+  const label = `learner ${formatMemberLabel(member)}`;
   if (findJoiningLearner({ members: [member], record }) === undefined)
     return {
       type: "wait",
@@ -115,15 +117,15 @@ export function removeIfStalled(
   const limitMs = getStallLimitMs(replaceAfterMs);
   if (member === undefined || learner?.id !== member.id || learner.stalledMs < limitMs) return undefined;
   const cause = learner.unreached === undefined ? "" : `: ${learner.unreached}`;
-  const reason = `learner ${labelOf(member)} has made no progress for ${formatDuration(limitMs)}${cause}`;
+  const reason = `learner ${formatMemberLabel(member)} has made no progress for ${formatDuration(limitMs)}${cause}`;
   return { type: "remove", member, reason };
 }
 
 function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDecision {
   // A learner with our address is left over from our own earlier attempt. It has no vote, so there is no need to wait.
   const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
-  const reason = describeMember(member, seen);
-  const silentMs = silenceMs(member, seen);
+  const reason = describeLiveness(member, seen);
+  const silentMs = getSilenceMs(member, seen);
   if (silentMs >= neededMs) return { type: "remove", member, reason };
   return {
     type: "wait",
@@ -133,7 +135,7 @@ function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDe
 }
 
 /** Returns how long the member has been silent, or -1 if it is not silent. */
-function silenceMs({ id }: Member, { liveness, startMs }: Observation): number {
+function getSilenceMs({ id }: Member, { liveness, startMs }: Observation): number {
   const state = liveness.get(id);
   return state?.type === "silent" ? startMs - state.sinceMs : -1;
 }
@@ -142,21 +144,25 @@ function silenceMs({ id }: Member, { liveness, startMs }: Observation): number {
  * Sorts the member that has been silent longest first. Members that died before the observation began are ordered by
  * the number of failed sends to them.
  */
-function byAbsence(a: Member, b: Member, seen: Observation): number {
-  const failures = ({ id }: Member): number =>
+function compareAbsence(a: Member, b: Member, seen: Observation): number {
+  const countFailures = ({ id }: Member): number =>
     [...seen.traffic.values()].reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
-  return silenceMs(b, seen) - silenceMs(a, seen) || failures(b) - failures(a) || Number(a.id - b.id);
+  return (
+    getSilenceMs(b, seen) - getSilenceMs(a, seen) ||
+    countFailures(b) - countFailures(a) ||
+    Number(a.id - b.id)
+  );
 }
 
 /** Returns a sentence about a member's liveness, such as `member infra1 (8e9e05c52164694d) answers this machine`. */
-export function describeMember(member: Member, { liveness }: Observation): string {
+export function describeLiveness(member: Member, { liveness }: Observation): string {
   const state = liveness.get(member.id);
   const reason = state?.type === "silent" ? "does not answer, and no member hears from it" : state?.reason;
-  return `${member.isLearner ? "learner" : "member"} ${labelOf(member)} ${reason}`;
+  return `${member.isLearner ? "learner" : "member"} ${formatMemberLabel(member)} ${reason}`;
 }
 
 /** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs are used instead. */
-export function labelOf({ id, name, peerUrls }: Member): string {
+export function formatMemberLabel({ id, name, peerUrls }: Member): string {
   return `${name || peerUrls.join(",")} (${formatId(id)})`;
 }
 
@@ -164,6 +170,6 @@ export function sharesUrl(a: Pick<Member, "peerUrls">, b: Pick<Member, "peerUrls
   return a.peerUrls.some((url) => b.peerUrls.includes(url));
 }
 
-export function votersOf({ members }: Pick<Survey, "members">): readonly Member[] {
+export function listVoters({ members }: Pick<Survey, "members">): readonly Member[] {
   return members.filter(({ isLearner }) => !isLearner);
 }

@@ -1,7 +1,7 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
-import { findJoiningLearner, labelOf, votersOf } from "./decide-join.ts";
+import { findJoiningLearner, formatMemberLabel, listVoters } from "./decide-join.ts";
 import type { JoinRecord } from "./join-record.ts";
 
 /** A cluster, as its leader describes it after a linearizable read. */
@@ -18,9 +18,9 @@ export interface Roster {
 }
 
 /** Removes one member, or as many as exceed a size. */
-export type Goal = Leaver | { readonly size: number };
+export type LeaveGoal = MemberRemovalGoal | { readonly size: number };
 
-export interface Leaver {
+export interface MemberRemovalGoal {
   readonly id: bigint;
   /**
    * The token's size. The removal waits until the cluster has that many voters. Absent if the removal is forced, or if
@@ -41,8 +41,9 @@ export type LeaveDecision =
  * @param isUrgent Set if the machine is about to stop. It skips the steps that only avoid a disruption, but never the
  * wait for missing copies of the data.
  */
-export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveDecision {
-  const member = "id" in goal ? seen.members.find(({ id }) => id === goal.id) : surplusOf(goal.size, seen);
+export function decideLeave(goal: LeaveGoal, seen: Roster, isUrgent: boolean): LeaveDecision {
+  const member =
+    "id" in goal ? seen.members.find(({ id }) => id === goal.id) : findSurplusMember(goal.size, seen);
   if (member === undefined) return { type: "done" };
   // Wait instead of failing, because the agents may be about to disarm the alarm.
   if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
@@ -51,13 +52,13 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
   if (hold !== undefined) return hold;
   const learner = findJoiningLearner(seen);
   if (learner !== undefined && !isUrgent)
-    return { type: "wait", reason: `learner ${labelOf(learner)} is joining` };
+    return { type: "wait", reason: `learner ${formatMemberLabel(learner)} is joining` };
 
-  const others = votersOf(seen).filter(({ id }) => id !== member.id);
-  const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(byName);
+  const others = listVoters(seen).filter(({ id }) => id !== member.id);
+  const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(compareNames);
   const [successor] = healthy;
   if (successor === undefined || healthy.length <= others.length / 2)
-    return { type: "reject", reason: whyNeeded(member, others, healthy) };
+    return { type: "reject", reason: explainQuorumLoss(member, others, healthy) };
   // Remove a dead learner first if its promotion would cost the others their quorum. A paused machine may still deliver
   // that promotion.
   const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);
@@ -72,23 +73,23 @@ export function decideLeave(goal: Goal, seen: Roster, isUrgent: boolean): LeaveD
  */
 function holdForCopies(
   member: Member,
-  wantedSize: Leaver["wantedSize"],
+  wantedSize: MemberRemovalGoal["wantedSize"],
   seen: Roster,
 ): LeaveDecision | undefined {
   if (wantedSize === undefined) return undefined;
-  const voters = votersOf(seen);
+  const voters = listVoters(seen);
   const others = voters.filter(({ id }) => id !== member.id);
   const down = others.filter(({ id }) => !seen.healthy.has(id));
   const copies = others.length - down.length;
   const hold = (cause: string, advice: string): LeaveDecision => ({
     type: "hold",
-    reason: `${cause}, so without ${labelOf(member)} only ${plural(copies, "healthy member")} would have the data`,
+    reason: `${cause}, so without ${formatMemberLabel(member)} only ${plural(copies, "healthy member")} would have the data`,
     // Only suggest `--force` if the others would keep a quorum, because the flag does not override that check.
     advice: copies > others.length / 2 ? `${advice}; to leave anyway, set --force` : advice,
   });
   if (down.length > 0)
     return hold(
-      `${down.map(labelOf).join(" and ")} ${down.length === 1 ? "is" : "are"} not healthy`,
+      `${down.map(formatMemberLabel).join(" and ")} ${down.length === 1 ? "is" : "are"} not healthy`,
       "first start, replace or remove each member that is down",
     );
   if (wantedSize === "unknown")
@@ -101,7 +102,7 @@ function holdForCopies(
   const learner = findJoiningLearner(seen);
   const count = `the cluster has ${voters.length} of ${size} voting members`;
   return hold(
-    learner === undefined ? count : `${count} while learner ${labelOf(learner)} is joining`,
+    learner === undefined ? count : `${count} while learner ${formatMemberLabel(learner)} is joining`,
     "start another machine, or run `quorate status` to see why a new one does not join",
   );
 }
@@ -110,22 +111,23 @@ function holdForCopies(
  * Picks the member that a shrink removes next: a joining learner, then an unhealthy member, and then the member whose
  * name sorts last, as a StatefulSet does.
  */
-function surplusOf(size: number, seen: Roster): Member | undefined {
-  const voters = votersOf(seen);
+function findSurplusMember(size: number, seen: Roster): Member | undefined {
+  const voters = listVoters(seen);
   const learner = findJoiningLearner(seen);
   if (voters.length >= size && learner !== undefined) return learner;
   if (voters.length <= size) return undefined;
-  const sorted = voters.toSorted(byName);
+  const sorted = voters.toSorted(compareNames);
   return sorted.findLast(({ id }) => !seen.healthy.has(id)) ?? sorted.at(-1);
 }
 
-function whyNeeded(member: Member, others: readonly Member[], healthy: readonly Member[]): string {
-  if (others.length === 0) return `${labelOf(member)} is the only voting member; add another one first`;
+function explainQuorumLoss(member: Member, others: readonly Member[], healthy: readonly Member[]): string {
+  if (others.length === 0)
+    return `${formatMemberLabel(member)} is the only voting member; add another one first`;
   const down = others.filter((other) => !healthy.includes(other));
   return (
-    `without ${labelOf(member)}, only ${healthy.length} of ${others.length} voting members would be healthy, which is no quorum; ` +
-    `first start or remove ${down.map(labelOf).join(" and ")}`
+    `without ${formatMemberLabel(member)}, only ${healthy.length} of ${others.length} voting members would be healthy, which is no quorum; ` +
+    `first start or remove ${down.map(formatMemberLabel).join(" and ")}`
   );
 }
 
-const byName = (a: Member, b: Member): number => a.name.localeCompare(b.name, "en", { numeric: true });
+const compareNames = (a: Member, b: Member): number => a.name.localeCompare(b.name, "en", { numeric: true });

@@ -1,6 +1,6 @@
 /** Decides whether a running member changes the peer URLs that its cluster has for it. Pure. */
 import type { Member } from "#etcd/members/member.ts";
-import { labelOf, sharesUrl } from "./decide-join.ts";
+import { formatMemberLabel, sharesUrl } from "./decide-join.ts";
 import { hasMoved } from "./decide-restart.ts";
 
 export type MoveDecision =
@@ -35,6 +35,6 @@ export function decideMove(self: Pick<Member, "id" | "peerUrls">, members: reado
   if (holder === undefined) return { type: "update", from };
   return {
     type: "wait",
-    reason: `${differs}, which member ${labelOf(holder)} still has; if that lasts, give it any other URL with \`etcdctl member update\``,
+    reason: `${differs}, which member ${formatMemberLabel(holder)} still has; if that lasts, give it any other URL with \`etcdctl member update\``,
   };
 }

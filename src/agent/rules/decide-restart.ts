@@ -6,7 +6,7 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Descriptor } from "#wire/signed/messages.ts";
-import { decideJoin, labelOf, type Newcomer, sharesUrl } from "./decide-join.ts";
+import { decideJoin, formatMemberLabel, type Newcomer, sharesUrl } from "./decide-join.ts";
 import type { Observation } from "./liveness.ts";
 
 export type OwnData =
@@ -43,12 +43,12 @@ const CHECK_SETTINGS = "check --data-dir and the join URL";
  */
 export function decideRestart(self: ReturningMachine, seen: Observation | undefined): RestartDecision {
   const { data } = self;
-  const unusable = (code: ErrorCode, problem: string, advice = REJOIN) =>
+  const rejoinOrReject = (code: ErrorCode, problem: string, advice = REJOIN) =>
     self.rejoin
       ? ({ type: "rejoin", reason: problem } as const)
       : ({ type: "reject", code, problem, advice } as const);
   if (data.type === "damaged") {
-    if (seen !== undefined) return unusable("data_damaged", data.reason);
+    if (seen !== undefined) return rejoinOrReject("data_damaged", data.reason);
     // Wait instead of exiting, because a recovery needs this agent's status.
     return {
       type: "wait",
@@ -60,7 +60,8 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
   if (data.clusterId !== self.clusterId) {
     const mismatch = `the data belongs to cluster ${formatId(data.clusterId)}, but the join URL to cluster ${formatId(self.clusterId)}`;
     const next = decideJoin({ ...self, isSpare: false }, seen, false);
-    if (next.type !== "full") return unusable("other_cluster", mismatch, `${CHECK_SETTINGS}; ${REJOIN}`);
+    if (next.type !== "full")
+      return rejoinOrReject("other_cluster", mismatch, `${CHECK_SETTINGS}; ${REJOIN}`);
     // The token's cluster is full, so keep the data even with `--rejoin`. Otherwise a wrong join URL could take members
     // away from a healthy cluster.
     const problem = `${mismatch}, which does not need this machine`;
@@ -78,18 +79,21 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     };
   if (own === undefined) {
     const problem = `the data belongs to member ${formatId(data.nodeId)}, which was removed from the cluster`;
-    return { ...unusable("member_removed", problem), removal: "removed" };
+    return { ...rejoinOrReject("member_removed", problem), removal: "removed" };
   }
   if (!hasMoved(own, self))
     // A learner without a log must join again. After a restart, etcd knows its peers only from its log, so it could not
     // dial them and would never learn of its removal.
     return self.lacksLog && own.isLearner
-      ? { type: "rejoin", reason: `learner ${labelOf(own)} stopped before it had received the log` }
+      ? { type: "rejoin", reason: `learner ${formatMemberLabel(own)} stopped before it had received the log` }
       : START;
-  if (seen.liveness.get(own.id)?.type === "alive") return rejectCopy(own);
+  if (seen.liveness.get(own.id)?.type === "alive") return rejectCopiedDisk(own);
   // A learner cannot move, because in some etcd releases an update of the peer URLs also makes it look like a voter.
   if (own.isLearner)
-    return unusable("member_moved", `the data belongs to learner ${labelOf(own)}, which had another address`);
+    return rejoinOrReject(
+      "member_moved",
+      `the data belongs to learner ${formatMemberLabel(own)}, which had another address`,
+    );
   return START;
 }
 
@@ -122,11 +126,11 @@ export function rejectIfUnused(
   };
 }
 
-export function rejectCopy(own: Member): RestartDecision {
+export function rejectCopiedDisk(own: Member): RestartDecision {
   return {
     type: "reject",
     code: "id_taken",
-    problem: `member ${labelOf(own)} still runs at ${own.peerUrls.join(",")}, and two copies of one member corrupt the cluster`,
+    problem: `member ${formatMemberLabel(own)} still runs at ${own.peerUrls.join(",")}, and two copies of one member corrupt the cluster`,
     advice: "if this machine takes over, stop the other one; if its disk is a copy, empty --data-dir",
   };
 }

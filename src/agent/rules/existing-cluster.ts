@@ -1,6 +1,10 @@
 /** Builds `--initial-cluster` for a running cluster. Pure. */
 
-import { type InitialCluster, initialCluster, memberValue } from "#client/registration/initial-cluster.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  type InitialCluster,
+} from "#client/registration/initial-cluster.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
@@ -8,13 +12,13 @@ import { formatId } from "#wire/proto/member-id.ts";
  * Names the other members by their IDs, because their names may be empty or duplicated. That works because etcd matches
  * them by peer URL.
  */
-export function existingCluster(
+export function buildExistingCluster(
   members: readonly Pick<Member, "id" | "peerUrls">[],
   token: string,
   self?: Pick<Member, "id" | "name">,
 ): InitialCluster {
   const values = members.map(({ id, peerUrls }) =>
-    memberValue(id === self?.id ? self.name : formatId(id), peerUrls),
+    formatMemberValue(id === self?.id ? self.name : formatId(id), peerUrls),
   );
-  return initialCluster(values, token);
+  return buildInitialCluster(values, token);
 }

@@ -29,7 +29,7 @@ export interface KnownCluster extends ReplacedCluster {
 }
 
 /** The facts about one cluster, apart from its sources. */
-interface Traces {
+interface ClusterEvidence {
   readonly disks: readonly DataStatus[];
   readonly backups: readonly ListedBackup[];
   /** The records of the recovery that made it. */
@@ -89,11 +89,11 @@ function describeCluster(
   report: ReportHint | undefined,
 ): KnownCluster {
   const { machines } = survey;
-  const traces = findTraces(machines, clusterId, report);
-  const { attempts, ends } = traces;
+  const evidence = collectEvidence(machines, clusterId, report);
+  const { attempts, ends } = evidence;
   const newest = sources.find(({ data }) => data !== undefined);
   const isFinal = newest !== undefined && isComplete(newest, sources);
-  const stored = listMemberLists(newest?.data, isFinal, traces);
+  const stored = listMemberLists(newest?.data, isFinal, evidence);
   const lists = stored.length > 0 ? stored : attempts.map((attempt) => [toFirstMember(attempt)]);
 
   const isUnborn = stored.length === 0 && sources.length === 0 && attempts.some(({ isOwn }) => isOwn);
@@ -109,19 +109,19 @@ function describeCluster(
     clusterId,
     state,
     sources,
-    ...findNewestState(sources, traces),
+    ...findNewestState(sources, evidence),
     isFinal: isFinal || ends.some((end) => end.isFinal),
-    contacts: dropRepeats(contacts, (contact) => JSON.stringify(contact)).slice(-CONTACTS_MAX),
-    silent: dropRepeats(silent, identifyMember),
-    decisive: dropRepeats(decisive, identifyMember),
+    contacts: uniqueBy(contacts, (contact) => JSON.stringify(contact)).slice(-CONTACTS_MAX),
+    silent: uniqueBy(silent, identifyMember),
+    decisive: uniqueBy(decisive, identifyMember),
   };
 }
 
-function findTraces(
+function collectEvidence(
   machines: readonly AnsweringMachine[],
   clusterId: string,
   report: ReportHint | undefined,
-): Traces {
+): ClusterEvidence {
   return {
     disks: machines.flatMap(({ data }) => (data?.clusterId === clusterId ? [data] : [])),
     backups: listBackups(machines).filter((backup) => backup.clusterId === clusterId),
@@ -139,25 +139,25 @@ function findTraces(
 function listMemberLists(
   newest: DataStatus | undefined,
   isFinal: boolean,
-  { disks, lineages, report }: Traces,
+  { disks, lineages, report }: ClusterEvidence,
 ): readonly (readonly ReportedMember[])[] {
   const damaged = disks.filter(({ state }) => state === "damaged");
-  const witnesses = isFinal ? [newest] : [newest, ...damaged, ...lineages, report];
-  return witnesses.map((each) => each?.members ?? []).filter((members) => members.length > 0);
+  const records = isFinal ? [newest] : [newest, ...damaged, ...lineages, report];
+  return records.map((each) => each?.members ?? []).filter((members) => members.length > 0);
 }
 
 function findNewestState(
   sources: readonly RecoverySource[],
-  { disks, backups, lineages, attempts, ends }: Traces,
+  { disks, backups, lineages, attempts, ends }: ClusterEvidence,
 ): Pick<KnownCluster, "generation" | "lastEntry" | "revision"> {
   // Prefer the generation that a recovery has recorded to one that a member has only read in a report.
   const recorded = [...ends, ...lineages, ...attempts];
-  const witnesses = recorded.length > 0 ? recorded : [...disks, ...backups, ...sources];
+  const records = recorded.length > 0 ? recorded : [...disks, ...backups, ...sources];
   const states = [...ends, ...sources];
   const positions = states.map(({ lastEntry }) => lastEntry).toSorted(comparePositions);
   const firstRevisions = attempts.map(({ generation }) => generation * GENERATION_REVISIONS);
   return {
-    generation: Math.max(1, ...witnesses.map(({ generation }) => generation)),
+    generation: Math.max(1, ...records.map(({ generation }) => generation)),
     lastEntry: positions.at(-1) ?? EMPTY_LOG,
     revision: Math.max(0, ...states.map(({ revision }) => revision), ...firstRevisions),
   };
@@ -199,6 +199,6 @@ export function identifyMember({ label, peerUrls }: SilentMember): string {
   return [label, ...peerUrls].join(" ");
 }
 
-export function dropRepeats<T>(all: readonly T[], identify: (each: T) => string): readonly T[] {
+export function uniqueBy<T>(all: readonly T[], identify: (each: T) => string): readonly T[] {
   return [...new Map(all.map((each) => [identify(each), each])).values()];
 }

@@ -18,7 +18,7 @@ export interface MachineStatus extends Contact {
    * one disk.
    */
   readonly instance: string;
-  readonly activity: Activity;
+  readonly activity: MachineActivity;
   /** The protection according to the member's settings, whether or not the member runs. */
   readonly protection?: Protection | undefined;
   /** Undefined if the machine has no data. */
@@ -71,7 +71,7 @@ export interface MachineStatus extends Contact {
   readonly time: number;
 }
 
-export interface Activity {
+export interface MachineActivity {
   /** `failed` means that a recovered cluster's first member does not start. The agent keeps trying. */
   readonly type: "starting" | "running" | "waiting" | "frozen" | "failed" | "stopping";
   /** The reason for waiting. For `failed`, the last lines of the member's log. */

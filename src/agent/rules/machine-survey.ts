@@ -7,7 +7,7 @@ export interface MachineSurvey {
   /** By the agent's address. */
   readonly failures: ReadonlyMap<string, ConnectionFailure>;
   /** By peer URL. */
-  readonly peers: ReadonlyMap<string, PeerAnswer>;
+  readonly peers: ReadonlyMap<string, PeerProbeResult>;
 }
 
 export interface AnsweringMachine extends MachineStatus {
@@ -29,14 +29,14 @@ export interface ConnectionFailure {
   readonly isOtherToken?: true;
 }
 
-export type PeerAnswer =
+export type PeerProbeResult =
   | { readonly type: "member"; readonly clusterId: string }
   /** It keeps the connection open but reveals nothing, as a paused member does. */
   | { readonly type: "listening" }
   | ConnectionFailure;
 
 /** Whether the response could come from a running member of this cluster. */
-export function mayBeMember(answer: PeerAnswer | undefined, clusterId: string): boolean {
+export function mayBeMember(answer: PeerProbeResult | undefined, clusterId: string): boolean {
   if (answer?.type === "member") return answer.clusterId === clusterId;
   return answer?.type === "listening" || answer?.type === "certificate";
 }

@@ -11,7 +11,7 @@ import { isReplaced, type Lineage } from "./lineage.ts";
 import type { ClusterMembers, DataStatus } from "./machine-status.ts";
 import type { ReportHint } from "./recovery-request.ts";
 
-export interface Situation {
+export interface MachineSituation {
   readonly state: AgentState;
   readonly data: DataStatus | undefined;
   /** The newest report. It never stops a member with intact data, or keeps one from starting. */
@@ -27,7 +27,7 @@ export type PeersVerdict =
   /** This machine is a founder, or has been added as a learner. */
   | { readonly type: "new" | "existing"; readonly clusterId: string; readonly cluster: InitialCluster };
 
-export type Step =
+export type SupervisorStep =
   /** Put the data of a committed recovery in place. */
   | { readonly type: "install" }
   /** Keep the member down until the chosen machine commits or aborts. */
@@ -47,7 +47,7 @@ export interface JoinTarget extends ClusterMembers {
 }
 
 /** Chooses the next step. The conditions are checked in order, and the first match decides. */
-export function chooseNextStep({ state, data, report, peers }: Situation): Step {
+export function chooseNextStep({ state, data, report, peers }: MachineSituation): SupervisorStep {
   const { lineage, attempts, founding } = state;
   if (founding === "install") return { type: "install" };
 
@@ -67,7 +67,7 @@ export function chooseNextStep({ state, data, report, peers }: Situation): Step 
     data !== undefined &&
     (data.clusterId === undefined || isReplaced(lineage, data.clusterId))
   ) {
-    if (data.state === "left") return stayOut(data, peers);
+    if (data.state === "left") return chooseStepAfterLeaving(data, peers);
     return { type: "join", target: followLineage(lineage, report) };
   }
 
@@ -101,7 +101,10 @@ export function chooseNextStep({ state, data, report, peers }: Situation): Step 
  * Chooses the step for a machine that has left a cluster which was recovered later. It exits only once the recovered
  * cluster has a quorum, because its data may be the last copy.
  */
-function stayOut({ memberId, damage }: DataStatus, peers: PeersVerdict | undefined): Step {
+function chooseStepAfterLeaving(
+  { memberId, damage }: DataStatus,
+  peers: PeersVerdict | undefined,
+): SupervisorStep {
   if (peers === undefined) return { type: "check" };
   // Infer the quorum from the check's result. Without a quorum, that is `wait` for damaged data and `start` for all
   // other data.
@@ -137,7 +140,7 @@ function followLineage({ clusterId, members, size }: Lineage, report: ReportHint
 }
 
 /** Whether step `a` can keep running now that `chooseNextStep` returns `b`. */
-export function isSameStep(a: Step, b: Step): boolean {
+export function isSameStep(a: SupervisorStep, b: SupervisorStep): boolean {
   if (a.type !== "join" || b.type !== "join") return a.type === b.type;
   return a.target.clusterId === b.target.clusterId;
 }

@@ -3,22 +3,22 @@
  * machine plans again before and after it freezes the others. Pure.
  */
 import type { Problem } from "#lib/errors.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import type { Attempt } from "./attempt.ts";
 import { chooseSource, describeConflict, findRival, type RecoveryCommand } from "./choose-source.ts";
 import {
-  dropRepeats,
   identifyMember,
   type KnownCluster,
   listKnownClusters,
   listOpenAttempts,
+  uniqueBy,
 } from "./known-clusters.ts";
 import { REPORTED_GENERATION_MAX, toGeneration } from "./lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "./machine-survey.ts";
 import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
 import {
+  isBeingServed,
   isComplete,
-  isServed,
   listBackupSources,
   listDataSources,
   type RecoverySource,
@@ -46,7 +46,7 @@ export interface RecoveryPlan {
 }
 
 /** A reason why there is no plan. Its advice tells the operator how to proceed. */
-export type Obstacle = Problem &
+export type RecoveryObstacle = Problem &
   (
     | { readonly type: "no-answer" | "unknown-health" | "no-room" | "still-running" }
     | { readonly type: "no-source" | "conflict"; readonly commands: readonly RecoveryCommand[] }
@@ -54,7 +54,7 @@ export type Obstacle = Problem &
 
 type Verdict =
   | RecoveryPlan
-  | Obstacle
+  | RecoveryObstacle
   | { readonly type: "healthy"; readonly machine: AnsweringMachine }
   | { readonly type: "under-way"; readonly attempt: Attempt };
 
@@ -89,15 +89,15 @@ export function planRecovery(
     isForeign ? stored : sources,
     request.report,
   );
-  const silent = dropRepeats(
+  const silent = uniqueBy(
     clusters.flatMap((cluster) => cluster.silent),
     identifyMember,
   );
   const facts = { clusters, sources, silent };
-  return { ...facts, ...judge(machines, facts, request, order) };
+  return { ...facts, ...decideRecovery(machines, facts, request, order) };
 }
 
-function judge(
+function decideRecovery(
   machines: readonly AnsweringMachine[],
   facts: Facts,
   request: RecoveryRequest,
@@ -132,7 +132,7 @@ function judge(
   if (shortage !== undefined)
     return {
       type: "no-room",
-      problem: `${machine.name} needs ${humanBytes(shortage.requiredBytes)} of free space to build the new cluster, but has ${humanBytes(shortage.freeBytes)}`,
+      problem: `${machine.name} needs ${formatHumanBytes(shortage.requiredBytes)} of free space to build the new cluster, but has ${formatHumanBytes(shortage.freeBytes)}`,
       advice: `free that space on the disk of its ${shortage.folder}, or enlarge the disk, and run the command again`,
     };
   const unconfirmed = clusters
@@ -149,7 +149,7 @@ function judge(
       machine.data?.state === "intact",
     generation: Math.min(chooseGeneration(machines, facts, request), limitGeneration(source, sources)),
     size: chooseSize(source, request) ?? machines.length,
-    unconfirmed: dropRepeats(unconfirmed, ({ label }) => label),
+    unconfirmed: uniqueBy(unconfirmed, ({ label }) => label),
   };
 }
 
@@ -160,17 +160,17 @@ function checkQuorum(
   { from }: RecoveryRequest,
   chosen: RecoverySource | undefined,
 ): Verdict | undefined {
-  const served = clusters.flatMap(({ sources }) => sources.find(isServed) ?? []);
+  const served = clusters.flatMap(({ sources }) => sources.find(isBeingServed) ?? []);
   const [first] = served;
   if (first === undefined) return from === undefined ? checkHealthIsKnown(machines) : undefined;
   const isLive = clusters.some(({ clusterId, state }) => clusterId === first.clusterId && state === "live");
   const isSplit = served.length > 1 || !isLive;
   if (!isSplit) {
-    const isWanted = from === undefined || (chosen !== undefined && isServed(chosen));
+    const isWanted = from === undefined || (chosen !== undefined && isBeingServed(chosen));
     return isWanted ? { type: "healthy", machine: first.machine } : undefined;
   }
   if (from !== undefined) return undefined;
-  const others = clusters.filter(({ state, sources }) => state === "live" && !sources.some(isServed));
+  const others = clusters.filter(({ state, sources }) => state === "live" && !sources.some(isBeingServed));
   const choices = [...served, ...others.flatMap(({ sources }) => sources.slice(0, 1))];
   return describeConflict("the cluster has split, and only one side's data can be kept", choices, machines);
 }
@@ -179,7 +179,7 @@ function checkQuorum(
  * Blocks the recovery if a majority of the members is running but an agent cannot query its member, because the cluster
  * may well be serving.
  */
-function checkHealthIsKnown(machines: readonly AnsweringMachine[]): Obstacle | undefined {
+function checkHealthIsKnown(machines: readonly AnsweringMachine[]): RecoveryObstacle | undefined {
   const running = machines.filter(({ member }) => member !== undefined);
   for (const { name, member, data } of running) {
     const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
@@ -194,7 +194,10 @@ function checkHealthIsKnown(machines: readonly AnsweringMachine[]): Obstacle | u
   return undefined;
 }
 
-function checkPeerPorts(clusters: readonly KnownCluster[], request: RecoveryRequest): Obstacle | undefined {
+function checkPeerPorts(
+  clusters: readonly KnownCluster[],
+  request: RecoveryRequest,
+): RecoveryObstacle | undefined {
   const running = clusters
     .flatMap(({ silent, decisive }) => [
       ...decisive,
@@ -226,7 +229,9 @@ function isLossless(
   if (own?.state !== "live") return false;
   // A replaced cluster has acknowledged writes of its own if it was wrongly declared gone.
   const mayHaveWrites = (other: KnownCluster): boolean =>
-    other.state === "live" || other.sources.some(isServed) || findRival(other, own, machines) !== undefined;
+    other.state === "live" ||
+    other.sources.some(isBeingServed) ||
+    findRival(other, own, machines) !== undefined;
   return isComplete(source, own.sources) && !clusters.some((other) => other !== own && mayHaveWrites(other));
 }
 

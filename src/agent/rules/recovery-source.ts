@@ -39,7 +39,7 @@ export function listDataSources(machines: readonly AnsweringMachine[]): readonly
       if (clusterId === undefined || data.damage !== undefined) return [];
       if (contents !== undefined) return [{ ...contents, machine, data, clusterId, generation }];
       const { member } = machine;
-      if (member === undefined || !isServed({ machine, data })) return [];
+      if (member === undefined || !isBeingServed({ machine, data })) return [];
       const lastEntry = member.role === "leader" ? LEADER_LOG : FOLLOWER_LOG;
       const { revision = 0, dbBytes: bytes = 0 } = member;
       return [{ machine, data, clusterId, generation, lastEntry, revision, bytes }];
@@ -68,7 +68,7 @@ export function isComplete(source: RecoverySource, all: readonly RecoverySource[
   const voters = source.data?.members.filter(({ isLearner }) => !isLearner) ?? [];
   const compared = voters.filter(({ id }) => {
     const copies = all.filter(({ data }) => data?.memberId === id);
-    return copies.length > 0 && copies.every((copy) => !isNewer(copy, source));
+    return copies.length > 0 && copies.every((copy) => !hasNewerLog(copy, source));
   });
   // A backup holds only committed entries. So if a backup is ahead of a majority's logs, those disks must have been
   // rolled back.
@@ -79,21 +79,21 @@ export function isComplete(source: RecoverySource, all: readonly RecoverySource[
 }
 
 /** Whether the log of `a` is more up to date than the log of `b`. Both must belong to the same cluster. */
-export function isNewer(a: RecoverySource, b: RecoverySource): boolean {
+export function hasNewerLog(a: RecoverySource, b: RecoverySource): boolean {
   return comparePositions(a.lastEntry, b.lastEntry) > 0;
 }
 
 /** Whether the data is no longer in use, because its member was removed or because it was moved aside. */
-export function isRetired({ data }: RecoverySource): boolean {
+export function isInactive({ data }: RecoverySource): boolean {
   return data !== undefined && (data.state !== "intact" || data.folder !== undefined);
 }
 
 /** Whether a member with a quorum is running on this data. */
-export function isServed({ machine, data }: Pick<RecoverySource, "machine" | "data">): boolean {
+export function isBeingServed({ machine, data }: Pick<RecoverySource, "machine" | "data">): boolean {
   return data !== undefined && data === machine.data && hasLeader(machine.member);
 }
 
-export function hasRoom({ machine, bytes }: RecoverySource): boolean {
+export function hasDiskSpace({ machine, bytes }: RecoverySource): boolean {
   return findShortage(machine, bytes) === undefined;
 }
 

@@ -10,7 +10,7 @@ import {
   type ConnectionFailure,
   type MachineSurvey,
   mayBeMember,
-  type PeerAnswer,
+  type PeerProbeResult,
 } from "./machine-survey.ts";
 
 export interface SilentMember extends ReportedMember {
@@ -19,7 +19,7 @@ export interface SilentMember extends ReportedMember {
   /** Why its agent did not respond. Undefined if another machine's agent has responded at its address. */
   readonly agent: ConnectionFailure | undefined;
   /** The result of probing its peer port. Undefined if another machine has its peer URL now. */
-  readonly peer: PeerAnswer | undefined;
+  readonly peer: PeerProbeResult | undefined;
   /** Whether its peer port responds. Such a member can never be declared gone. */
   readonly mayRun: boolean;
 }

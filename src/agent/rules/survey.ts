@@ -33,7 +33,7 @@ export interface RunningCluster {
   remove(id: bigint, timeoutMs: number): Promise<void>;
   promote(id: bigint, timeoutMs: number): Promise<void>;
   /** Whether the learner's key hash was compared with at least one voter's, and matched none of them. */
-  differs(learner: Member, voters: readonly Member[]): Promise<boolean>;
+  hasDifferentKeys(learner: Member, voters: readonly Member[]): Promise<boolean>;
 }
 
 export interface JoinLock {

@@ -1,5 +1,5 @@
 /** Everything that an agent knows about its own machine, and the status that it gives to others. */
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { InspectionQuery } from "../ports/agent-api.ts";
 import type { Machine } from "../ports/machine.ts";
@@ -11,11 +11,11 @@ import { toDataStatus } from "../rules/data-status.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import {
-  type Activity,
   type BackupListing,
   type ClusterMembers,
   type DataStatus,
   hasLeader,
+  type MachineActivity,
   type MachineFault,
   type MachineStatus,
   type MemberStatus,
@@ -37,7 +37,7 @@ export class LocalMachine implements AgentContext {
   readonly store: StateStore;
   readonly addresses: AddressBook;
   readonly backups = new MachineBackups(this);
-  activity: Activity = { type: "starting" };
+  activity: MachineActivity = { type: "starting" };
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
   isDefragmenting = false;
@@ -112,13 +112,13 @@ export class LocalMachine implements AgentContext {
     const { agents, contact } = this.machine;
     const memberId = formatId(member.id);
     if (sharesUrl(member, contact)) return undefined;
-    const ask = async (address: string): Promise<MachineStatus> => {
+    const queryAgent = async (address: string): Promise<MachineStatus> => {
       const status = await agents.connect(address, this.#signal).status();
       if (status.data?.memberId !== memberId) throw new Error(`${address} has another member`);
       return status;
     };
     const addresses = listAgentAddresses(this.addresses.withPort({ name: "", peerUrls: member.peerUrls }));
-    return Promise.any(addresses.map(ask)).catch(() => undefined);
+    return Promise.any(addresses.map(queryAgent)).catch(() => undefined);
   };
 
   /**
@@ -200,7 +200,7 @@ export class LocalMachine implements AgentContext {
       const backups = await this.machine.disk.listBackups(origin, this.#signal).then(
         (found) => found && { found },
         (error: unknown) => {
-          if (!isExpected(error)) throw error;
+          if (!isExpectedError(error)) throw error;
           return { found: [], problem: error.message };
         },
       );
@@ -270,8 +270,8 @@ export class LocalMachine implements AgentContext {
       ),
       version,
       programVersion: this.programVersion,
-      freeBytes: disk.freeBytes(),
-      freeWalBytes: disk.freeWalBytes(),
+      freeBytes: disk.getFreeBytes(),
+      freeWalBytes: disk.getFreeWalBytes(),
       time: clock.date(),
     };
   }

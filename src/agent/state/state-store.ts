@@ -1,5 +1,5 @@
 /** The only writer of an agent's durable state. Its changes are synchronous, so two of them never interleave. */
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import type { Machine } from "../ports/machine.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 
@@ -43,7 +43,7 @@ export class StateStore {
     try {
       if (!this.#write(next)) return;
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       if (!hasFailed)
         this.#machine.logger.warn("cannot store the agent's state; quorate keeps trying", { error });
     }

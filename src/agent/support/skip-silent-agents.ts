@@ -2,7 +2,7 @@
 import type { JoinClock } from "./wait-log.ts";
 
 /** How long an agent that was silent last time is waited for. A later answer still counts for the next round. */
-const PATIENCE_MS = 300;
+const SILENT_TIMEOUT_MS = 300;
 /** With more silent agents than this, all are forgotten. */
 const SILENT_MAX = 64;
 
@@ -11,23 +11,23 @@ const SILENT_MAX = 64;
  * @param query Never rejects, and returns undefined for a silent agent. The returned function does the same.
  */
 export function skipSilentAgents<M extends { readonly id: bigint }, A>(
-  ask: (member: M) => Promise<A | undefined>,
+  query: (member: M) => Promise<A | undefined>,
   clock: JoinClock,
 ): (member: M) => Promise<A | undefined> {
   const silent = new Set<bigint>();
-  const askAndRemember = async (member: M): Promise<A | undefined> => {
-    const answer = await ask(member);
+  const queryAndRemember = async (member: M): Promise<A | undefined> => {
+    const answer = await query(member);
     if (silent.size >= SILENT_MAX) silent.clear();
     if (answer === undefined) silent.add(member.id);
     else silent.delete(member.id);
     return answer;
   };
   return (member) => {
-    if (!silent.has(member.id)) return askAndRemember(member);
-    const timeout = clock.sleep(PATIENCE_MS).then(
+    if (!silent.has(member.id)) return queryAndRemember(member);
+    const timeout = clock.sleep(SILENT_TIMEOUT_MS).then(
       () => undefined,
       () => undefined,
     );
-    return Promise.race([askAndRemember(member), timeout]);
+    return Promise.race([queryAndRemember(member), timeout]);
   };
 }

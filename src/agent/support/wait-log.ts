@@ -31,7 +31,11 @@ export type WaitLog = (reason: string, leftMs?: number) => void;
  * @param now Monotonic milliseconds.
  * @param msg The log message. The reason goes into its `reason` field.
  */
-export function waitLog(logger: JoinLogger, now: () => number, msg: string = MSG.waitingToJoin): WaitLog {
+export function createWaitLog(
+  logger: JoinLogger,
+  now: () => number,
+  msg: string = MSG.waitingToJoin,
+): WaitLog {
   let last = { key: "", sinceMs: 0, nextMs: 0 };
   return (reason, leftMs) => {
     logger.onWait?.(reason);
@@ -43,11 +47,11 @@ export function waitLog(logger: JoinLogger, now: () => number, msg: string = MSG
     const { min, max } = leftMs === undefined ? REPEAT_MS : COUNTDOWN_MS;
     const pauseMs = leftMs === undefined ? waitedMs : leftMs / 2;
     last = { key, sinceMs, nextMs: nowMs + Math.min(max, Math.max(min, pauseMs)) };
-    if (leftMs !== undefined) logger.info(msg, { reason, remaining: inSeconds(leftMs) });
-    else logger.info(msg, { reason, waited: waitedMs === 0 ? undefined : inSeconds(waitedMs) });
+    if (leftMs !== undefined) logger.info(msg, { reason, remaining: formatWholeSeconds(leftMs) });
+    else logger.info(msg, { reason, waited: waitedMs === 0 ? undefined : formatWholeSeconds(waitedMs) });
   };
 }
 
-function inSeconds(ms: number): string {
+function formatWholeSeconds(ms: number): string {
   return formatDuration(Math.max(1, Math.round(ms / 1000)) * 1000);
 }

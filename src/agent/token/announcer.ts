@@ -1,9 +1,9 @@
 /** Keeps this machine's announcement at the discovery service up to date. */
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
-import { reportedText } from "#wire/signed/parse-message.ts";
+import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { Clock } from "../ports/machine.ts";
-import type { News } from "../rules/choose-announcement.ts";
+import type { AnnouncementContent } from "../rules/choose-announcement.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
 import type { TokenReader } from "./token-reader.ts";
@@ -12,7 +12,7 @@ import type { TokenReader } from "./token-reader.ts";
 const RENEW_MS = 0.4 * ANNOUNCEMENT_TTL_MS;
 /** The minimum pause before an announcement of a different kind, and before a changed reason or a retry. */
 const PAUSE_MS = { kind: 1000, other: 10_000 };
-const RESOLVED: News = { kind: "resolved", reason: "" };
+const RESOLVED: AnnouncementContent = { kind: "resolved", reason: "" };
 
 export class Announcer {
   readonly #token: TokenReader;
@@ -28,9 +28,9 @@ export class Announcer {
    * Posts, renews or withdraws the announcement. It compares with what the service shows, so it also repairs a lost
    * registry and withdraws an earlier process's announcement.
    */
-  async update(self: Contact, news: News | undefined): Promise<void> {
+  async update(self: Contact, news: AnnouncementContent | undefined): Promise<void> {
     const { kind, reason: text } = news ?? RESOLVED;
-    const reason = reportedText(text);
+    const reason = toReportedText(text);
     const shown = this.#token.announcements.find((each) => each.name === self.name && sharesUrl(each, self));
     if (news === undefined && shown === undefined) return;
     const isShown = shown?.kind === kind && shown.reason === reason && shown.agentPort === self.agentPort;
@@ -48,7 +48,7 @@ export class Announcer {
       });
     } catch (error) {
       // Ignore expected errors, because the join or the reporter already logs a failing service.
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
     }
   }
 }

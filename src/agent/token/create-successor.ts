@@ -1,7 +1,12 @@
 /** Creates the token whose secret replaces that of a running cluster. */
-import { type ClusterView, nextReport, type ReportContent, votersIn } from "#client/signed/next-report.ts";
+import {
+  buildNextReport,
+  countReportedVoters,
+  type ObservedCluster,
+  type ReportContent,
+} from "#client/signed/next-report.ts";
 import { readIfKnown } from "#client/signed/read-if-known.ts";
-import { abbreviateToken, type Report, type TokenSettings } from "#wire/signed/messages.ts";
+import { abbreviateToken, type Report, type SignedTokenSettings } from "#wire/signed/messages.ts";
 import { REPORTED_GENERATION_MAX } from "../rules/lineage.ts";
 import type { Reporter } from "./report-cluster.ts";
 
@@ -20,9 +25,9 @@ export interface Predecessor {
  */
 export async function createSuccessor(
   token: Reporter["token"],
-  cluster: Pick<ClusterView, "clusterId" | "members">,
+  cluster: Pick<ObservedCluster, "clusterId" | "members">,
   predecessor: Predecessor,
-  given: Omit<TokenSettings, "size">,
+  given: Omit<SignedTokenSettings, "size">,
 ): Promise<ReportContent> {
   const { known, isAtSameService } = predecessor;
   const {
@@ -31,7 +36,7 @@ export async function createSuccessor(
     clientPort = known.clientPort,
     srvName = known.srvName,
   } = given;
-  const settings = { size: known.size ?? votersIn(cluster), label, domain, clientPort, srvName };
+  const settings = { size: known.size ?? countReportedVoters(cluster), label, domain, clientPort, srvName };
   await readIfKnown(token);
   token.checkClock();
   const time = Date.now();
@@ -44,7 +49,7 @@ export async function createSuccessor(
     agentPort: member.agentPort ?? known.members?.find(({ id }) => id === member.id)?.agentPort,
   }));
   const report = {
-    ...nextReport({ ...cluster, members }, undefined, undefined, settings),
+    ...buildNextReport({ ...cluster, members }, undefined, undefined, settings),
     generation: Math.min(known.generation ?? 1, REPORTED_GENERATION_MAX),
     replaces: known.replaces,
     succeeds: abbreviateToken(predecessor.token),

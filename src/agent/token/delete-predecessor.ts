@@ -1,5 +1,5 @@
 /** Deletes the token whose secret has been replaced, and moves its domain to the new token. */
-import { deleteToken } from "#client/signed/manage-token.ts";
+import { deleteSignedToken } from "#client/signed/manage-token.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { Reporter } from "./report-cluster.ts";
@@ -30,7 +30,7 @@ export async function deletePredecessor(
   // This first claim fails while the old token owns the domain. Its purpose is to detect a missing access key before
   // the deletion leaves the domain without records.
   await claimDomain().catch(ignoreCodes("refused_by_service"));
-  await deleteToken(previous).catch(ignoreCodes("token_unknown", "token_retired"));
+  await deleteSignedToken(previous).catch(ignoreCodes("token_unknown", "token_deleted"));
   await claimDomain();
   return report?.domain;
 }

@@ -1,6 +1,6 @@
 /** Writes a token's settings as the flags of `quorate new` and `quorate adopt`. */
-import { shellQuoted } from "#lib/shell-quoted.ts";
-import type { TokenSettings } from "#wire/signed/messages.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
+import type { SignedTokenSettings } from "#wire/signed/messages.ts";
 
 /** Returns one flag for each setting that has a value, such as `--label team-a`. */
 export function formatSettings({
@@ -8,8 +8,8 @@ export function formatSettings({
   domain,
   clientPort,
   srvName,
-}: Omit<TokenSettings, "size">): string[] {
+}: Omit<SignedTokenSettings, "size">): string[] {
   return Object.entries({ label, domain, "client-port": clientPort, "srv-name": srvName }).flatMap(
-    ([name, value]) => (value === undefined ? [] : `--${name} ${shellQuoted(String(value))}`),
+    ([name, value]) => (value === undefined ? [] : `--${name} ${quoteForShell(String(value))}`),
   );
 }

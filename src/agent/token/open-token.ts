@@ -3,16 +3,16 @@ import { parseProxy, parseTokenUrl } from "#client/http/token-url.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
-import { isExpected, RefusedError } from "#lib/errors.ts";
+import { isExpectedError, RefusedError } from "#lib/errors.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { TokenSettings } from "../member/agent-settings.ts";
+import type { AgentTokenSettings } from "../member/agent-settings.ts";
 
 /**
  * Creates the token's client, but does not connect yet.
  * @throws RefusedError bad_secret, token_url, discovery_proxy; EnvironmentError file_unreadable.
  */
-export function openToken(settings: TokenSettings, signal: AbortSignal): SignedToken {
+export function openToken(settings: AgentTokenSettings, signal: AbortSignal): SignedToken {
   const { url: pageUrl, key } = readToken(settings);
   const url = parseTokenUrl(pageUrl);
   const proxy = parseProxy(settings.proxy);
@@ -23,16 +23,16 @@ export function openToken(settings: TokenSettings, signal: AbortSignal): SignedT
 }
 
 /** @throws RefusedError bad_secret */
-export function readTokenKey(settings: TokenSettings): TokenKey {
+export function readTokenKey(settings: AgentTokenSettings): TokenKey {
   return readToken(settings).key;
 }
 
 /** Returns the token's key, or undefined if the join URL is damaged or unreadable. */
-export function findTokenKey(settings: TokenSettings): TokenKey | undefined {
+export function findTokenKey(settings: AgentTokenSettings): TokenKey | undefined {
   try {
     return readTokenKey(settings);
   } catch (error) {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return undefined;
   }
 }
@@ -42,7 +42,7 @@ export function toPreviousSettings({
   previousJoinUrl,
   previousName,
   ...shared
-}: TokenSettings): TokenSettings | undefined {
+}: AgentTokenSettings): AgentTokenSettings | undefined {
   return previousName === undefined ? undefined : { ...shared, joinUrl: previousJoinUrl, name: previousName };
 }
 
@@ -50,7 +50,7 @@ export function toPreviousSettings({
  * Parses the join URL. If its file was unusable at the start, every call reads it again, so that the operator can
  * correct it without a restart.
  */
-function readToken({ joinUrl, previousJoinUrl, secretFile, name }: TokenSettings): {
+function readToken({ joinUrl, previousJoinUrl, secretFile, name }: AgentTokenSettings): {
   url: string;
   key: TokenKey;
 } {

@@ -1,14 +1,19 @@
 /** Reports a cluster's members to its signed token. Any number of reporters may run at once. */
 
-import { type ClusterView, isCurrent, nextReport, type ReportContent } from "#client/signed/next-report.ts";
+import {
+  buildNextReport,
+  isCurrent,
+  type ObservedCluster,
+  type ReportContent,
+} from "#client/signed/next-report.ts";
 import { readIfKnown } from "#client/signed/read-if-known.ts";
 import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
-import type { TokenSettings } from "#wire/signed/messages.ts";
+import type { SignedTokenSettings } from "#wire/signed/messages.ts";
 import type { Lineage } from "../rules/lineage.ts";
+import { decideTakeover } from "./decide-takeover.ts";
 import { formatSettings } from "./format-settings.ts";
 import type { ReportMemory } from "./report-memory.ts";
-import { takeOver } from "./take-over.ts";
 import type { TokenPort } from "./token-reader.ts";
 
 export interface Reporter {
@@ -16,7 +21,7 @@ export interface Reporter {
     readonly retryAfterMs?: number;
   };
   /** Reads the cluster's members, always through the same member. */
-  readonly readCluster: () => Promise<ClusterView>;
+  readonly readCluster: () => Promise<ObservedCluster>;
   readonly memory: ReportMemory;
   /** If this is omitted, a report repeats the last health, with its old time. */
   readonly watch?: HealthSource;
@@ -28,9 +33,9 @@ export interface Reporter {
 
 /** `HealthWatch` implements and explains these methods. */
 interface HealthSource {
-  observe(view: ClusterView, last: ReportContent): Promise<void>;
+  observe(view: ObservedCluster, last: ReportContent): Promise<void>;
   hasNews(last: ReportContent): boolean;
-  findings(view: ClusterView, last: ReportContent): Promise<Partial<ReportContent>>;
+  collectFindings(view: ObservedCluster, last: ReportContent): Promise<Partial<ReportContent>>;
 }
 
 /**
@@ -47,17 +52,17 @@ export function reportCluster(
   const { token, readCluster, memory, watch, lineage, date } = reporter;
   return repeatIfStale(async () => {
     const state = await readIfKnown(token).catch((error: unknown) => {
-      if (hasCode(error, "token_retired")) memory.keep("deleted");
+      if (hasCode(error, "token_deleted")) memory.keep("deleted");
       throw error;
     });
     if (state !== undefined) memory.keep(state.report);
     if (memory.isDeleted)
-      throw new RefusedError("token_retired", "the token was deleted", {
+      throw new RefusedError("token_deleted", "the token was deleted", {
         advice: 'to bring it back, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL`',
       });
     const cluster = await readCluster();
     const { clusterId } = memory.report ?? cluster;
-    const takeover = takeOver(cluster.clusterId, lineage?.(), memory.report);
+    const takeover = decideTakeover(cluster.clusterId, lineage?.(), memory.report);
     if (clusterId !== cluster.clusterId && takeover === undefined)
       throw new RefusedError(
         "other_cluster",
@@ -67,7 +72,10 @@ export function reportCluster(
             'if this cluster has replaced that one, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL --yes`',
         },
       );
-    const next = { ...nextReport(cluster, memory.report, state?.report, state?.descriptor), ...takeover };
+    const next = {
+      ...buildNextReport(cluster, memory.report, state?.report, state?.descriptor),
+      ...takeover,
+    };
     const isShown = isCurrent(state?.report, next);
     // Without a quorum, this machine only has the members that it remembers. They may be outdated, so they must not
     // replace a different list at the service.
@@ -77,7 +85,7 @@ export function reportCluster(
     const hasChanged = !isShown || watch?.hasNews(next) === true;
     if (!hasChanged && !state?.isReportDue) return "current";
     if (!maySend && takeover === undefined) return hasChanged ? "needed" : "due";
-    const content = { ...next, ...(await watch?.findings(cluster, next)), time: date() };
+    const content = { ...next, ...(await watch?.collectFindings(cluster, next)), time: date() };
     const { report } = await token.post(content).catch((error: unknown) => explainLoss(error, next));
     memory.keep(report);
     return "sent";
@@ -88,7 +96,7 @@ export function reportCluster(
  * Advises how to create a lost token again. The command includes the token's settings, because the service only accepts
  * them when it creates the token.
  */
-function explainLoss(cause: unknown, settings: TokenSettings): never {
+function explainLoss(cause: unknown, settings: SignedTokenSettings): never {
   if (!hasCode(cause, "key_required")) throw cause;
   const flags = ["--access-key-file FILE", ...formatSettings(settings)].join(" ");
   throw new RefusedError(

@@ -1,9 +1,9 @@
 /** Keeps a token's newest report on a member's disk, so that the service cannot take the member back to an older one. */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { trustedReport } from "#client/signed/next-report.ts";
+import { chooseTrustedReport } from "#client/signed/next-report.ts";
 import { type Verified, verifyAs } from "#client/signed/verify-state.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Report } from "#wire/signed/messages.ts";
@@ -31,7 +31,7 @@ const PREVIOUS_REPORT_FILE = "previous-report.json";
  * @returns a memory whose `keep` may throw EnvironmentError disk_error, but then still keeps the report in this
  * process.
  */
-export function reportMemory(
+export function openReportMemory(
   token: string,
   directory?: string,
   { isReadOnly = false, isPrevious = false } = {},
@@ -42,7 +42,7 @@ export function reportMemory(
   // Read both files, because the current token may have been the previous one at the last start, or the other way
   // round.
   const stored = (isPrevious ? files.toReversed() : files).flatMap((each) => load(token, each) ?? []);
-  const newest = trustedReport(stored[0]?.report, stored[1]?.report);
+  const newest = chooseTrustedReport(stored[0]?.report, stored[1]?.report);
   let kept = stored.find(({ report }) => report === newest) ?? { report: undefined, isDeleted: false };
   return {
     get report() {
@@ -53,7 +53,7 @@ export function reportMemory(
     },
     keep(shown) {
       const isDeleted = shown === "deleted";
-      const report = isDeleted ? kept.report : trustedReport(kept.report, shown);
+      const report = isDeleted ? kept.report : chooseTrustedReport(kept.report, shown);
       if (report === kept.report && isDeleted === kept.isDeleted) return;
       kept = { report, isDeleted };
       if (!isReadOnly && file !== undefined && report !== undefined)
@@ -77,7 +77,7 @@ function save(file: string, content: object): void {
     writeFileSync(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
     renameSync(`${file}.tmp`, file);
   } catch (cause) {
-    throw new EnvironmentError("disk_error", `cannot keep the token's report: ${messageOf(cause)}`, {
+    throw new EnvironmentError("disk_error", `cannot keep the token's report: ${getErrorMessage(cause)}`, {
       cause,
     });
   }

@@ -1,7 +1,7 @@
 /** The one object through which an agent reads and changes its token. It never goes back to an older report. */
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
-import { hasCode, isExpected } from "#lib/errors.ts";
+import { hasCode, isExpectedError } from "#lib/errors.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentState } from "../rules/agent-state.ts";
@@ -83,8 +83,11 @@ export class TokenReader implements TokenPort {
    * Whether the current or the previous token was also used at the member's last start. If so, the stored state is
    * about the same cluster.
    */
-  continues(state: Pick<AgentState, "token" | "previousToken">): boolean {
-    return [state.token, state.previousToken].includes(this.name) || this.previous?.continues(state) === true;
+  matchesLastStart(state: Pick<AgentState, "token" | "previousToken">): boolean {
+    return (
+      [state.token, state.previousToken].includes(this.name) ||
+      this.previous?.matchesLastStart(state) === true
+    );
   }
 
   /** Reads the token. Concurrent callers share one request. */
@@ -99,7 +102,7 @@ export class TokenReader implements TokenPort {
     try {
       await this.read();
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
     }
   }
 

@@ -4,12 +4,12 @@
  */
 import { EnvironmentError } from "#lib/errors.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { clusterAccess } from "../member/cluster-access.ts";
+import { openClusterAccess } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { EtcdCluster } from "../membership/etcd-cluster.ts";
 import type { AskAgent, ClusterLocation } from "../ports/network.ts";
-import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/explain-failure.ts";
-import { closing } from "../support/closing.ts";
+import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/explain-access-failure.ts";
+import { withConnection } from "../support/with-connection.ts";
 
 /**
  * Checks that a new machine with these settings could replace a member. It changes nothing.
@@ -30,9 +30,9 @@ export async function checkHealing(
         advice: ADVERTISE_ADVICE,
       },
     );
-  const access = clusterAccess(member, credentials);
+  const access = openClusterAccess(member, credentials);
   const cluster = new EtcdCluster(location, access, new PeerProbe(access, signal, askAgent));
-  await closing(cluster, signal, async () => {
+  await withConnection(cluster, signal, async () => {
     const { traffic } = await cluster.survey();
     await cluster.checkRole();
     if (![...traffic.values()].some(({ isLeader }) => isLeader))

@@ -1,9 +1,9 @@
 /** Connects `runUpkeep` to a real member. */
 import { setMaxListeners } from "node:events";
-import type { ClusterView } from "#client/signed/next-report.ts";
+import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { ownConnector } from "../member/own-connector.ts";
+import { createOwnConnector } from "../member/own-connector.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
 import type { AgentContext, Upkeep } from "../state/agent-context.ts";
@@ -42,9 +42,9 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
   let connect: (() => Promise<MemberConnection>) | undefined;
   let connection: MemberConnection | undefined;
   signal.addEventListener("abort", () => connection?.close(), { once: true });
-  const read = async (identity: MemberIdentity): Promise<ClusterView> => {
+  const read = async (identity: MemberIdentity): Promise<ObservedCluster> => {
     try {
-      connect ??= ownConnector(settings, identity, signal);
+      connect ??= createOwnConnector(settings, identity, signal);
       connection ??= await connect();
       signal.throwIfAborted();
       return await readCluster(connection);

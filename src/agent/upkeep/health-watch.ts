@@ -3,11 +3,16 @@
  * docs/internals/replacement.md, "Health", explains the rules.
  */
 
-import { type ClusterView, type ReportContent, votersIn } from "#client/signed/next-report.ts";
+import { countReportedVoters, type ObservedCluster, type ReportContent } from "#client/signed/next-report.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
-import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
-import { type Health, type MemberHealth, type ReportedMember, sameMembers } from "#wire/signed/messages.ts";
-import { reportedText } from "#wire/signed/parse-message.ts";
+import { REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
+import {
+  type Health,
+  hasSameMembers,
+  type MemberHealth,
+  type ReportedMember,
+} from "#wire/signed/messages.ts";
+import { toReportedText } from "#wire/signed/parse-message.ts";
 import {
   type BackupSummary,
   type MemberBackups,
@@ -82,15 +87,15 @@ export class HealthWatch {
    * Checks the members' health if that is this member's job. The leader does it, and so does the author of the last
    * health report, because the leader may have no reporter.
    */
-  async observe(view: ClusterView, last: Findings | undefined): Promise<void> {
+  async observe(view: ObservedCluster, last: Findings | undefined): Promise<void> {
     const { id } = this.#port;
     const { health } = last ?? {};
     if (!view.isOutage) this.#quorumAt = this.#now;
     // Stay quiet if the last report marks this member unhealthy: the others still have a quorum, and their view wins.
-    const isCountedOn =
+    const isReportedUp =
       health?.hasQuorum && health.members.some((each) => each.id === id && each.state === "up");
     const watches =
-      view.isLeader || health === undefined || health.by === id || (view.isOutage && isCountedOn);
+      view.isLeader || health === undefined || health.by === id || (view.isOutage && isReportedUp);
     this.#health = watches ? await this.#check(view, last, CHECK_MS) : undefined;
     this.#isMuted = view.isOutage === true && !watches;
   }
@@ -99,7 +104,7 @@ export class HealthWatch {
    * Returns an outage view with the members of the last report, if this member has lasting evidence that there is no
    * quorum.
    */
-  async outage({ members }: Pick<ReportContent, "members">): Promise<ClusterView | undefined> {
+  async detectOutage({ members }: Pick<ReportContent, "members">): Promise<ObservedCluster | undefined> {
     if (this.#now - this.#quorumAt < OUTAGE_MS) return undefined;
     const { id, clusterId } = this.#port;
     const { seen } = await this.#checkMembers(members, CHECK_MS);
@@ -110,7 +115,7 @@ export class HealthWatch {
     const unknown = members.filter((member) =>
       seen.some((each) => each.id === member.id && each.result === "answers"),
     );
-    const isMinority = votersIn({ members: unknown }) <= votersIn({ members }) / 2;
+    const isMinority = countReportedVoters({ members: unknown }) <= countReportedVoters({ members }) / 2;
     return own?.result === "no-leader" || (own?.result === "starting" && isMinority)
       ? { clusterId, members, isLeader: false, isOutage: true }
       : undefined;
@@ -124,12 +129,12 @@ export class HealthWatch {
       health: this.#health ?? last.health,
       lastBackup: this.#summarizeBackups(last).lastBackup,
     };
-    const known = listTroubles(last);
-    const troubles = listTroubles(own);
+    const known = listProblems(last);
+    const problems = listProblems(own);
     const used = (this.#busyUntil - this.#now) / REFILL_MS + 1;
-    if (troubles.some((each) => !known.includes(each))) return used <= BURST.bad;
+    if (problems.some((each) => !known.includes(each))) return used <= BURST.bad;
     const hasChanged =
-      troubles.length < known.length ||
+      problems.length < known.length ||
       own.members.some(({ agentPort }, at) => agentPort !== last.members[at]?.agentPort) ||
       describeRoles(own.health) !== describeRoles(last.health) ||
       Math.abs((own.lastBackup ?? 0) - (last.lastBackup ?? 0)) >= REPORT_INTERVAL_MS;
@@ -137,12 +142,12 @@ export class HealthWatch {
   }
 
   /** Counts one report against the rate limit. Call it after a report that `hasNews` has caused. */
-  spend(): void {
+  countReport(): void {
     this.#busyUntil = Math.max(this.#now, this.#busyUntil) + REFILL_MS;
   }
 
   /** Makes a fresh check, and returns the health fields of a report. */
-  async findings(view: ClusterView, last: Findings): Promise<Findings> {
+  async collectFindings(view: ObservedCluster, last: Findings): Promise<Findings> {
     this.#health = await this.#check(view, last, 1);
     // During an outage, repeat the last report's alarms. They cannot change without a quorum, and that report may be
     // the only record of them.
@@ -177,7 +182,7 @@ export class HealthWatch {
   }
 
   async #check(
-    { members, isOutage, leader, alarms = [] }: ClusterView,
+    { members, isOutage, leader, alarms = [] }: ObservedCluster,
     last: Findings | undefined,
     maxAgeMs: number,
   ): Promise<Health> {
@@ -204,7 +209,7 @@ export class HealthWatch {
   ): Promise<{ time: number; seen: readonly MemberCheck[] }> {
     const last = this.#last;
     const at = this.#now;
-    if (last !== undefined && at - last.at < maxAgeMs && sameMembers(last.members, members)) return last;
+    if (last !== undefined && at - last.at < maxAgeMs && hasSameMembers(last.members, members)) return last;
     const time = this.#port.date();
     this.#last = {
       at,
@@ -224,13 +229,13 @@ function toState(result: MemberCheck["result"], isOutage = false): MemberHealth[
 
 function summarizeFault({ problem, advice }: Problem): string {
   const isLong = advice !== undefined && problem.length > PROBLEM_LENGTH_MAX;
-  return reportedText(
+  return toReportedText(
     formatProblem({ problem: isLong ? `${problem.slice(0, PROBLEM_LENGTH_MAX)}...` : problem, advice }),
   );
 }
 
 /** Lists a report's problems for comparison. It leaves out sizes and times, which change constantly. */
-function listTroubles({ health }: Findings): readonly string[] {
+function listProblems({ health }: Findings): readonly string[] {
   const { hasQuorum = true, members = [], alarms = [], healingFault, backupFault } = health ?? {};
   return [
     ...(hasQuorum ? alarms.map(({ member, type }) => `${member} ${type}`) : ["quorum"]),

@@ -1,15 +1,15 @@
 /** Keeps a signed token up to date for as long as a member runs. */
 
-import type { ClusterView } from "#client/signed/next-report.ts";
+import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { sameMembers } from "#wire/signed/messages.ts";
+import { hasSameMembers } from "#wire/signed/messages.ts";
 import type { MachineFault } from "../rules/machine-status.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
 import type { HealthWatch } from "./health-watch.ts";
 
 /** How often the local member is asked for the member list. */
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 /** How often the token is read while nothing changes. */
 const CHECK_MS = 20_000;
 /**
@@ -25,7 +25,7 @@ const DUE_GRACE_MS = 2 * CHECK_MS;
 /** A longer Retry-After is shortened, so that a wrong one cannot stop the reports. */
 const PAUSE_MS_MAX = 300_000;
 /** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
-const PATIENCE_MS = 10_000;
+const LOG_AFTER_MS = 10_000;
 
 /** Receives a lasting failure each time that it occurs, and undefined after a success. */
 export type FaultListener = (fault: Omit<MachineFault, "kind"> | undefined) => void;
@@ -39,23 +39,23 @@ export async function keepReporting(
 ): Promise<never> {
   const failures = new FailureLog(logger, onFault);
   const { memory, watch } = reporter;
-  const readCluster = (): Promise<ClusterView> =>
+  const readCluster = (): Promise<ObservedCluster> =>
     reporter.readCluster().catch(async (error: unknown) => {
       const view =
-        hasCode(error, "cluster_unavailable") && memory.report && (await watch?.outage(memory.report));
+        hasCode(error, "cluster_unavailable") && memory.report && (await watch?.detectOutage(memory.report));
       if (!view) throw error;
       return view;
     });
-  let seen: ClusterView | undefined;
+  let seen: ObservedCluster | undefined;
   let checkAt = 0;
   let pausedUntil = 0;
   let isOverdue = false;
   let hadNews = false;
-  for (let now = 0; ; now += LOOK_MS) {
+  for (let now = 0; ; now += POLL_MS) {
     try {
       watch?.advance(now);
       const view = await readCluster();
-      const hasChanged = view.isLeader !== seen?.isLeader || !sameMembers(view.members, seen.members);
+      const hasChanged = view.isLeader !== seen?.isLeader || !hasSameMembers(view.members, seen.members);
       seen = view;
       const last = memory.report?.clusterId === view.clusterId ? memory.report : undefined;
       if (last !== undefined) await watch?.observe(view, last);
@@ -69,7 +69,7 @@ export async function keepReporting(
           view.isLeader || (isOverdue && !isFresh),
         );
         if (outcome === "sent") logger.info("reported the members to the discovery service");
-        if (outcome === "sent" && hasNews) watch?.spend();
+        if (outcome === "sent" && hasNews) watch?.countReport();
         isOverdue = outcome === "needed" || outcome === "due";
         hadNews &&= isOverdue;
         if (isOverdue) checkAt = now + (outcome === "due" ? DUE_GRACE_MS : GRACE_MS);
@@ -82,7 +82,7 @@ export async function keepReporting(
         pausedUntil = now + Math.min(reporter.token.retryAfterMs ?? 0, PAUSE_MS_MAX);
       if (error.code !== "learner_not_ready") failures.add(error, now);
     }
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
 }
 
@@ -101,7 +101,7 @@ class FailureLog {
   add(error: RefusedError | EnvironmentError, now: number): void {
     this.#since ??= now;
     const mayPass = error instanceof EnvironmentError && error.code !== "disk_error";
-    if (mayPass && now - this.#since < PATIENCE_MS) return;
+    if (mayPass && now - this.#since < LOG_AFTER_MS) return;
     this.#onFault?.({ code: error.code, problem: error.problem, advice: error.advice });
     if (this.#logged.has(error.code)) return;
     this.#logged.add(error.code);

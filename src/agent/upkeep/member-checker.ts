@@ -59,7 +59,7 @@ export class MemberChecker {
     };
     if (role === "leader" || role === "follower") return { ...facts, result: "has-leader" };
     if (role !== "unknown") return { ...facts, result: role };
-    const views = await this.#network.views(peerUrls);
+    const views = await this.#network.readViews(peerUrls);
     if (!views.some(({ clusterId }) => clusterId === this.#clusterId)) return { ...facts, result: "down" };
     return { ...facts, result: "answers", ...(status === undefined && { isAgentSilent: true }) };
   }

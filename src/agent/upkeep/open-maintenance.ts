@@ -5,10 +5,10 @@ import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { ownConnector } from "../member/own-connector.ts";
-import { explained } from "../membership/explained.ts";
+import { createOwnConnector } from "../member/own-connector.ts";
+import { withClusterErrors } from "../membership/with-cluster-errors.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
-import { closing } from "../support/closing.ts";
+import { withConnection } from "../support/with-connection.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 /** For the calls that go through the whole database. */
@@ -20,27 +20,33 @@ export function openMaintenance(
   identity: MemberIdentity,
   signal: AbortSignal,
 ): Maintenance {
-  const connect = ownConnector(settings, identity, signal);
+  const connect = createOwnConnector(settings, identity, signal);
   const call = async <Q, R>(method: ClientMethod<Q, R>, request: Q, timeoutMs: number): Promise<void> => {
     const member = await connect();
-    await closing(member, signal, () => member.call(method, request, performance.now() + timeoutMs));
+    await withConnection(member, signal, () => member.call(method, request, performance.now() + timeoutMs));
   };
   return {
     compact: (revision) =>
-      explained(
+      withClusterErrors(
         `cannot compact revision ${revision}`,
         call(rpc.KV.Compact, { revision, physical: true }, REWRITE_TIMEOUT_MS).catch(ignoreCompacted),
       ),
     defragment: () =>
-      explained("cannot defragment the member", call(rpc.Maintenance.Defragment, {}, REWRITE_TIMEOUT_MS)),
+      withClusterErrors(
+        "cannot defragment the member",
+        call(rpc.Maintenance.Defragment, {}, REWRITE_TIMEOUT_MS),
+      ),
     moveLeader: (targetId) =>
-      explained(
+      withClusterErrors(
         `cannot make ${formatId(targetId)} the leader`,
         call(rpc.Maintenance.MoveLeader, { targetId }, CALL_TIMEOUT_MS),
       ),
     disarm(memberId) {
       const request = { action: rpc.AlarmAction.deactivate, memberId, alarm: rpc.AlarmType.nospace };
-      return explained("cannot disarm the alarm", call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS));
+      return withClusterErrors(
+        "cannot disarm the alarm",
+        call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS),
+      );
     },
   };
 }

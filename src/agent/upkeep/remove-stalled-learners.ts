@@ -5,7 +5,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { createLearnerProbe } from "../membership/checks/probe-learner.ts";
 import { Replacement } from "../membership/replacement.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { closing } from "../support/closing.ts";
+import { withConnection } from "../support/with-connection.ts";
 
 const POLL_MS = 5000;
 
@@ -34,7 +34,7 @@ export async function removeStalledLearners(
     if (peerUrls === undefined) continue;
     const cluster = machine.openMembers(askAgent, signal).openCluster({ id: clusterId, peerUrls });
     const replacement = new Replacement(cluster, clock, machine.logger, probe);
-    await closing(cluster, signal, async () => {
+    await withConnection(cluster, signal, async () => {
       do await replacement.removeStalledLearner(machine.policy.replaceAfterMs).catch(ignoreUnavailable);
       while ((await awaitTurn()) !== undefined);
     });

@@ -2,9 +2,16 @@
  * The background tasks of a running member: its promotion, its database space, and the cluster's reports and backups.
  * All time and I/O come from the context and the ports, so the simulator runs this code unchanged.
  */
-import type { ClusterView } from "#client/signed/next-report.ts";
+import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
-import { formatProblem, isExpected, messageOf, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
+import {
+  formatProblem,
+  getErrorMessage,
+  isExpectedError,
+  type Problem,
+  RefusedError,
+  toProblem,
+} from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
@@ -18,8 +25,8 @@ import type { ClusterLocation } from "../ports/network.ts";
 import { hasMoved } from "../rules/decide-restart.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { closing } from "../support/closing.ts";
-import { waitLog } from "../support/wait-log.ts";
+import { createWaitLog } from "../support/wait-log.ts";
+import { withConnection } from "../support/with-connection.ts";
 import { HealthWatch } from "./health-watch.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
@@ -39,7 +46,7 @@ const NO_MEMBER_LIST: Problem = {
 /** Each call ends when the upkeep's signal aborts. A call that throws is retried. */
 export interface UpkeepPorts {
   /** Asks this machine's member. @throws the errors of `readCluster`. */
-  readCluster(identity: MemberIdentity): Promise<ClusterView>;
+  readCluster(identity: MemberIdentity): Promise<ObservedCluster>;
   /** Resolves once the cluster lists the member with this machine's peer URLs. */
   updatePeerUrls(location: ClusterLocation, own: Member): Promise<void>;
   /** Makes one attempt. @throws the error that would stop a newcomer. */
@@ -132,13 +139,13 @@ class UpkeepRun {
         return await work();
       } catch (error) {
         if (this.#signal.aborted) return;
-        onFault?.({ ...toProblem(error), code: isExpected(error) ? error.code : undefined });
-        if (messageOf(error) !== logged) {
-          if (isExpected(error))
+        onFault?.({ ...toProblem(error), code: isExpectedError(error) ? error.code : undefined });
+        if (getErrorMessage(error) !== logged) {
+          if (isExpectedError(error))
             logger.warn(`failed to ${step}; the member keeps running, and quorate keeps trying`, { error });
           else logBug(logger, step, error);
         }
-        logged = messageOf(error);
+        logged = getErrorMessage(error);
       }
       await this.#clock.sleep(RETRY_MS).catch(() => undefined);
     }
@@ -158,7 +165,7 @@ class UpkeepRun {
    */
   async #awaitStart(): Promise<ListedMember> {
     const { now, sleep } = this.#clock;
-    const wait = waitLog(this.#context.machine.logger, now, "waiting for this member to start");
+    const wait = createWaitLog(this.#context.machine.logger, now, "waiting for this member to start");
     const quietUntilMs = now() + START.quietMs;
     for (;;) {
       const { listed, hasStarted, fault } = await this.#readOwnMember();
@@ -216,7 +223,7 @@ class UpkeepRun {
     const replacement = own.isLearner
       ? new Replacement(cluster, clock, machine.logger, probe)
       : new Replacement(cluster, { now: clock.now, sleep: () => clock.sleep(RETRY_MS) }, silentLogger, probe);
-    await closing(cluster, this.#signal, () => replacement.finish(own)).catch((error: unknown) => {
+    await withConnection(cluster, this.#signal, () => replacement.finish(own)).catch((error: unknown) => {
       if (own.isLearner || !(error instanceof RefusedError)) throw error;
     });
   }
@@ -284,11 +291,11 @@ class UpkeepRun {
       check: (members) => checker.check(members),
       date,
     });
-    const readCluster = async (): Promise<ClusterView> => {
+    const readCluster = async (): Promise<ObservedCluster> => {
       // A member that is being defragmented answers no reads, which must not count as a failed report.
       while (this.#context.isDefragmenting) await this.#clock.sleep(START.pollMs);
       this.#signal.throwIfAborted();
-      let view: ClusterView | undefined;
+      let view: ObservedCluster | undefined;
       try {
         view = await this.#ports.readCluster(identity);
         return view;

@@ -2,15 +2,20 @@
  * Keeps room in a member's database: it compacts, defragments and disarms the NOSPACE alarm, as rules/space decides.
  * docs/internals/space.md explains the design. The simulator runs this class as it is.
  */
-import type { ClusterView } from "#client/signed/next-report.ts";
-import { EnvironmentError, isExpected, RefusedError, toError } from "#lib/errors.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import type { ObservedCluster } from "#client/signed/next-report.ts";
+import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
-import { locked, POLL_MS, type ProbeLearner, validMs } from "../membership/replacement.ts";
+import {
+  getChangeTimeoutMs,
+  POLL_MS,
+  type ProbeLearner,
+  withClusterLock,
+} from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
 import type { OpenCluster } from "../ports/network.ts";
-import { labelOf, votersOf } from "../rules/decide-join.ts";
+import { formatMemberLabel, listVoters } from "../rules/decide-join.ts";
 import type { TimedSurvey } from "../rules/liveness.ts";
 import { hasLeader, type MachineStatus, type MemberStatus } from "../rules/machine-status.ts";
 import {
@@ -23,13 +28,13 @@ import {
 } from "../rules/space/decide-defragmentation.ts";
 import { decideDisarm, type FullLearner } from "../rules/space/decide-disarm.ts";
 import type { OtherMember } from "../rules/space/other-member.ts";
-import { formatQuotaShare, getQuotaShare, hasRoom, QUOTA_SHARES } from "../rules/space/quota-share.ts";
+import { formatQuotaShare, getQuotaShare, hasQuotaRoom, QUOTA_SHARES } from "../rules/space/quota-share.ts";
 import { RevisionHistory } from "../rules/space/revision-history.ts";
 import { adviseNearQuota } from "../rules/space/space-advice.ts";
 import { getStallLimitMs, watchLearner } from "../rules/turnover/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";
-import { closing } from "../support/closing.ts";
-import { type WaitLog, waitLog } from "../support/wait-log.ts";
+import { createWaitLog, type WaitLog } from "../support/wait-log.ts";
+import { withConnection } from "../support/with-connection.ts";
 
 /** The pause between two rounds: normally, while the NOSPACE alarm is raised, and after a fault. */
 const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };
@@ -40,7 +45,7 @@ export interface SpacePorts {
   readonly memberId: bigint;
   readonly maintenance: Maintenance;
   /** Makes a linearizable read at this machine's member. */
-  readCluster(): Promise<ClusterView>;
+  readCluster(): Promise<ObservedCluster>;
   openCluster(): OpenCluster;
   readonly probeLearner: ProbeLearner;
   /** Returns a random number from 0 up to, but not including, 1. */
@@ -75,7 +80,7 @@ export class SpaceKeeper {
     this.#signal = signal;
     this.#clock = machine.clock(signal);
     this.#history = new RevisionHistory(machine.policy.retention);
-    this.#wait = waitLog(machine.logger, this.#clock.now, "waiting to make room in the database");
+    this.#wait = createWaitLog(machine.logger, this.#clock.now, "waiting to make room in the database");
   }
 
   /** Runs until the signal aborts, and rejects with its reason. */
@@ -92,10 +97,10 @@ export class SpaceKeeper {
   async #takeRound(): Promise<number> {
     try {
       const own = await this.#readOwnStatus();
-      if (own !== undefined) await this.#look(own);
+      if (own !== undefined) await this.#maintain(own);
     } catch (error) {
       this.#signal.throwIfAborted();
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       this.#leaderRounds = 0;
       if (error instanceof RefusedError || error instanceof LastingError) return this.#fail(error);
       // Do not log a missing quorum or a missing vote, because other parts of the agent already report those.
@@ -110,7 +115,7 @@ export class SpaceKeeper {
    * Compacts, disarms or defragments as needed. It only contacts the cluster if this machine's own status shows a
    * reason to.
    */
-  async #look(own: OwnStatus): Promise<void> {
+  async #maintain(own: OwnStatus): Promise<void> {
     const { member, managesSpace, alarms: reported = [] } = own;
     const compactable = this.#history.advance(this.#clock.now(), member.revision ?? 0);
     this.#warnOfQuota(own);
@@ -123,7 +128,7 @@ export class SpaceKeeper {
     // Only the leader compacts, so only its retention counts, as it does in etcd.
     if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
       await this.#ports.maintenance.compact(compactable);
-    if (isLeader && this.#isFull && hasRoom(member))
+    if (isLeader && this.#isFull && hasQuotaRoom(member))
       await this.#withCluster((cluster) => this.#disarm(cluster, own));
     else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#takeTurn(cluster, own));
     else this.#leaderRounds = 0;
@@ -141,7 +146,7 @@ export class SpaceKeeper {
     if (alarms.length === 0 || alarms.some(isOtherAlarm)) return;
     const decision = decideDisarm(own.member, others, seen.record);
     if (decision.type === "wait") return this.#wait(decision.reason);
-    if (decision.type === "learner") return this.#settleLearner(cluster, seen, decision);
+    if (decision.type === "learner") return this.#resolveFullLearner(cluster, seen, decision);
     for (const { member } of alarms) await this.#ports.maintenance.disarm(BigInt(`0x${member}`));
     this.#context.machine.logger.info("disarmed the NOSPACE alarm, because the members have room again");
   }
@@ -150,7 +155,7 @@ export class SpaceKeeper {
    * Promotes a full learner so that it can be defragmented, or removes it. This takes no lock, because a full database
    * grants none. For the same reason, no other machine can begin a member change meanwhile.
    */
-  async #settleLearner(
+  async #resolveFullLearner(
     cluster: OpenCluster,
     seen: TimedSurvey,
     { member, canShrink }: FullLearner,
@@ -164,17 +169,19 @@ export class SpaceKeeper {
     const evidence = await this.#ports.probeLearner(member, seen);
     const { unreached } = watchLearner(undefined, member.id, evidence, nowMs);
     if (!canShrink || isLate || unreached !== undefined) {
-      await cluster.remove(member.id, validMs(seen.startMs, this.#clock));
-      return logger.warn("removed a learner whose database is full", { member: labelOf(member) });
+      await cluster.remove(member.id, getChangeTimeoutMs(seen.startMs, this.#clock));
+      return logger.warn("removed a learner whose database is full", { member: formatMemberLabel(member) });
     }
-    const witnesses = votersOf(seen).filter(({ id }) => seen.answering.has(id));
+    const answeringVoters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
     // Hashing can take longer than a survey is valid, so a match is remembered and not checked again.
-    known.hasSameKeys ||= member.name !== "" && !(await cluster.differs(member, witnesses));
+    known.hasSameKeys ||= member.name !== "" && !(await cluster.hasDifferentKeys(member, answeringVoters));
     if (!known.hasSameKeys)
-      return this.#wait(`learner ${labelOf(member)} is full, and does not have the voters' keys yet`);
-    await cluster.promote(member.id, validMs(seen.startMs, this.#clock));
+      return this.#wait(
+        `learner ${formatMemberLabel(member)} is full, and does not have the voters' keys yet`,
+      );
+    await cluster.promote(member.id, getChangeTimeoutMs(seen.startMs, this.#clock));
     logger.info("promoted a learner whose database is full, so that it can be defragmented", {
-      member: labelOf(member),
+      member: formatMemberLabel(member),
     });
   }
 
@@ -191,7 +198,7 @@ export class SpaceKeeper {
     // The lock prevents member changes meanwhile. A full database cannot grant the lock, but then nobody can change the
     // members either.
     const work = (): Promise<void> => this.#defragment(cluster);
-    await (this.#isFull ? work() : locked(cluster, work));
+    await (this.#isFull ? work() : withClusterLock(cluster, work));
   }
 
   async #handOver(others: readonly OtherMember[]): Promise<void> {
@@ -201,7 +208,7 @@ export class SpaceKeeper {
     if (this.#leaderRounds <= LEADER_ROUNDS) return;
     await this.#ports.maintenance.moveLeader(successor.id);
     this.#context.machine.logger.info("handed over the leadership before a defragmentation", {
-      to: labelOf(successor),
+      to: formatMemberLabel(successor),
     });
   }
 
@@ -218,7 +225,7 @@ export class SpaceKeeper {
       const others = await this.#checkOthers(cluster, before);
       const { isLeader } = await this.#ports.readCluster();
       if (isLeader && hasOtherVoter(others)) return;
-      await this.#pauseMember(before.member);
+      await this.#runDefragmentation(before.member);
     } finally {
       // After an abort, leave the flag alone, because it now belongs to the member's next start.
       if (!this.#signal.aborted) context.isDefragmenting = false;
@@ -226,14 +233,14 @@ export class SpaceKeeper {
   }
 
   /** Runs the defragmentation. It only returns once the member serves again, even if the call has failed. */
-  async #pauseMember(before: MemberStatus): Promise<void> {
+  async #runDefragmentation(before: MemberStatus): Promise<void> {
     const { now, sleep } = this.#clock;
     const startMs = now();
     const failure = await this.#ports.maintenance.defragment().catch(toError);
     while (!(await this.#isServing())) await sleep(POLL_MS);
     const tookMs = now() - startMs;
     const after = (await this.#readOwnStatus())?.member;
-    const isFutile = failure === undefined && after !== undefined && !hasRoom(after);
+    const isFutile = failure === undefined && after !== undefined && !hasQuotaRoom(after);
     const futileRevision = isFutile ? (before.compactRevision ?? 0) : undefined;
     this.#last = { endMs: now(), tookMs, futileRevision };
     if (failure instanceof EnvironmentError)
@@ -243,8 +250,8 @@ export class SpaceKeeper {
       });
     if (failure !== undefined) throw failure;
     this.#context.machine.logger.info("defragmented this member", {
-      before: humanBytes(before.dbBytes ?? 0),
-      after: after && humanBytes(after.dbBytes ?? 0),
+      before: formatHumanBytes(before.dbBytes ?? 0),
+      after: after && formatHumanBytes(after.dbBytes ?? 0),
       took: `${Math.round(tookMs) / 1000}s`,
     });
   }
@@ -281,7 +288,7 @@ export class SpaceKeeper {
 
   #withCluster(work: (cluster: OpenCluster) => Promise<void>): Promise<void> {
     const cluster = this.#ports.openCluster();
-    return closing(cluster, this.#signal, () => work(cluster));
+    return withConnection(cluster, this.#signal, () => work(cluster));
   }
 
   /** Returns this machine's status, or undefined if its member has no leader. */

@@ -1,6 +1,6 @@
 /** Repeats the check that a member could be replaced until it passes, and decides which failures are faults. */
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { FaultListener } from "./keep-reporting.ts";
 
@@ -25,7 +25,7 @@ export async function watchHealing(
       if (logged !== undefined) logger.info("a new machine with these settings can now replace a member");
       return onFault(undefined);
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       const { code, problem, advice } = error;
       // A lost quorum says nothing about the settings, so it does not count as an attempt.
       if (code === "no_leader") attempts = 0;

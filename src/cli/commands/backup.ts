@@ -1,19 +1,19 @@
 /** `quorate backup`: takes a cluster's backups, lists them, and decrypts them. */
-import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { backUpNow } from "#agent/operator/back-up-now.ts";
 import { collectBackups } from "#agent/operator/collect-backups.ts";
-import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import { findMachines, type MachineHints, readHints } from "#agent/recovery/find-machines.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
-import { viewCluster } from "#agent/rules/status/cluster-view.ts";
+import { buildClusterStatusView } from "#agent/rules/status/cluster-status-view.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, type FlagValues, type MergedGroups, withoutVariable } from "#lib/flags/flags.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 import { type BackupKind, READ_FLAGS, readBackups } from "../support/read-backups.ts";
@@ -75,7 +75,9 @@ const command = defineCommand({
       throw new UsageError("missing --now, --list or --from", {
         advice: `a cluster takes its own backups with --backup-to; ${FOR_REGISTRY}`,
       });
-    const lines = await (from === "" ? askMachines(values) : readBackups(describeKind(values), values, file));
+    const lines = await (from === ""
+      ? queryMachines(values)
+      : readBackups(describeKind(values), values, file));
     process.stdout.write(`${lines}\n`);
     return 0;
   },
@@ -92,13 +94,13 @@ export const backup: typeof command = {
 };
 
 function toCells({ time, bytes, generation, revision }: ListedBackup): readonly string[] {
-  return [formatTime(time), humanBytes(bytes), `${generation}`, `${revision}`];
+  return [formatTime(time), formatHumanBytes(bytes), `${generation}`, `${revision}`];
 }
 
-async function askMachines(values: Values): Promise<string> {
+async function queryMachines(values: Values): Promise<string> {
   const { signal } = new AbortController();
   const agents = await openAgents(values, signal);
-  const { contacts, report, error }: Hints = agents.usesService
+  const { contacts, report, error }: MachineHints = agents.usesService
     ? await readHints(agents.token)
     : { contacts: [] };
   if (error !== undefined) printNote(`warning: ${error.message}`);
@@ -109,7 +111,7 @@ async function askMachines(values: Values): Promise<string> {
     date: Date.now,
     signal,
   });
-  const view = viewCluster(survey, { report });
+  const view = buildClusterStatusView(survey, { report });
   // Only warn about silent voters that have started. A machine that once tried to join is still called for a while, but
   // it has no backups.
   const started = view.silent.filter(({ name, isLearner }) => name !== "" && !isLearner);
@@ -117,8 +119,8 @@ async function askMachines(values: Values): Promise<string> {
   const { backups, warnings } = values.now
     ? await backUpNow(agents.network, view, signal, printNote)
     : collectBackups(survey, missed);
-  for (const warning of warnings) printNote(`warning: ${printable(warning)}`);
-  const rows = backups.map((each) => [...toCells(each), printable(each.machines.join(","))]);
+  for (const warning of warnings) printNote(`warning: ${toPrintable(warning)}`);
+  const rows = backups.map((each) => [...toCells(each), toPrintable(each.machines.join(","))]);
   return alignColumns([[...HEADINGS, "MACHINES"], ...rows]).join("\n");
 }
 
@@ -132,5 +134,5 @@ function describeKind(values: Values): BackupKind {
   if (key === undefined)
     throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
   const advice = `check the location and the join URL; ${FOR_REGISTRY}`;
-  return { format: encryptedFormat(key), owner: "this cluster", advice, headings: HEADINGS, toCells };
+  return { format: createEncryptedFormat(key), owner: "this cluster", advice, headings: HEADINGS, toCells };
 }

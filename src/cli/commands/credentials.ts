@@ -1,9 +1,9 @@
 /** `quorate credentials`: gives an application its own certificate, so that it never needs the join URL. */
 import { isSecure } from "#agent/member/cluster-access.ts";
 import { listClientUrls } from "#agent/operator/list-client-urls.ts";
-import { type ClusterLocation, locateCluster } from "#agent/operator/locate-cluster.ts";
+import { type LocatedCluster, locateCluster } from "#agent/operator/locate-cluster.ts";
 import { writeCredentials } from "#agent/operator/write-credentials.ts";
-import { isExpected, RefusedError, UsageError } from "#lib/errors.ts";
+import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { formatEnvironment } from "../support/environment-format.ts";
@@ -77,7 +77,7 @@ export const credentials = defineCommand({
       waitMs: values.wait,
       note: printNote,
       isCurrent: ({ protections }) => Promise.resolve(protections.length > 0),
-    }).catch(warnOfAbsence);
+    }).catch(warnOfUnknownMembers);
     if (cluster !== undefined) checkProtection(cluster);
 
     const name = given.has("name") ? values.name : undefined;
@@ -101,14 +101,14 @@ export const credentials = defineCommand({
  * Turns a failure to find the cluster into a warning. The certificate only needs the secret, so an outage must not
  * prevent a renewal.
  */
-function warnOfAbsence(error: unknown): undefined {
-  if (!isExpected(error)) throw error;
+function warnOfUnknownMembers(error: unknown): undefined {
+  if (!isExpectedError(error)) throw error;
   printNote(`warning: ETCDCTL_ENDPOINTS is left out, because the members are unknown: ${error.message}`);
   return undefined;
 }
 
 /** Warns if some members may not accept the certificate. @throws RefusedError not_supported if none would. */
-function checkProtection(cluster: ClusterLocation): void {
+function checkProtection(cluster: LocatedCluster): void {
   const urls = listClientUrls(cluster);
   if (urls.length > 0 && !urls.some(isSecure))
     throw new RefusedError(

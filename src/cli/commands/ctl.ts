@@ -1,27 +1,27 @@
 /** `quorate ctl`: the operator's commands, which live in `src/tools/ctl`. */
 import { withoutVariable, withVariablePrefix } from "#lib/flags/flags.ts";
-import { type CommandEntry, type CommandGroup, examplesOf } from "#tools/ctl/command.ts";
-import { ROOT } from "#tools/ctl/commands.ts";
+import { type CommandEntry, type CommandGroup, listExamples } from "#tools/ctl/command.ts";
+import { CTL_ROOT } from "#tools/ctl/commands.ts";
 import { runCtl } from "#tools/ctl/ctl.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { type Command, printHelp } from "../support/command.ts";
-import { helpText, type Manual } from "../support/manual.ts";
+import { formatManual, type Manual } from "../support/manual.ts";
 
 const GLOBAL = { "Global flags": withVariablePrefix("ETCDCTL_", GLOBAL_FLAGS) };
 
 export const ctl: Command = {
-  ...(await manualOf("quorate ctl", ROOT)),
+  ...(await buildManual("quorate ctl", CTL_ROOT)),
   run: (argv) =>
-    runCtl(argv, process.env, async (name, entry) => printHelp(helpText(await manualOf(name, entry)))),
+    runCtl(argv, process.env, async (name, entry) => printHelp(formatManual(await buildManual(name, entry)))),
 };
 
-async function manualOf(name: string, entry: CommandEntry | CommandGroup): Promise<Manual> {
+async function buildManual(name: string, entry: CommandEntry | CommandGroup): Promise<Manual> {
   const title = `${name}: ${entry.summary}`;
-  const examples = examplesOf(name, entry);
+  const examples = listExamples(name, entry);
   if ("commands" in entry) {
     const subcommands = Object.entries(entry.commands).map(
       ([word, child]) =>
-        [word, { summary: child.summary, load: () => manualOf(`${name} ${word}`, child) }] as const,
+        [word, { summary: child.summary, load: () => buildManual(`${name} ${word}`, child) }] as const,
     );
     const help = `${title}\n\nUsage: ${name} COMMAND [FLAGS]`;
     return { help, examples, flags: GLOBAL, subcommands: Object.fromEntries(subcommands) };

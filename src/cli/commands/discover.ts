@@ -9,13 +9,21 @@ import { parseTokenUrl } from "#client/http/token-url.ts";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { RegistrationProgress } from "#client/registration/rules.ts";
-import { refuseSigned } from "#client/signed/join-url.ts";
+import { assertOpenToken } from "#client/signed/join-url.ts";
 import { registerV2 } from "#client/v2/protocol.ts";
 import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
-import { choice, duration, formatDuration, formerly, list, text, withoutVariable } from "#lib/flags/flags.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
+import {
+  choice,
+  duration,
+  formatDuration,
+  list,
+  text,
+  withFormerName,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
@@ -23,16 +31,19 @@ import { ProgressLine } from "#lib/terminal/progress-line.ts";
 import { TLS_FLAGS } from "../support/client-flags.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
-import { stopSignal } from "../support/stop-signal.ts";
+import { waitForStopSignal } from "../support/stop-signal.ts";
 
 /** Timers hold 31 bits of milliseconds; 500 h is below that. */
 const TIMEOUT_MAX_MS = 500 * 3_600_000;
 
 const FLAGS = {
   Member: {
-    discovery: formerly("token-url", text("discovery URL; must be identical on every member", "", "URL")),
+    discovery: withFormerName(
+      "token-url",
+      text("discovery URL; must be identical on every member", "", "URL"),
+    ),
     name: text("unique name of this member", "", "NAME"),
-    "peer-urls": formerly(
+    "peer-urls": withFormerName(
       "peer-url",
       list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
     ),
@@ -79,16 +90,16 @@ export const discover = defineCommand({
   async run(values) {
     if (values.discovery === "")
       throw new UsageError("--discovery is missing: set it to the URL that `quorate new` printed");
-    refuseSigned(values.discovery);
+    assertOpenToken(values.discovery);
     useNameServers(values.nameServer);
     const request = { tokenUrl: values.discovery, name: values.name, peerUrls: values.peerUrls };
     checkRequest(request);
-    const tls = discoveryTls(values);
+    const tls = getDiscoveryTlsFiles(values);
     const line = new ProgressLine(process.stderr, () => performance.now());
     let registration: keyof typeof AFTER_TIMEOUT = "none";
     const stop = new AbortController();
     let exitCode = 1;
-    void stopSignal(() => {}).then((signal) => {
+    void waitForStopSignal(() => {}).then((signal) => {
       exitCode = 128 + constants.signals[signal];
       const advice = "any registration is kept. Run the same command again to continue";
       return stop.abort(new RefusedError("interrupted", "interrupted", { advice }));
@@ -121,7 +132,7 @@ export const discover = defineCommand({
           `${JSON.stringify(request.name)} is already registered. If it has run before and lost its data directory, ` +
             "do not start it with these settings. Replace it with `etcdctl member remove` and `member add`",
         );
-      process.stdout.write(formatEnvironment(variablesOf(request, cluster), values.format));
+      process.stdout.write(formatEnvironment(toEtcdVariables(request, cluster), values.format));
       return 0;
     } catch (error) {
       line.end();
@@ -132,7 +143,7 @@ export const discover = defineCommand({
   },
 });
 
-function variablesOf(
+function toEtcdVariables(
   { name, peerUrls }: RegistrationRequest,
   cluster: InitialCluster,
 ): Record<string, string> {

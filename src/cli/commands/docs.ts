@@ -4,9 +4,9 @@
  */
 import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
-import { suggestion } from "#lib/suggestion.ts";
-import { DOCUMENTS, pageNameOf } from "#wire/web/documents.ts";
-import { CALLOUT_MARKER, outlineOf } from "#wire/web/outline.ts";
+import { suggestName } from "#lib/suggest-name.ts";
+import { DOCUMENTS, toPageName } from "#wire/web/documents.ts";
+import { CALLOUT_MARKER, parseOutline } from "#wire/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
 
 const HELP = `quorate docs: print a page of the documentation
@@ -28,7 +28,7 @@ export const docs = defineCommand({
   argumentsMax: 2,
   argumentWords: [...DOCUMENTS.keys()].filter((page) => page !== ""),
   async run(_values, [page = "", section]) {
-    return printHelp(await pageText(pageNameOf(page.replace(/^docs\//, "")), section));
+    return printHelp(await renderDocsPage(toPageName(page.replace(/^docs\//, "")), section));
   },
 });
 
@@ -36,16 +36,16 @@ export const docs = defineCommand({
  * Returns a page's Markdown, without comments, with its links turned into commands, and with a plain title on each callout.
  * @throws UsageError for an unknown page or section.
  */
-export async function pageText(page: string, section?: string): Promise<string> {
+export async function renderDocsPage(page: string, section?: string): Promise<string> {
   const source = DOCUMENTS.get(page);
   if (source === undefined) {
     const near = [...DOCUMENTS.keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
-    const hint = near === "" ? suggestion("", page, DOCUMENTS.keys()) : `did you mean ${near}?`;
+    const hint = near === "" ? suggestName("", page, DOCUMENTS.keys()) : `did you mean ${near}?`;
     throw new UsageError(`there is no page ${JSON.stringify(page)}`, {
       advice: hint ?? "`quorate docs` lists the pages",
     });
   }
-  const { tokens, parts } = await outlineOf(source.toString());
+  const { tokens, parts } = await parseOutline(source.toString());
   const start = section === undefined ? 0 : tokens.findIndex((token) => parts.get(token)?.id === section);
   if (start === -1) {
     const ids = tokens.flatMap((token) => parts.get(token)?.id ?? []).join(", ");
@@ -71,7 +71,7 @@ function withCommands(markdown: string, page: string): string {
     .replaceAll(
       /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
       (_link, text: string, file: string, anchor: string) => {
-        const target = pageNameOf(posix.join(posix.dirname(page), file));
+        const target = toPageName(posix.join(posix.dirname(page), file));
         return DOCUMENTS.has(target) ? `${text} (\`${`quorate docs ${target} ${anchor}`.trim()}\`)` : text;
       },
     );

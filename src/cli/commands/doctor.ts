@@ -4,12 +4,12 @@ import { openAgentAccess } from "#agent/operator/agent-access.ts";
 import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
-import { DISCOVERY_TLS_FLAGS, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
-import { countOf, describeReport, isHealthy } from "#tools/doctor/report.ts";
+import { countFindings, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import { defineCommand } from "../support/command.ts";
 import { InstalledService } from "../support/installed-service.ts";
@@ -84,26 +84,26 @@ export const doctor = defineCommand({
       process.env,
     );
     const installed = args.length + subject.nodes.length === 0 ? InstalledService.find() : undefined;
-    const local = installed?.address();
+    const local = installed?.readAddress();
     const sections = await diagnose(
       subject,
       {
         tls,
         timeoutMs,
         nameServers: values.nameServer,
-        serviceTls: discoveryTls(values),
+        serviceTls: getDiscoveryTlsFiles(values),
         peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },
         findPrevious: (joinUrl) => findPreviousJoinUrl(process.env, joinUrl),
         openAgents: (key, dataDir) => openAgentAccess(key, { ...values, dataDir }),
       },
-      local && { url: local.url, certFile: local.caFile, publicUrl: installed?.options().publicUrl },
+      local && { url: local.url, certFile: local.caFile, publicUrl: installed?.readOptions().publicUrl },
     );
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`
         : describeReport(sections),
     );
-    return countOf(sections, "error") === 0 ? 0 : 1;
+    return countFindings(sections, "error") === 0 ? 0 : 1;
   },
 });
 

@@ -5,20 +5,20 @@ import { constants } from "node:os";
 import { Agent } from "#agent/agent.ts";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
-import { joinWording } from "#agent/member/join-wording.ts";
+import { createJoinWording } from "#agent/member/join-wording.ts";
 import { type JoinCommand, readJoinCommand, WATCHDOG_MS_MIN } from "#agent/member/read-join-command.ts";
-import type { Outcome } from "#agent/supervisor.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { AgentOutcome } from "#agent/supervisor.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { lineFormat } from "#lib/log/log-format.ts";
+import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
-import { endBySignal, stopSignal } from "../support/stop-signal.ts";
+import { endBySignal, waitForStopSignal } from "../support/stop-signal.ts";
 import { readWatchdogMs, SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** A separate exit code lets a service manager stop restarting the command. */
@@ -83,7 +83,7 @@ export const join: Command = defineCommand({
     const watchdog = given.has("watchdog") ? values.watchdog : readUnitWatchdogMs();
     const command = readJoinCommand({ values: { ...values, watchdog }, given }, etcd, process.env);
     useNameServers(command.settings.nameServers);
-    const format = lineFormat(values.logFormat, process.stderr, { wording: joinWording() });
+    const format = selectLineFormat(values.logFormat, process.stderr, { wording: createJoinWording() });
     const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("agent");
     if (process.env[JOIN_URL_VARIABLE] && etcd.discovery.source === "etcd")
       logger.warn(
@@ -98,7 +98,7 @@ export const join: Command = defineCommand({
     const stopping = handleSignals(agent, logger);
     const systemd = new SystemdNotifier(process.env, logger);
     systemd.startWatchdog();
-    const isNew = !existsSync(dataPaths(command.config).snapshots);
+    const isNew = !existsSync(getDataPaths(command.config).snapshots);
     if (command.hasJoinUrl && isNew) systemd.notifyReadyAfter(UNIT_START_MS_MAX);
     const outcome = await runAgent(agent, logger, stopping);
     return outcome.type === "exit" ? outcome.code : fallBack(agent.command, outcome, stopping);
@@ -113,7 +113,7 @@ function readUnitWatchdogMs(): number {
 /** Installs the signal handlers. Returns an AbortSignal that aborts at the first SIGTERM or SIGINT. */
 function handleSignals(agent: Agent, logger: Logger): AbortSignal {
   const stopping = new AbortController();
-  const signalled = stopSignal((second) => {
+  const signalled = waitForStopSignal((second) => {
     logger.warn("received a second signal; exiting immediately", { signal: second });
     agent.forward("SIGKILL");
     endBySignal(second);
@@ -131,7 +131,7 @@ function handleSignals(agent: Agent, logger: Logger): AbortSignal {
  * Runs the agent. The member dies with its agent, so neither a bug in a background task nor a broken log may end this
  * process.
  */
-async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Promise<Outcome> {
+async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Promise<AgentOutcome> {
   ignoreOutputErrors();
   const onBug = (error: unknown): void => logBug(logger, "work beside the member", error);
   process.on("uncaughtException", onBug);
@@ -149,7 +149,7 @@ async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Pr
 /** Exits or runs a proxy because the cluster is full. It uses quorate's proxy, because etcd removed its own in 3.6. */
 async function fallBack(
   { config, fallsBackToProxy }: JoinCommand,
-  { reason, cluster }: Extract<Outcome, { type: "full" }>,
+  { reason, cluster }: Extract<AgentOutcome, { type: "full" }>,
   stopping: AbortSignal,
 ): Promise<number> {
   printNote(reason);

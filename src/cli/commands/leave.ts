@@ -3,16 +3,16 @@
 import { readStateFile } from "#agent/jobs/state-file.ts";
 import { removeMembers } from "#agent/membership/remove-members.ts";
 import { confirmSize } from "#agent/operator/confirm-size.ts";
-import { type ClusterLocation, type ClusterSearch, locateCluster } from "#agent/operator/locate-cluster.ts";
+import { type ClusterSearch, type LocatedCluster, locateCluster } from "#agent/operator/locate-cluster.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
-import { labelOf } from "#agent/rules/decide-join.ts";
-import { isExpected, UsageError } from "#lib/errors.ts";
+import { formatMemberLabel } from "#agent/rules/decide-join.ts";
+import { isExpectedError, UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 import { openRemoval } from "../support/open-removal.ts";
-import { deadlineAfter, removalFlags } from "../support/removal-flags.ts";
+import { createDeadline, defineRemovalFlags } from "../support/removal-flags.ts";
 
 const HELP = `quorate leave: remove a member before its machine stops
 
@@ -52,7 +52,7 @@ export const leave = defineCommand({
       ),
     },
     ...AGENT_FLAGS,
-    ...removalFlags("1m"),
+    ...defineRemovalFlags("1m"),
   },
   help: HELP,
   examples: [
@@ -63,7 +63,7 @@ export const leave = defineCommand({
   async run(values, _args, { given }) {
     // An empty --name may come from an unset variable in a script, so it must not default to this machine's member.
     if (given.has("name") && values.name === "") throw new UsageError("--name is empty");
-    const signal = deadlineAfter(values.timeout);
+    const signal = createDeadline(values.timeout);
     // The agent exits once its member has left, and the command may be repeated after that.
     const agents = await openAgents({ ...values, allowsStoppedAgent: true }, signal, OPEN_TOKEN);
     const { token, local, usesService } = agents;
@@ -83,8 +83,8 @@ export const leave = defineCommand({
     const readSize = values.force ? undefined : followSize(search, cluster);
     const others = await removeMembers(removal, (departure) => departure.leave({ name, isOwn, readSize }));
     if (others !== undefined) {
-      const line = `${name} is not a member any more; the cluster has ${others.map(labelOf).toSorted().join(", ")}`;
-      process.stdout.write(`${printable(line)}\n`);
+      const line = `${name} is not a member any more; the cluster has ${others.map(formatMemberLabel).toSorted().join(", ")}`;
+      process.stdout.write(`${toPrintable(line)}\n`);
     }
     return 0;
   },
@@ -94,7 +94,7 @@ export const leave = defineCommand({
  * Returns a function that gives the cluster's last known size. It refreshes the size in the background, so that a slow
  * service does not delay later steps.
  */
-function followSize(search: ClusterSearch, first: ClusterLocation): () => Promise<number | undefined> {
+function followSize(search: ClusterSearch, first: LocatedCluster): () => Promise<number | undefined> {
   const { agents, signal } = search;
   let size = confirmSize(agents.network, first, signal);
   let readAtMs = performance.now();
@@ -119,7 +119,7 @@ function readOwnMember(dataDir: string, isNeeded: boolean): RememberedMember | u
   try {
     return readStateFile(dataDir).member;
   } catch (error) {
-    if (isNeeded || !isExpected(error)) throw error;
+    if (isNeeded || !isExpectedError(error)) throw error;
     return undefined;
   }
 }

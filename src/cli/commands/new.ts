@@ -2,18 +2,18 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
-import { messageOf, UsageError } from "#lib/errors.ts";
+import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { readFileOf } from "#wire/pki/reloading.ts";
+import { readPkiFile } from "#wire/pki/reloading.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import {
-  installedIfReadable,
+  createServiceClient,
+  findReadableService,
   SERVICE_FLAGS,
   SETTING_FLAGS,
-  serviceClient,
-  settingsOf,
+  toTokenSettings,
 } from "../support/service-flags.ts";
 
 const FLAGS = {
@@ -71,13 +71,13 @@ export const newToken = defineCommand({
       throw new UsageError("a signed token has no owner key, because its secret does that job", {
         advice: "remove --owner-key-file",
       });
-    const installed = installedIfReadable(given);
-    const service = serviceClient(values, installed);
-    const server = installed?.address().url ?? values.server;
+    const installed = findReadableService(given);
+    const service = createServiceClient(values, installed);
+    const server = installed?.readAddress().url ?? values.server;
     const idempotencyKey =
       values.idempotencyKeyFile === ""
         ? undefined
-        : String(readFileOf("key", values.idempotencyKeyFile)).trim();
+        : String(readPkiFile("key", values.idempotencyKeyFile)).trim();
     if (idempotencyKey === undefined && existsSync(values.ownerKeyFile))
       throw new UsageError(
         `--owner-key-file ${values.ownerKeyFile} exists and may hold another token's key`,
@@ -89,13 +89,13 @@ export const newToken = defineCommand({
       foundingWindowMs: values.foundingWindow,
       members: values.member,
       idempotencyKey,
-      ...settingsOf(values),
+      ...toTokenSettings(values),
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
     const key = values.signed ? readJoinUrl(url).key : undefined;
     // Prefer the public URL. The client has built the join URL from the address that it used, which other machines may
     // not reach.
-    if (key !== undefined) printJoinUrl(installed?.options().publicUrl || server, key, values.size);
+    if (key !== undefined) printJoinUrl(installed?.readOptions().publicUrl || server, key, values.size);
     else process.stdout.write(`${url}\n`);
     const code = saveOwnerKey(ownerKey, values.ownerKeyFile);
     // Ask `server` for the domain, because this machine may not reach the public address in the URL. Ignore a failure,
@@ -134,7 +134,7 @@ function saveOwnerKey(key: string | undefined, file: string): number {
       writeFileSync(file, `${key}\n`, { mode: 0o600, flag: "wx" });
     return 0;
   } catch (error) {
-    printNote(`cannot write --owner-key-file: ${messageOf(error)}; ${shown}`);
+    printNote(`cannot write --owner-key-file: ${getErrorMessage(error)}; ${shown}`);
     return 1;
   }
 }

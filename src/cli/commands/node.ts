@@ -5,10 +5,10 @@
 
 import { flushCompileCache } from "node:module";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { nodeHelpGroups } from "#etcd/config/node-help.ts";
+import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
 import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
-import { forgetProxy, openDataDir } from "#etcd/data-dir/data-dir.ts";
+import { openDataDir, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
@@ -20,15 +20,15 @@ import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
-import { type BootstrapTools, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { type BootstrapTools, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { StopReason } from "#node/member/engine.ts";
-import { earlyLogger, NodeLog } from "#node/node-log.ts";
+import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
-import { refuseRemoved } from "#tools/removed-commands.ts";
+import { checkCommandNotRemoved } from "#tools/removed-commands.ts";
 import { type Command, printHelp } from "../support/command.ts";
-import { helpText } from "../support/manual.ts";
-import { endBySignal, logSignal, stopSignal } from "../support/stop-signal.ts";
+import { formatManual } from "../support/manual.ts";
+import { endBySignal, logSignal, waitForStopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** The time that a proxy's requests in flight get to finish at shutdown. */
@@ -58,14 +58,14 @@ export const node: Command = {
   argumentWords: [],
   // A getter, because only the help needs this table, and a start should not build it.
   get flags() {
-    return nodeHelpGroups();
+    return buildNodeHelpGroups();
   },
   // The other flags have ETCD_ variables, which `readNodeConfig` checks.
   variableFlags: { OWN_FLAGS },
   async run(argv, warnings) {
     ignoreOutputErrors();
-    refuseRemoved(`quorate node ${argv[0]}`);
-    const early = earlyLogger();
+    checkCommandNotRemoved(`quorate node ${argv[0]}`);
+    const early = createEarlyLogger();
     const config = readConfig(argv, early);
     for (const warning of warnings) early.warn(warning);
     if (typeof config === "number") return config;
@@ -74,7 +74,7 @@ export const node: Command = {
     try {
       log = new NodeLog(config);
     } catch (error) {
-      return failedFlags(error, early);
+      return reportFlagError(error, early);
     }
     const logger = log.logger.named(CALLER);
     logRuntimeProblems(logger);
@@ -89,14 +89,14 @@ function readConfig(argv: readonly string[], early: Logger): NodeConfig | number
   try {
     const command = readNodeConfig(argv, process.env, early);
     if (command.type === "run") return command.config;
-    return printHelp(command.type === "help" ? nodeHelp(argv) : versionText(command.etcdVersion));
+    return printHelp(command.type === "help" ? formatNodeHelp(argv) : formatVersion(command.etcdVersion));
   } catch (error) {
-    return failedFlags(error, early);
+    return reportFlagError(error, early);
   }
 }
 
 /** Prints the usage for a usage error, and logs any other error. Returns the exit code. */
-function failedFlags(error: unknown, early: Logger): number {
+function reportFlagError(error: unknown, early: Logger): number {
   if (error instanceof UsageError) {
     process.stderr.write(`${hideSecrets(error.message)}\n${USAGE}\`quorate node --help\` lists the flags.\n`);
     return 2;
@@ -111,9 +111,9 @@ function failedFlags(error: unknown, early: Logger): number {
 /** Runs the proxy that `quorate join` falls back to. It never starts a member, even if the directory has a member's data. */
 export function runProxy(config: NodeConfig, peerUrls: readonly string[]): Promise<number> {
   useNameServers(config.nameServers);
-  forgetProxy(config.dataDir);
+  removeProxyFolder(config.dataDir);
   const log = new NodeLog(config);
-  return runUntilStopped(config, log, () => asProxy(config, () => Promise.resolve(peerUrls), log));
+  return runUntilStopped(config, log, () => startAsProxy(config, () => Promise.resolve(peerUrls), log));
 }
 
 /**
@@ -127,7 +127,7 @@ async function runUntilStopped(
 ): Promise<number> {
   const logger = log.logger.named(CALLER);
   const starting = new AbortController();
-  const signalled = stopSignal((second) => {
+  const signalled = waitForStopSignal((second) => {
     logger.warn("received a second signal; exiting immediately", { signal: second });
     endBySignal(second);
   });
@@ -154,7 +154,7 @@ async function runUntilStopped(
     await serving.stop();
     endBySignal(first);
   }
-  return exitCode(first, logger);
+  return toExitCode(first, logger);
 }
 
 function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
@@ -162,7 +162,7 @@ function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
   endBySignal(signal);
 }
 
-function exitCode(reason: StopReason, logger: Logger): number {
+function toExitCode(reason: StopReason, logger: Logger): number {
   if (reason.type !== "failed") return 0;
   logger.fatal("the node cannot continue", { error: reason.error });
   return 1;
@@ -173,7 +173,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   const logger = log.logger.named(CALLER);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
-    return asProxy(config, () => proxyPeerUrls(config, proxyTools(log, signal)), log);
+    return startAsProxy(config, () => findProxyPeerUrls(config, createProxyTools(log, signal)), log);
   }
   const member = await startMember(config, log, signal);
   if (!("peerUrls" in member)) return member;
@@ -184,24 +184,24 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
         "empty --data-dir",
     );
   }
-  return asProxy(config, () => Promise.resolve(member.peerUrls), log);
+  return startAsProxy(config, () => Promise.resolve(member.peerUrls), log);
 }
 
 /**
  * Returns the bootstrap tools for a proxy. It needs no peer client, because it queries members over its own
  * connections.
  */
-function proxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
+function createProxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTools {
   const unused = (): Promise<never> => Promise.reject(new Error("a proxy does not use the peer client"));
   return {
     names: systemResolver,
-    client: { members: unused, version: unused, downgradeEnabled: unused },
+    client: { fetchMembers: unused, fetchVersion: unused, isDowngradeEnabled: unused },
     logger: logger.named("node/bootstrap"),
     signal,
   };
 }
 
-async function asProxy(
+async function startAsProxy(
   config: NodeConfig,
   peerUrls: () => Promise<readonly string[]>,
   log: NodeLog,
@@ -229,13 +229,13 @@ function logRuntimeProblems(logger: Logger): void {
   });
 }
 
-function nodeHelp(argv: readonly string[]): string {
+function formatNodeHelp(argv: readonly string[]): string {
   const groups = Object.entries(node.flags);
   const shown = argv.some((word) => /^--?h(?:elp)?=all$/.test(word)) ? groups : groups.slice(0, 1);
-  return helpText(node, describeFlags(Object.fromEntries(shown), undefined, true));
+  return formatManual(node, describeFlags(Object.fromEntries(shown), undefined, true));
 }
 
-function versionText(etcdVersion: string): string {
+function formatVersion(etcdVersion: string): string {
   const { platform, arch, version } = process;
   return (
     `etcd Version: ${etcdVersion}\nquorate Version: ${VERSION}\n` +

@@ -7,9 +7,9 @@ import { UsageError } from "#lib/errors.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand } from "../support/command.ts";
-import { parseBackupTime } from "../support/parse-backup-time.ts";
+import { resolveJoinUrl } from "../support/open-signed-token.ts";
+import { parseBackupTimeFlag } from "../support/parse-backup-time.ts";
 import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
-import { joinUrlIn } from "../support/signed-token-at.ts";
 
 const HELP = `quorate restore: restore a cluster from a backup
 
@@ -47,8 +47,8 @@ export const restore = defineCommand({
     '# Fill a new cluster from the backups of another\nquorate restore --time latest --from-cluster "$OLD_JOIN_URL" --backup-from s3://backups/etcd',
   ],
   run(values) {
-    const time = parseBackupTime("--time", values.time);
-    const origin = parseOrigin(values.backupFrom, values.fromCluster, joinUrlIn(values));
+    const time = parseBackupTimeFlag("--time", values.time);
+    const origin = parseOrigin(values.backupFrom, values.fromCluster, resolveJoinUrl(values));
     return runRecovery(values, { time, origin, skipsBackup: values.skipBackup });
   },
 });

@@ -6,13 +6,13 @@ import { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { allowsSignInLink } from "#discovery/config/allows-sign-in-link.ts";
 import { ACCEPTED_FLAGS, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
-import { serviceWording } from "#discovery/service-wording.ts";
+import { createServiceWording } from "#discovery/service-wording.ts";
 import { loadLate } from "#lib/load-late.ts";
-import { lineFormat } from "#lib/log/log-format.ts";
+import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { type Command, printHelp } from "../support/command.ts";
-import { helpText } from "../support/manual.ts";
-import { stopSignal } from "../support/stop-signal.ts";
+import { formatManual } from "../support/manual.ts";
+import { waitForStopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** Log lines are dropped while this many bytes are still waiting for their reader. */
@@ -38,18 +38,18 @@ export const serve: Command = {
   variableFlags: ACCEPTED_FLAGS,
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
-    if (options === undefined) return printHelp(helpText(serve));
+    if (options === undefined) return printHelp(formatManual(serve));
     const signInLink = allowsSignInLink(options, process.stderr.isTTY) ? new SignInLink() : undefined;
-    const format = lineFormat(options.logFormat, process.stderr, {
-      wording: serviceWording(options, signInLink),
+    const format = selectLineFormat(options.logFormat, process.stderr, {
+      wording: createServiceWording(options, signInLink),
       isDebug: () => options.logLevel === "debug",
     });
-    const logger = createLogger(options.logLevel, batchedWrite(process.stderr), format).named(
+    const logger = createLogger(options.logLevel, createBatchedWriter(process.stderr), format).named(
       "cli/commands/serve",
     );
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
-    const stopping = stopSignal((second) => {
+    const stopping = waitForStopSignal((second) => {
       logger.warn("received a second signal; exiting immediately", { signal: second });
       process.exit(1);
     });
@@ -77,7 +77,7 @@ export const serve: Command = {
  * Joins the log lines of one tick into one write, because a group commit logs hundreds of lines. Clients can fill the
  * log at will, so a full disk, a closed pipe or a stalled reader must only lose lines, and not stop the service.
  */
-function batchedWrite(stream: Writable): (text: string) => void {
+function createBatchedWriter(stream: Writable): (text: string) => void {
   let pending = "";
   const flush = (): void => {
     if (pending !== "" && stream.writableLength < BACKLOG_BYTES_MAX) stream.write(pending);

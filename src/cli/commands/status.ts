@@ -1,16 +1,16 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
 
-import { type ClusterVerdict, judgeCluster } from "#agent/rules/judge-cluster.ts";
+import { assessCluster, type ClusterVerdict } from "#agent/rules/assess-cluster.ts";
 import type { StatusRow } from "#agent/rules/status/status-row.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { boolean } from "#lib/flags/flags.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { defineCommand } from "../support/command.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
-import { joinUrlIn } from "../support/signed-token-at.ts";
+import { resolveJoinUrl } from "../support/open-signed-token.ts";
 import { surveyAgents } from "../support/survey-agents.ts";
 
 const FLAGS = { ...AGENT_FLAGS, Output: { json: boolean("print the status as JSON") } };
@@ -41,11 +41,11 @@ export const status = defineCommand({
   async run(values) {
     const { signal } = new AbortController();
     const { survey, hints } = await surveyAgents(await openAgents(values, signal), signal);
-    const verdict = judgeCluster(survey, hints);
-    const page = toPageUrl(joinUrlIn(values));
+    const verdict = assessCluster(survey, hints);
+    const page = toPageUrl(resolveJoinUrl(values));
     const lines = values.json ? formatJson(verdict, page) : formatText(verdict, page);
     exitOnOutputError();
-    process.stdout.write(`${lines.map(printable).join("\n")}\n`);
+    process.stdout.write(`${lines.map(toPrintable).join("\n")}\n`);
     return verdict.state === "healthy" ? 0 : 1;
   },
 });
@@ -90,8 +90,8 @@ function toCells({
   lag,
   waitingFor = "",
 }: StatusRow): readonly string[] {
-  const size = dbBytes === undefined ? undefined : humanBytes(dbBytes);
+  const size = dbBytes === undefined ? undefined : formatHumanBytes(dbBytes);
   return [name, address, role, health, version, size, lag, waitingFor].map((cell) =>
-    printable(String(cell ?? "-")),
+    toPrintable(String(cell ?? "-")),
   );
 }

@@ -4,49 +4,49 @@ import { relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
-import { messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import {
   boolean,
   type FlagValues,
-  formerly,
   integer,
   type MergedGroups,
   QUORATE_PREFIX,
   text,
-  variableName,
+  toVariableName,
+  withFormerName,
   withoutVariable,
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
   CONTROL_ACTIONS,
   type ControlAction,
+  checkNotRunning,
   findRunning,
-  refuseIfRunning,
   sendControlRequest,
   serveControlSocket,
 } from "#tools/up/control-socket.ts";
 import type { BackupSource, Drill } from "#tools/up/drill.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
-import { hintsFor, listRestoredHints, listSignedHints } from "#tools/up/hints.ts";
+import { listOpenTokenHints, listRestoredHints, listSignedHints } from "#tools/up/hints.ts";
 import { HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
 import { LocalCluster } from "#tools/up/local-cluster.ts";
-import { foundersOf, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
+import { LAUNCHER } from "#tools/up/local-supervisor.ts";
+import { getFounders, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
 import type { ProcessStatus } from "#tools/up/process-state.ts";
-import { exitCodeOf, runCommand } from "#tools/up/run-command.ts";
+import { runCommand, signalToExitCode } from "#tools/up/run-command.ts";
 import { Destroyer } from "#tools/up/signed/destroyer.ts";
 import { Keyboard } from "#tools/up/signed/keyboard.ts";
 import type { SignedAccess } from "#tools/up/signed/signed-access.ts";
-import { LAUNCHER } from "#tools/up/supervisor.ts";
-import { tableOf } from "#tools/up/table.ts";
+import { formatStatusTable } from "#tools/up/table.ts";
 import { defineCommand, printNote } from "../support/command.ts";
-import { parseBackupTime } from "../support/parse-backup-time.ts";
-import { JOIN_URL_FLAGS, joinUrlIn } from "../support/signed-token-at.ts";
-import { stopSignal } from "../support/stop-signal.ts";
+import { JOIN_URL_FLAGS, resolveJoinUrl } from "../support/open-signed-token.ts";
+import { parseBackupTimeFlag } from "../support/parse-backup-time.ts";
+import { waitForStopSignal } from "../support/stop-signal.ts";
 
 const DEFAULT_FOLDER = "./quorate-up";
 /**
@@ -81,7 +81,7 @@ const FLAGS = {
   },
   Data: {
     "data-dir": withoutVariable(
-      formerly(
+      withFormerName(
         "data",
         text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
       ),
@@ -170,13 +170,13 @@ export const up = defineCommand({
     const chosen = modes.filter((mode) => values[mode] !== "" && values[mode] !== false);
     if (chosen.length > 1) throw new UsageError(`--${chosen.join(" and --")} cannot be used together`);
     const isNamed = given.has("data-dir");
-    const named = new ClusterFolder(shortPath(dataDir), rm);
+    const named = new ClusterFolder(shortenPath(dataDir), rm);
 
     const action = CONTROL_ACTIONS.find((each) => values[each] !== "");
     if (action !== undefined) {
       const enclosing = process.env[FOLDER_VARIABLE];
       let folder = named;
-      if (!isNamed) folder = enclosing ? new ClusterFolder(shortPath(enclosing)) : await findRunning(named);
+      if (!isNamed) folder = enclosing ? new ClusterFolder(shortenPath(enclosing)) : await findRunning(named);
       process.stdout.write(`${await sendControlRequest(folder.socket, action, values[action])}\n`);
       return 0;
     }
@@ -195,11 +195,11 @@ export const up = defineCommand({
     const isScripted = exec !== "" || json;
     const folder = (isScripted || rm || source) && !isNamed ? ClusterFolder.temporary() : named;
     const extra = (isScripted || values.signed) && !given.has("extra") ? 0 : values.extra;
-    await refuseIfRunning(folder.socket);
+    await checkNotRunning(folder.socket);
     let cluster: LocalCluster | undefined;
     const stopping = new AbortController();
     const signalled = Promise.race([
-      stopSignal(() => {
+      waitForStopSignal(() => {
         if (exec === "") void cluster?.supervisor.kill();
       }),
       // A reader such as `head` may close the pipe early.
@@ -239,7 +239,7 @@ function readBackupSource(values: Values, given: ReadonlySet<string>): BackupSou
     // Only reject flags that were typed. A member's shell has their variables set, and `quorate up` must work there
     // too.
     const typed = ["backup-to", ...Object.keys(JOIN_URL_FLAGS)].find(
-      (name) => given.has(name) && !process.env[variableName(name, QUORATE_PREFIX)],
+      (name) => given.has(name) && !process.env[toVariableName(name, QUORATE_PREFIX)],
     );
     if (typed === undefined) return undefined;
     throw new UsageError(`--${typed} needs --restore`, {
@@ -258,12 +258,12 @@ function readBackupSource(values: Values, given: ReadonlySet<string>): BackupSou
   ] as const;
   for (const [name, isSet, advice] of conflicts)
     if (isSet) throw new UsageError(`--restore and --${name} cannot be used together`, { advice });
-  const time = parseBackupTime("--restore", values.restore);
+  const time = parseBackupTimeFlag("--restore", values.restore);
   if (values.backupTo === "")
     throw new UsageError("--restore needs --backup-to", {
       advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
     });
-  const joinUrl = joinUrlIn(values);
+  const joinUrl = resolveJoinUrl(values);
   const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
   if (key === undefined)
     throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
@@ -323,7 +323,7 @@ async function runForCommand(run: Run, command: string): Promise<number> {
   // Print the failure, because the mail from a cron job shows only the output and not the exit code.
   if (code && run.drill !== undefined)
     printNote(`the backup has opened, but the command of --exec exited with ${code}`);
-  return code ?? exitCodeOf(await run.signalled);
+  return code ?? signalToExitCode(await run.signalled);
 }
 
 async function runForProgram(run: Run): Promise<number> {
@@ -344,8 +344,8 @@ async function runForProgram(run: Run): Promise<number> {
 async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number> {
   const { cluster, folder } = run;
   const screen = new LiveLines(process.stdout);
-  const quorate = findProgram("quorate") === undefined ? shellQuoted(shortPath(LAUNCHER)) : "quorate";
-  const path = shellQuoted(folder.path);
+  const quorate = findProgram("quorate") === undefined ? quoteForShell(shortenPath(LAUNCHER)) : "quorate";
+  const path = quoteForShell(folder.path);
   const data = isDefaultFolder ? "" : ` --data-dir ${path}`;
   const began = performance.now();
   screen.note(formatSummary(cluster.plan, folder));
@@ -373,7 +373,7 @@ function listHints(
 ): readonly string[] {
   const script = folder.locate("env.sh");
   if (drill !== undefined) return listRestoredHints(quorate, script);
-  if (access === undefined) return hintsFor(cluster.plan, quorate, data);
+  if (access === undefined) return listOpenTokenHints(cluster.plan, quorate, data);
   return listSignedHints(cluster.plan, quorate, data, { joinUrl: access.joinUrl, script });
 }
 
@@ -389,7 +389,7 @@ function bindKeys({ cluster, destroyer, signal }: Run, screen: LiveLines): Keybo
   return new Keyboard((key) => {
     const member = cluster.plan.members[Number(key) - 1];
     if (member !== undefined)
-      destroyer.destroy(member.name, note).catch((error: unknown) => note(messageOf(error)));
+      destroyer.destroy(member.name, note).catch((error: unknown) => note(getErrorMessage(error)));
   });
 }
 
@@ -403,7 +403,7 @@ async function show(
   hints: readonly string[],
   keyboard: Keyboard | undefined,
 ): Promise<void> {
-  const founders = new Set(foundersOf(cluster.plan).map(({ name }) => name));
+  const founders = new Set(getFounders(cluster.plan).map(({ name }) => name));
   let before: readonly ProcessStatus[] = [];
   while (!signal.aborted) {
     const now = await cluster.probe();
@@ -411,7 +411,7 @@ async function show(
     const keys = keyboard?.listen()
       ? [`Press a key from 1 to ${founders.size} to destroy that machine and its disk.`]
       : [];
-    const table = [...tableOf(now), ...keys, "Press Ctrl-C to stop the cluster."];
+    const table = [...formatStatusTable(now), ...keys, "Press Ctrl-C to stop the cluster."];
     if (before.length === 0)
       for (const line of [...hints, ...(screen.isLive ? [] : table)]) screen.note(line);
     screen.show(table);
@@ -433,7 +433,7 @@ function formatSummary(
 }
 
 /** Prefers a relative path, which reads better and fits the length limit of a socket's path. */
-function shortPath(path: string): string {
+function shortenPath(path: string): string {
   const fromHere = relative("", path) || ".";
   return fromHere.startsWith("..") ? resolve(path) : fromHere;
 }

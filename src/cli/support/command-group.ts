@@ -1,12 +1,12 @@
 /** A command that only selects a subcommand, such as `quorate pki`. */
 import { UsageError } from "#lib/errors.ts";
-import { flagsOf } from "#lib/flags/flags.ts";
-import { suggestion } from "#lib/suggestion.ts";
+import { mergeFlagGroups } from "#lib/flags/flags.ts";
+import { suggestName } from "#lib/suggest-name.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
-import { helpText, type Manual } from "./manual.ts";
+import { formatManual, type Manual } from "./manual.ts";
 
 /** Defines a group of subcommands. By default, its help shows the first example of each subcommand. */
-export function commandGroup(
+export function defineCommandGroup(
   name: string,
   help: string,
   entries: Readonly<Record<string, Command>>,
@@ -21,18 +21,18 @@ export function commandGroup(
   const manual: Manual = { help, examples, flags: {}, subcommands };
   return {
     ...manual,
-    variableFlags: each(({ flags }) => flagsOf(flags)),
+    variableFlags: each(({ flags }) => mergeFlagGroups(flags)),
     async run(argv, warnings) {
       const [first, ...rest] = expandHelp(argv);
       if (needsHelp(first))
         return printHelp(
-          helpText(manual, `Run \`quorate help ${name} COMMAND\` for a command's flags.`),
+          formatManual(manual, `Run \`quorate help ${name} COMMAND\` for a command's flags.`),
           first === undefined,
         );
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
       if (entry !== undefined) return entry.run(rest, warnings);
       const advice =
-        suggestion("", first, Object.keys(entries)) ?? `\`quorate ${name} --help\` lists the commands`;
+        suggestName("", first, Object.keys(entries)) ?? `\`quorate ${name} --help\` lists the commands`;
       throw new UsageError(`unknown command ${JSON.stringify(first)}`, { advice });
     },
   };

@@ -1,11 +1,11 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
 
 import type { FlagGroups } from "#lib/flags/flags.ts";
-import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { checkNoArguments, type ParsedFlags, parseFlags } from "#lib/flags/parse.ts";
 import { hideArguments } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
-import { printable } from "#lib/terminal/printable.ts";
-import { helpText, type Manual } from "./manual.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { formatManual, type Manual } from "./manual.ts";
 
 /** A separate exit code lets a script start a proxy instead of a member. */
 export const EXIT_FULL = 3;
@@ -45,11 +45,11 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
     // oxlint-disable-next-line require-await -- an exception must reject the promise
     async run(argv, warnings) {
       const parsed = parseFlags(flags, argv, process.env);
-      if (parsed.help) return printHelp(helpText(definition));
+      if (parsed.help) return printHelp(formatManual(definition));
       hideCommandLine();
       const { values, rest, afterDashes = [] } = parsed;
       const args = wrapsProgram ? rest.slice(0, rest.length - afterDashes.length) : rest;
-      refuseArguments(args.slice(argumentsMax));
+      checkNoArguments(args.slice(argumentsMax));
       for (const warning of warnings) printNote(`warning: ${warning}`);
       return run(values, args, parsed);
     },
@@ -69,8 +69,8 @@ function hideCommandLine(): void {
  * Prints a message for the user on standard error, because standard output is for scripts. It escapes control
  * characters, because the message may quote a server.
  */
-export function printNote(sentence: string): void {
-  process.stderr.write(`quorate: ${sentence.split("\n").map(printable).join("\n  ")}\n`);
+export function printNote(message: string): void {
+  process.stderr.write(`quorate: ${message.split("\n").map(toPrintable).join("\n  ")}\n`);
 }
 
 /** Rewrites `help COMMAND [SUBCOMMAND]` as `COMMAND [SUBCOMMAND] --help`. It drops flags, which could hide `--help`. */

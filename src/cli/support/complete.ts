@@ -1,5 +1,5 @@
 /** Finds the candidates for shell completion. Pure. */
-import { type Flag, flagsOf, isSwitch } from "#lib/flags/flags.ts";
+import { type Flag, isSwitch, mergeFlagGroups } from "#lib/flags/flags.ts";
 import type { Manual } from "./manual.ts";
 
 /**
@@ -18,7 +18,7 @@ export async function complete(root: Manual, line: readonly string[]): Promise<s
   for (const word of before) {
     if (awaited !== undefined) awaited = undefined;
     else if (word.startsWith("-")) {
-      const flag = flagNamed(manual, word);
+      const flag = findFlag(manual, word);
       if (flag !== undefined && !isSwitch(flag)) awaited = flag;
     } else if (manual.subcommands === undefined) hasArgument = true;
     else if (word !== "help") {
@@ -28,28 +28,28 @@ export async function complete(root: Manual, line: readonly string[]): Promise<s
     }
   }
   const [, name = ""] = /^(-[^=]+)=/.exec(typed) ?? [];
-  const flag = awaited ?? flagNamed(manual, name);
+  const flag = awaited ?? findFlag(manual, name);
   const found =
     flag === undefined
-      ? wordsOf(manual, typed, hasArgument)
-      : valuesOf(flag)?.map((value) => (awaited === undefined ? `${name}=${value}` : value));
+      ? listWords(manual, typed, hasArgument)
+      : listFlagValues(flag)?.map((value) => (awaited === undefined ? `${name}=${value}` : value));
   return found?.filter((candidate) => candidate.startsWith(typed));
 }
 
-function flagNamed({ flags }: Manual, word: string): Flag<unknown> | undefined {
+function findFlag({ flags }: Manual, word: string): Flag<unknown> | undefined {
   const typed = word.replace(/^--?/, "");
-  return Object.entries(flagsOf(flags)).find(([name, { short, formerNames = [], alias }]) =>
+  return Object.entries(mergeFlagGroups(flags)).find(([name, { short, formerNames = [], alias }]) =>
     [name, short, ...formerNames, alias].includes(typed),
   )?.[1];
 }
 
-function valuesOf({ choices, type, placeholder }: Flag<unknown>): readonly string[] | undefined {
+function listFlagValues({ choices, type, placeholder }: Flag<unknown>): readonly string[] | undefined {
   if (choices !== undefined) return choices;
   if (type === "bool") return ["true", "false"];
   return /FILE|DIR|PROGRAM|TEXT/.test(placeholder) ? undefined : [];
 }
 
-function wordsOf(
+function listWords(
   { subcommands, flags, argumentWords }: Manual,
   typed: string,
   hasArgument: boolean,
@@ -59,6 +59,6 @@ function wordsOf(
       return Object.entries(subcommands).map(([name, { summary }]) => `${name}\t${summary}`);
     if (argumentWords?.length !== 0) return hasArgument && argumentWords !== undefined ? [] : argumentWords;
   }
-  const shown = Object.entries(flagsOf(flags)).filter(([, { isHidden }]) => isHidden !== true);
+  const shown = Object.entries(mergeFlagGroups(flags)).filter(([, { isHidden }]) => isHidden !== true);
   return [...shown.map(([name, { help }]) => `--${name}\t${help}`), "--help\tprint the help"];
 }

@@ -20,8 +20,8 @@ export function formatEnvironment(variables: Readonly<Record<string, string>>, f
   if (format === "json") return `${JSON.stringify(variables, null, 2)}\n`;
   return Object.entries(variables)
     .map(([name, value]) => {
-      if (format !== "export") refuseWhiteSpace(name, value);
-      if (format === "flags") return `${flagName(name)}=${quote(value)}\n`;
+      if (format !== "export") assertNoWhiteSpace(name, value);
+      if (format === "flags") return `${toFlagName(name)}=${quote(value)}\n`;
       return `${format === "export" ? "export " : ""}${name}=${quote(value)}\n`;
     })
     .join("");
@@ -31,7 +31,7 @@ export function formatEnvironment(variables: Readonly<Record<string, string>>, f
  * Throws if the value has white space. A shell splits the output of `$(…)` at white space even if we quote it, so `env`
  * would run the second word of another member's name as a command.
  */
-function refuseWhiteSpace(name: string, value: string): void {
+function assertNoWhiteSpace(name: string, value: string): void {
   const part = value.split(",").find((each) => /\s/.test(each));
   if (part === undefined) return;
   throw new RefusedError(
@@ -51,7 +51,7 @@ function quote(value: string): string {
 }
 
 /** Maps `ETCD_INITIAL_CLUSTER` to `--initial-cluster`. */
-function flagName(variable: string): string {
+function toFlagName(variable: string): string {
   return `--${variable
     .replace(/^ETCD_/, "")
     .toLowerCase()

@@ -5,17 +5,17 @@ import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import { isExposed, readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
-import { codeOf, EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage, UsageError } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { readEnvironmentFile } from "#tools/doctor/files/environment-file.ts";
-import { alternativeNames } from "#wire/pki/host-name.ts";
+import { parseAlternativeNames } from "#wire/pki/host-name.ts";
 
 /** The paths of deploy/systemd/quorate-discovery.service. systemd creates `dataDir` at the first start. */
 const UNIT = { settings: "/etc/quorate/discovery.env", dataDir: "/var/lib/quorate/discovery" };
 
-const LOOPBACK_OF: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "127.0.0.1" };
+const LOOPBACK_BY_WILDCARD: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "127.0.0.1" };
 
-export interface LocalAddress {
+export interface ServiceAddress {
   /** A URL that works without DNS. */
   readonly url: string;
   /** The service's own certificate, which a client can trust directly without its CA. Empty to use the system's CAs. */
@@ -50,7 +50,7 @@ export class InstalledService {
   }
 
   /** Reads the unit's settings. Like the unit, it ignores this process's variables. */
-  options(): ServeOptions {
+  readOptions(): ServeOptions {
     const { settings, dataDir } = this.#unit;
     const { variables } = readEnvironmentFile(settings, read(settings, ""), true);
     try {
@@ -66,27 +66,31 @@ export class InstalledService {
    * Returns how to reach the service. It prefers plain HTTP over loopback, which also works before the first
    * certificate has arrived.
    */
-  address(): LocalAddress {
-    const { listenHttp, tls, publicHost } = this.options();
+  readAddress(): ServiceAddress {
+    const { listenHttp, tls, publicHost } = this.readOptions();
     const chosen =
       listenHttp.find((each) => each.scheme === "http" && !isExposed(each)) ??
       listenHttp.find((each) => each.scheme === "https") ??
       listenHttp[0];
     const { scheme = "http", host = "", port = 0 } = chosen ?? {};
-    const url = `${scheme}://${joinHostPort(LOOPBACK_OF[host] ?? host, port)}`;
+    const url = `${scheme}://${joinHostPort(LOOPBACK_BY_WILDCARD[host] ?? host, port)}`;
     if (scheme === "http") return { url, caFile: "", serverName: undefined };
     if (tls === undefined) return { url, caFile: "", serverName: publicHost };
-    return { url, caFile: unitPath(tls.certFile), serverName: nameIn(unitPath(tls.certFile)) };
+    return {
+      url,
+      caFile: resolveUnitPath(tls.certFile),
+      serverName: readCertificateName(resolveUnitPath(tls.certFile)),
+    };
   }
 
-  dataDir(): string {
-    return unitPath(this.options().data);
+  readDataDir(): string {
+    return resolveUnitPath(this.readOptions().data);
   }
 
   /** Returns the first admin key. Send it only to `address()`. @throws UsageError if there is no key. */
-  adminKey(): string {
-    const file = this.options().access.adminKeyFile;
-    const [first] = file === undefined ? [] : parseKeys(file, read(unitPath(file)));
+  readAdminKey(): string {
+    const file = this.readOptions().access.adminKeyFile;
+    const [first] = file === undefined ? [] : parseKeys(file, read(resolveUnitPath(file)));
     if (first !== undefined) return first.key;
     throw new UsageError("the service on this machine has no admin key", {
       advice: `add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs discovery/access\`)`,
@@ -95,12 +99,12 @@ export class InstalledService {
 }
 
 /** Resolves a path from the unit's settings. The unit runs in the root directory. */
-const unitPath = (path: string): string => resolve("/", path);
+const resolveUnitPath = (path: string): string => resolve("/", path);
 
-function nameIn(certFile: string): string | undefined {
+function readCertificateName(certFile: string): string | undefined {
   const pem = read(certFile);
   try {
-    const { dns, ip } = alternativeNames(new X509Certificate(pem));
+    const { dns, ip } = parseAlternativeNames(new X509Certificate(pem));
     return dns[0]?.replace("*", "discovery") ?? ip.find((address) => isIP(address) !== 0);
   } catch (cause) {
     throw new EnvironmentError("file_unreadable", `${certFile} is not a PEM certificate`, { cause });
@@ -111,9 +115,9 @@ function read(file: string, ifMissing?: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (cause) {
-    if (codeOf(cause) === "ENOENT" && ifMissing !== undefined) return ifMissing;
-    const isDenied = codeOf(cause) === "EACCES";
-    const reason = isDenied ? "permission denied" : messageOf(cause);
+    if (getErrorCode(cause) === "ENOENT" && ifMissing !== undefined) return ifMissing;
+    const isDenied = getErrorCode(cause) === "EACCES";
+    const reason = isDenied ? "permission denied" : getErrorMessage(cause);
     throw new EnvironmentError("file_unreadable", `cannot read ${file} of the installed service: ${reason}`, {
       advice: isDenied ? "run this command with sudo" : undefined,
       cause,

@@ -21,7 +21,9 @@ export interface ManualEntry<M extends Manual = Manual> {
 }
 
 /** Returns the paragraphs that list the subcommands, by heading. */
-export function commandLists({ subcommands = {} }: Manual): (readonly [heading: string, text: string])[] {
+export function formatCommandLists({
+  subcommands = {},
+}: Manual): (readonly [heading: string, text: string])[] {
   const entries = Object.entries(subcommands);
   const width = Math.max(...entries.map(([name]) => name.length));
   return [...Map.groupBy(entries, ([, { group = "Commands" }]) => group)].map(([heading, group]) => [
@@ -31,8 +33,8 @@ export function commandLists({ subcommands = {} }: Manual): (readonly [heading: 
 }
 
 /** Returns the text of `--help`. */
-export function helpText(manual: Manual, flags = describeFlags(manual.flags)): string {
+export function formatManual(manual: Manual, flags = describeFlags(manual.flags)): string {
   const examples = ["Examples", manual.examples.join("\n").replaceAll(/^/gm, "  ")];
-  const sections = [...commandLists(manual), examples].map(([heading, text]) => `${heading}:\n${text}`);
+  const sections = [...formatCommandLists(manual), examples].map(([heading, text]) => `${heading}:\n${text}`);
   return `${[manual.help.trimEnd(), ...sections, flags].join("\n\n").trimEnd()}\n`;
 }

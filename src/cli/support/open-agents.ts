@@ -6,8 +6,8 @@ import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import { type FlagValues, list, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
-import { JOIN_URL_FLAGS, joinUrlIn, signedTokenAt } from "./signed-token-at.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "./open-signed-token.ts";
 
 export const PEER_TLS_FLAGS = {
   "peer-cacert": text(
@@ -68,14 +68,14 @@ export async function openAgents(
   ifOpen = OPEN_TOKEN,
 ): Promise<Agents> {
   const limits = { signal, timeoutMs: SERVICE_TIMEOUT_MS };
-  const joinUrl = joinUrlIn(values);
-  const token = signedTokenAt(joinUrl, values, ifOpen, limits);
+  const joinUrl = resolveJoinUrl(values);
+  const token = openSignedToken(joinUrl, values, ifOpen, limits);
   const previousUrl = token.key.previous && findPreviousJoinUrl(process.env, joinUrl);
   // The previous token may be at another service, which must not get the access key.
   const previousToken =
     previousUrl === undefined
       ? undefined
-      : signedTokenAt(previousUrl, { ...values, accessKeyFile: "" }, OPEN_TOKEN, limits);
+      : openSignedToken(previousUrl, { ...values, accessKeyFile: "" }, OPEN_TOKEN, limits);
   return {
     ...(await openAgentAccess(token.key, values)),
     token,
@@ -88,6 +88,6 @@ export async function openAgents(
 function parseMachine(given: string): string {
   const host = isIPv6(given) ? `[${given}]` : given;
   const address = /:\d+$/.test(host) ? host : `${host}:${DEFAULT_AGENT_PORT}`;
-  if (dialTarget(`https://${address}`)?.port) return address;
+  if (parseDialTarget(`https://${address}`)?.port) return address;
   throw new Error(`expected an address such as 10.0.1.11 or infra1.example.com:${DEFAULT_AGENT_PORT}`);
 }

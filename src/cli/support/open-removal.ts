@@ -1,5 +1,5 @@
 /** Prepares `quorate leave` or a shrink for a cluster whose members are known. */
-import { type Credentials, isSecure, operatorAccess } from "#agent/member/cluster-access.ts";
+import { isSecure, type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import type { Removal } from "#agent/membership/remove-members.ts";
 import { listClientUrls } from "#agent/operator/list-client-urls.ts";
 import type { LocalAgent } from "#agent/operator/local-agent.ts";
@@ -10,7 +10,7 @@ import { printNote } from "./command.ts";
 /** Opens the access to the members. @throws UsageError, or EnvironmentError for an unusable file. */
 export async function openRemoval(
   target: Pick<Removal, "cluster" | "signal" | "skipsReport"> & { readonly token: SignedToken },
-  values: Credentials & { readonly timeout: number },
+  values: MemberCredentials & { readonly timeout: number },
   local?: LocalAgent,
 ): Promise<Removal> {
   const access = await openMemberAccess(target.token.key, values, local);
@@ -18,7 +18,7 @@ export async function openRemoval(
     ...target,
     // Members without TLS cannot be verified with the derived CA, so sending them a password needs the operator's
     // consent.
-    access: listClientUrls(target.cluster).some(isSecure) ? access : operatorAccess(values),
+    access: listClientUrls(target.cluster).some(isSecure) ? access : openOperatorAccess(values),
     certificateAdvice: explainCertificates(access),
     timeoutMs: values.timeout,
     note: printNote,

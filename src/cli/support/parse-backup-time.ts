@@ -5,7 +5,7 @@ import { UsageError } from "#lib/errors.ts";
 const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
 
 /** Parses a flag's value into milliseconds since 1970, or "latest". @throws UsageError */
-export function parseBackupTime(flag: string, given: string): number | "latest" {
+export function parseBackupTimeFlag(flag: string, given: string): number | "latest" {
   if (given === "latest") return given;
   const day = TIME.exec(given)?.[1];
   const time = Date.parse(given.replace(" ", "T"));

@@ -4,10 +4,10 @@ import { basename, dirname, join } from "node:path";
 import type { BackupFormat } from "#agent/backup/backup-format.ts";
 import { type Backup, BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
-import { findOriginal, rejectCopy } from "#agent/rules/backups/find-original.ts";
+import { assertNotFromCopy, findOriginal } from "#agent/rules/backups/find-original.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { temporaryTarget } from "#lib/files/write-file.ts";
+import { parseTemporaryName } from "#lib/files/write-file.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { type FlagValues, text, withoutVariable } from "#lib/flags/flags.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
@@ -54,7 +54,7 @@ export async function readBackups(
   if (file === undefined) return alignColumns([kind.headings, ...backups.map(kind.toCells)]).join("\n");
   removeUnfinished(file);
   const [newest] = backups;
-  if (newest !== undefined && time === "") rejectCopy(newest, all, "--time");
+  if (newest !== undefined && time === "") assertNotFromCopy(newest, all, "--time");
   const original = newest && findOriginal(newest, all);
   // A copy and its original may both have a backup from the same second. Prefer the original's.
   const originals = backups.filter(({ clusterId }) => clusterId === original?.clusterId);
@@ -71,7 +71,7 @@ export async function readBackups(
 function removeUnfinished(file: string): void {
   const folder = dirname(file);
   try {
-    const unfinished = readdirSync(folder).filter((name) => temporaryTarget(name) === basename(file));
+    const unfinished = readdirSync(folder).filter((name) => parseTemporaryName(name) === basename(file));
     for (const name of unfinished) rmSync(join(folder, name));
   } catch {
     // If the folder is unusable, the write that follows says so.

@@ -10,7 +10,7 @@ import { duration, formatDuration, withoutVariable } from "#lib/flags/flags.ts";
  * @param timeout The default of `--timeout`. That flag has no variable here, because QUORATE_TIMEOUT limits single
  * requests.
  */
-export const removalFlags = (timeout: string) => ({
+export const defineRemovalFlags = (timeout: string) => ({
   "Time limit": {
     timeout: withoutVariable(duration("how long the command may take", timeout, 1000, 3_600_000)),
   },
@@ -22,7 +22,7 @@ export const removalFlags = (timeout: string) => ({
  * Returns a signal that aborts after `timeoutMs`. Its reason blames the discovery service, because only requests to the
  * service fail with it. `removeMembers` explains the timeouts of its own steps.
  */
-export function deadlineAfter(timeoutMs: number): AbortSignal {
+export function createDeadline(timeoutMs: number): AbortSignal {
   const deadline = new AbortController();
   const problem = `not finished after ${formatDuration(timeoutMs)}: the discovery service does not answer`;
   const advice = "it is safe to repeat the command";

@@ -4,7 +4,7 @@ import { setMaxListeners } from "node:events";
 import { readHints } from "#agent/recovery/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
-import { clockUntil } from "#agent/support/clock-until.ts";
+import { createAbortableClock } from "#agent/support/abortable-clock.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import {
@@ -17,11 +17,11 @@ import {
   withoutVariable,
 } from "#lib/flags/flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
-import { printable } from "#lib/terminal/printable.ts";
-import { nextLine } from "#tools/ctl/input.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { readNextLine } from "#tools/ctl/input.ts";
 import { printNote } from "./command.ts";
 import { AGENT_FLAGS, openAgents } from "./open-agents.ts";
-import { SERVICE_FLAGS, SETTING_FLAGS, settingsOf } from "./service-flags.ts";
+import { SERVICE_FLAGS, SETTING_FLAGS, toTokenSettings } from "./service-flags.ts";
 import { endBySignal, STOP_SIGNALS } from "./stop-signal.ts";
 import { readAllHints } from "./survey-agents.ts";
 
@@ -86,13 +86,14 @@ export async function runRecovery(
         network,
         addresses,
         signal,
-        clock: { ...clockUntil(signal), date: Date.now },
+        clock: { ...createAbortableClock(signal), date: Date.now },
         readHints: () => readAllHints(agents),
         attemptId: randomBytes(16).toString("hex"),
         waitMs: isCreated ? Math.max(values.wait, TOKEN_RETRY_MS) : values.wait,
-        print: (line) => void process.stdout.write(`${printable(line)}\n`),
+        print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
         confirmGone: async ({ label }) =>
-          !values.yes && (await ask(`If ${label} is switched off or destroyed, type its name: `)) === label,
+          !values.yes &&
+          (await promptUser(`If ${label} is switched off or destroyed, type its name: `)) === label,
         confirmPlan: () => (values.yes ? Promise.resolve() : confirm()),
         onHandover: (machine) => (driver = machine),
       },
@@ -113,21 +114,27 @@ async function createIfLost(token: SignedToken, values: Values): Promise<boolean
   const { size } = values;
   if (size === 0 || !hasCode((await readHints(token)).error, "token_unknown")) return false;
   token.checkClock();
-  await token.post({ purpose: "descriptor", ...settingsOf(values), size, time: Date.now(), foundUntil: 0 });
+  await token.post({
+    purpose: "descriptor",
+    ...toTokenSettings(values),
+    size,
+    time: Date.now(),
+    foundUntil: 0,
+  });
   printNote("created the token again; waiting for the machines to announce themselves");
   return true;
 }
 
 async function confirm(): Promise<void> {
-  if ((await ask('Type "yes" to continue: ')) === "yes") return;
+  if ((await promptUser('Type "yes" to continue: ')) === "yes") return;
   throw new RefusedError("not_recovered", "the plan was not accepted, and nothing was changed", {
     advice: "in a script, add --yes",
   });
 }
 
-async function ask(question: string): Promise<string> {
-  process.stderr.write(printable(question));
-  const answer = await nextLine();
+async function promptUser(question: string): Promise<string> {
+  process.stderr.write(toPrintable(question));
+  const answer = await readNextLine();
   if (!process.stdin.isTTY) process.stderr.write("\n");
   return answer.trim();
 }

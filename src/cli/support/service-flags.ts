@@ -3,18 +3,18 @@
 import type { NewToken } from "#client/client-types.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
-import { DISCOVERY_TLS_FLAGS, discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import {
   duration,
   type FlagValues,
-  formerly,
   integer,
   type MergedGroups,
   text,
   withAlias,
+  withFormerName,
 } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { readFileOf } from "#wire/pki/reloading.ts";
+import { readPkiFile } from "#wire/pki/reloading.ts";
 import { TLS_FLAGS } from "./client-flags.ts";
 import { InstalledService } from "./installed-service.ts";
 
@@ -28,7 +28,7 @@ export const SERVICE_FLAGS = {
     ),
     timeout: duration("timeout for each request", "10s", 1, 3_600_000),
   },
-  TLS: { ...TLS_FLAGS, "discovery-key": formerly("key", DISCOVERY_TLS_FLAGS["discovery-key"]) },
+  TLS: { ...TLS_FLAGS, "discovery-key": withFormerName("key", DISCOVERY_TLS_FLAGS["discovery-key"]) },
 };
 
 export const SETTING_FLAGS = {
@@ -44,7 +44,7 @@ export const SETTING_FLAGS = {
 };
 
 /** Turns the flags into a token's settings, leaving out those that have their empty default. */
-export function settingsOf({
+export function toTokenSettings({
   label,
   domain,
   clientPort,
@@ -61,7 +61,7 @@ export function settingsOf({
 export type ServiceValues = FlagValues<MergedGroups<typeof SERVICE_FLAGS>>;
 
 /** Returns the service that the package runs on this machine, unless the user has named a server. */
-export function installedUnlessNamed(given: ReadonlySet<string>): InstalledService | undefined {
+export function findInstalledService(given: ReadonlySet<string>): InstalledService | undefined {
   return given.has("server") ? undefined : InstalledService.find();
 }
 
@@ -69,8 +69,8 @@ export function installedUnlessNamed(given: ReadonlySet<string>): InstalledServi
  * Like `findInstalledService`, but returns undefined if the user may not read the service's settings, so that the
  * default address applies.
  */
-export function installedIfReadable(given: ReadonlySet<string>): InstalledService | undefined {
-  const installed = installedUnlessNamed(given);
+export function findReadableService(given: ReadonlySet<string>): InstalledService | undefined {
+  const installed = findInstalledService(given);
   return installed?.isReadable() ? installed : undefined;
 }
 
@@ -79,28 +79,29 @@ export function installedIfReadable(given: ReadonlySet<string>): InstalledServic
  * @param installed Replaces `--server`, and supplies the default of `--discovery-cacert`.
  * @param isAdmin Uses the admin key of `installed`, unless the user has given a key.
  */
-export function serviceClient(
+export function createServiceClient(
   values: ServiceValues,
   installed?: InstalledService,
   isAdmin = false,
 ): DiscoveryClient {
-  const { url = values.server, caFile = "", serverName } = installed?.address() ?? {};
+  const { url = values.server, caFile = "", serverName } = installed?.readAddress() ?? {};
   // --key-file is also a former name of --discovery-key, and keeps that meaning if the certificate has no other key.
   const isTlsKey = values.discoveryCert !== "" && values.discoveryKey === "";
-  const tls = discoveryTls(isTlsKey ? { ...values, discoveryKey: values.accessKeyFile } : values);
+  const tls = getDiscoveryTlsFiles(isTlsKey ? { ...values, discoveryKey: values.accessKeyFile } : values);
   return new DiscoveryClient(url, {
     tls: { ...tls, caFile: tls.caFile || caFile },
     serverName,
     key:
-      (isTlsKey ? undefined : readKey(values.accessKeyFile)) ?? (isAdmin ? installed?.adminKey() : undefined),
+      (isTlsKey ? undefined : readAccessKey(values.accessKeyFile)) ??
+      (isAdmin ? installed?.readAdminKey() : undefined),
     timeoutMs: values.timeout,
   });
 }
 
 /** Reads `--access-key-file`, if it is set. @throws UsageError, or EnvironmentError key_unreadable. */
-export function readKey(file = ""): string | undefined {
+export function readAccessKey(file = ""): string | undefined {
   if (file === "") return undefined;
-  const content = String(readFileOf("key", file))
+  const content = String(readPkiFile("key", file))
     .replaceAll(/(?<!\S)#.*/g, "")
     .trim();
   const [, key] = /^(?:\S+[ \t]+)?([!-~]+)$/.exec(content) ?? [];

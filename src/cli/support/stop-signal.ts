@@ -15,7 +15,7 @@ const DUPLICATE_MS = 500;
  * @param onRepeat Called with such a later signal.
  * @param now Returns monotonic milliseconds.
  */
-export function stopSignal(
+export function waitForStopSignal(
   onRepeat: (signal: NodeJS.Signals) => void,
   now: () => number = () => performance.now(),
 ): Promise<NodeJS.Signals> {

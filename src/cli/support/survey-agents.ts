@@ -1,12 +1,12 @@
 /**
  * Queries a cluster's machines, for the commands that must find all of them even while the secret is being replaced.
  */
-import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import { findMachines, type MachineHints, readHints } from "#agent/recovery/find-machines.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
 import { describeSecret, type SecretStatus } from "#agent/rules/status/secret-status.ts";
 import type { Agents } from "./open-agents.ts";
 
-type AllHints = Hints & { readonly secrets: readonly SecretStatus[] };
+type AllHints = MachineHints & { readonly secrets: readonly SecretStatus[] };
 
 /**
  * Reads the hints of the current token and of the previous one. The previous token only adds machines to ask, such as a

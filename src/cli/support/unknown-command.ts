@@ -1,7 +1,7 @@
 /** Explains a word that is not one of quorate's commands. */
 import { UsageError } from "#lib/errors.ts";
-import { suggestion } from "#lib/suggestion.ts";
-import { COMMANDS as CTL_COMMANDS } from "#tools/ctl/commands.ts";
+import { suggestName } from "#lib/suggest-name.ts";
+import { CTL_COMMANDS } from "#tools/ctl/commands.ts";
 
 const START =
   "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";
@@ -28,9 +28,9 @@ const POINTERS: ReadonlyMap<string, string> = new Map([
   ["etcdutl", "use `quorate ctl snapshot`"],
 ]);
 
-export function unknownCommand(word: string, known: readonly string[]): UsageError {
+export function createUnknownCommandError(word: string, known: readonly string[]): UsageError {
   const pointer = Object.hasOwn(CTL_COMMANDS, word) ? `use \`quorate ctl ${word}\`` : POINTERS.get(word);
-  const hint = pointer ?? suggestion("", word, known);
+  const hint = pointer ?? suggestName("", word, known);
   return new UsageError(`unknown command ${JSON.stringify(word)}`, {
     advice: hint ?? "`quorate --help` lists the commands",
   });

@@ -1,5 +1,5 @@
 /** Checks the service's JSON against the public types. Pure. */
-import { isText, listOf, objectWith, optional } from "#lib/json-shape.ts";
+import { isText, listWith, objectWith, optionalField } from "#lib/json-shape.ts";
 import type {
   NetworkUse,
   PurgeCount,
@@ -11,7 +11,7 @@ import type {
 } from "#wire/discovery/admin-api.ts";
 import type { StatusMember, StatusRefusal, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
 
-const optionalText = optional(isText);
+const optionalText = optionalField(isText);
 
 const SHARED = {
   state: isText,
@@ -37,23 +37,23 @@ const SUMMARY = {
 const MEMBER = objectWith<StatusMember>({
   id: isText,
   name: isText,
-  peer_urls: listOf(isText),
+  peer_urls: listWith(isText),
   rank: Number.isInteger,
   role: isText,
-  client_urls: optional(listOf(isText)),
+  client_urls: optionalField(listWith(isText)),
   registered_at: optionalText,
   from: optionalText,
   condition: optionalText,
   version: optionalText,
-  db_bytes: optional(Number.isInteger),
-  alarms: optional(listOf(isText)),
+  db_bytes: optionalField(Number.isInteger),
+  alarms: optionalField(listWith(isText)),
   certificate_expires_at: optionalText,
 });
 
 const SIGNED = objectWith<StatusSigned>({
   found_until: optionalText,
-  generation: optional(Number.isInteger),
-  sequence: optional(Number.isInteger),
+  generation: optionalField(Number.isInteger),
+  sequence: optionalField(Number.isInteger),
   reported_at: optionalText,
 });
 
@@ -61,48 +61,48 @@ const STATUS = {
   ...SHARED,
   summary: isText,
   missing: Number.isInteger,
-  members: listOf(MEMBER),
-  waiting: listOf(objectWith({ name: isText, since: isText })),
-  warnings: listOf(isText),
-  refusals: listOf(
+  members: listWith(MEMBER),
+  waiting: listWith(objectWith({ name: isText, since: isText })),
+  warnings: listWith(isText),
+  refusals: listWith(
     objectWith<StatusRefusal>({ name: isText, address: isText, time: isText, reason: isText }),
   ),
   initial_cluster: optionalText,
   domain: optionalText,
   client_port: Number.isInteger,
   cluster_id: optionalText,
-  problems: optional(listOf(isText)),
+  problems: optionalField(listWith(isText)),
   last_backup_at: optionalText,
-  announcements: optional(
-    listOf(
+  announcements: optionalField(
+    listWith(
       objectWith({
         name: isText,
-        peer_urls: listOf(isText),
-        agent_port: optional(Number.isSafeInteger),
+        peer_urls: listWith(isText),
+        agent_port: optionalField(Number.isSafeInteger),
         kind: isText,
         reason: isText,
         time: isText,
       }),
     ),
   ),
-  signed: optional(SIGNED),
+  signed: optionalField(SIGNED),
 };
 
 export const isTokenStatus = objectWith<TokenStatus>(STATUS);
 export const isTokenDetails = objectWith<TokenDetails>({ ...SUMMARY, ...STATUS, url: isText });
 export const isTokenList = objectWith<TokenList>({
-  tokens: listOf(objectWith<TokenSummary>(SUMMARY)),
+  tokens: listWith(objectWith<TokenSummary>(SUMMARY)),
   next: optionalText,
 });
 export const isStorageUse = objectWith<StorageUse>({
   limit_bytes: Number.isInteger,
   free_bytes: Number.isInteger,
-  networks: listOf(
+  networks: listWith(
     objectWith<NetworkUse>({ network: isText, bytes: Number.isInteger, rejections: Number.isInteger }),
   ),
 });
 export const isPurgeResult = objectWith<PurgeResult>({
-  networks: listOf(
+  networks: listWith(
     objectWith<PurgeCount>({
       network: isText,
       tokens: Number.isInteger,

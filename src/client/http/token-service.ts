@@ -1,8 +1,8 @@
 /** Sends the client's HTTP requests, and turns the service's rejections into errors. */
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { Environment } from "#wire/client/choose-proxy.ts";
 import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
-import type { Environment } from "#wire/client/proxy-for.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { excerpt } from "./excerpt.ts";
@@ -20,18 +20,20 @@ export interface TokenService {
 }
 
 /** A list repeats the parameter, and `undefined` leaves it out. */
-export type Query = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
+export type ServiceQuery = Readonly<
+  Record<string, string | number | boolean | readonly string[] | undefined>
+>;
 
 export interface ServiceRequest extends Pick<HttpRequest, "method" | "headers" | "body" | "redirect"> {
   /** Appended to the URL's path. */
   readonly path?: string;
   /** Added to the URL's own query, which may be meant for a proxy. A string is added as it is. */
-  readonly query?: Query | string;
+  readonly query?: ServiceQuery | string;
 }
 
 const TIMEOUT_MS = 10_000;
 /** A longer response body, such as the error page of a proxy, is truncated in error messages. */
-const REFUSAL_LENGTH_MAX = 300;
+const EXCERPT_LENGTH_MAX = 300;
 
 /**
  * Prepares the requests to a token's URL.
@@ -39,7 +41,7 @@ const REFUSAL_LENGTH_MAX = 300;
  * @param environment The source of the proxy variables. The default is this process's environment.
  * @throws RefusedError token_url, discovery_proxy; EnvironmentError file_unreadable.
  */
-export function tokenService(
+export function createTokenService(
   tokenUrl: string,
   tls: TlsFiles,
   proxy = "",
@@ -65,14 +67,14 @@ export function send(
   }
   return http.request(url, {
     ...request,
-    headers: { ...headers, ...bearer(key) },
+    headers: { ...headers, ...toBearerHeader(key) },
     timeoutMs,
     ...(signal && { signal }),
   });
 }
 
 /** Returns the Authorization header for a key (RFC 6750 §2.1), or no headers without a key. */
-export function bearer(key: string | undefined): Record<string, string> {
+export function toBearerHeader(key: string | undefined): Record<string, string> {
   return key === undefined ? {} : { authorization: `Bearer ${key}` };
 }
 
@@ -85,9 +87,9 @@ export function isTemporary({ status }: HttpResponse): boolean {
  * Returns an EnvironmentError if a retry may help, and a RefusedError otherwise.
  * @param message Replaces the quoted response.
  */
-export function refusalOf(
+export function toServiceError(
   response: HttpResponse,
-  message: string = quoted(response),
+  message: string = describeResponse(response),
   code: ErrorCode = "refused_by_service",
 ): RefusedError | EnvironmentError {
   return isTemporary(response)
@@ -95,7 +97,7 @@ export function refusalOf(
     : new RefusedError(code, message);
 }
 
-function quoted({ status, headers, body }: HttpResponse): string {
+function describeResponse({ status, headers, body }: HttpResponse): string {
   const later = headers["retry-after"] === undefined ? "" : ` (Retry-After: ${headers["retry-after"]})`;
-  return `the service refused with ${status}${excerpt(body, REFUSAL_LENGTH_MAX)}${later}`;
+  return `the service refused with ${status}${excerpt(body, EXCERPT_LENGTH_MAX)}${later}`;
 }

@@ -1,7 +1,7 @@
 /** A token's `?status`, which only quorate serves. */
 import { RefusedError } from "#lib/errors.ts";
 import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
-import { isTemporary, refusalOf, send, type TokenService } from "./token-service.ts";
+import { isTemporary, send, type TokenService, toServiceError } from "./token-service.ts";
 
 /**
  * Requests a token's status.
@@ -15,12 +15,15 @@ export async function requestStatus(service: TokenService): Promise<JsonObject> 
   const cause =
     typeof json?.["cause"] === "string" ? json["cause"].replaceAll(/\p{C}/gu, "\uFFFD") : undefined;
   if (isTemporary(response))
-    throw refusalOf(response, `${service.url.origin} is unavailable: ${cause ?? `HTTP ${response.status}`}`);
-  if (cause === undefined) throw noStatus(service.url);
-  throw refusalOf(response, cause, response.status === 404 ? "token_unknown" : undefined);
+    throw toServiceError(
+      response,
+      `${service.url.origin} is unavailable: ${cause ?? `HTTP ${response.status}`}`,
+    );
+  if (cause === undefined) throw createNoStatusError(service.url);
+  throw toServiceError(response, cause, response.status === 404 ? "token_unknown" : undefined);
 }
 
-export function noStatus(url: URL): RefusedError {
+export function createNoStatusError(url: URL): RefusedError {
   return new RefusedError("no_status", `${url.origin} does not show the status of tokens`, {
     advice: "use a token from a current `quorate serve`",
   });

@@ -12,17 +12,17 @@ export function parseTokenUrl(text: string): URL {
     throw new RefusedError("token_url", "expected a discovery URL, but got the secret of a join URL", {
       advice: "give the join URL to `quorate join`",
     });
-  const refuse = (what: string): never => {
+  const fail = (what: string): never => {
     throw new RefusedError(
       "token_url",
       `${JSON.stringify(hideSecrets(text))} is not a discovery URL: ${what}`,
       { advice: "get one with `quorate new`" },
     );
   };
-  const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : refuse("it is not a URL");
-  if (url.protocol !== "http:" && url.protocol !== "https:") refuse("its scheme is not http or https");
-  if (/^\/*$/.test(url.pathname)) refuse("it has no token after the host");
-  if (url.pathname === "/new") refuse("it creates a new token on each request");
+  const url = ZonedUrl.canParse(text) ? new ZonedUrl(text) : fail("it is not a URL");
+  if (url.protocol !== "http:" && url.protocol !== "https:") fail("its scheme is not http or https");
+  if (/^\/*$/.test(url.pathname)) fail("it has no token after the host");
+  if (url.pathname === "/new") fail("it creates a new token on each request");
   url.pathname = url.pathname.replaceAll(/\/{2,}/g, "/");
   url.username = "";
   url.password = "";
@@ -34,7 +34,7 @@ export function parseTokenUrl(text: string): URL {
  * Returns the URL at which quorate serves a token.
  * @param folder The key prefix under which a custom token is stored.
  */
-export function urlOfToken(server: string, token: string, folder = ""): URL {
+export function buildTokenUrl(server: string, token: string, folder = ""): URL {
   const path = token.split("/").filter(Boolean).map(encodeURIComponent).join("/");
   return new ZonedUrl(
     `${server.replace(/\/+$/, "")}/${MINTED_TOKEN.test(path) ? "" : `v2/keys/${folder}`}${path}`,
@@ -42,7 +42,7 @@ export function urlOfToken(server: string, token: string, folder = ""): URL {
 }
 
 /** The inverse of `buildTokenUrl`. Text that is not a URL is returned unchanged. */
-export function tokenIn(text: string): string {
+export function extractToken(text: string): string {
   if (!/^https?:\/\//.test(text) || !ZonedUrl.canParse(text)) return text;
   return decode(new ZonedUrl(text).pathname.replace(/\/+$/, "").replace(/^.*?\/v2\/keys\/|^.*\//, ""));
 }

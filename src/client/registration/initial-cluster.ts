@@ -1,8 +1,8 @@
 /** The initial member list, which every bootstrap method produces. Pure. */
 
 import { RefusedError } from "#lib/errors.ts";
-import { settingName } from "#lib/flags/setting-name.ts";
-import { sorted } from "#lib/sorted.ts";
+import { getSettingName } from "#lib/flags/setting-name.ts";
+import { sortCopy } from "#lib/sort-copy.ts";
 
 export interface InitialCluster {
   /** `--initial-cluster`: the members' values, joined with commas in registration order. */
@@ -17,8 +17,8 @@ export interface InitialCluster {
  * Formats one member as `NAME=URL[,NAME=URL…]`. It sorts the URLs as etcd does, because IDs and texts must not depend
  * on the order in which they were given.
  */
-export function memberValue(name: string, peerUrls: readonly string[]): string {
-  return sorted(peerUrls.map((url) => `${name}=${url}`)).join(",");
+export function formatMemberValue(name: string, peerUrls: readonly string[]): string {
+  return sortCopy(peerUrls.map((url) => `${name}=${url}`)).join(",");
 }
 
 /**
@@ -45,7 +45,7 @@ export function readMemberValue(value: string): { readonly name: string; readonl
  * Joins the values of the members (without proxies), in registration order.
  * @throws RefusedError duplicate_name, duplicate_url, value_malformed. etcd also exits on these.
  */
-export function initialCluster(values: readonly string[], token: string): InitialCluster {
+export function buildInitialCluster(values: readonly string[], token: string): InitialCluster {
   const members = new Map<string, readonly string[]>();
   const owners = new Map<string, string>();
   for (const value of values) {
@@ -53,11 +53,11 @@ export function initialCluster(values: readonly string[], token: string): Initia
     for (const name of new Set(pairs.map((pair) => pair.name))) {
       const urls = pairs.filter((pair) => pair.name === name).map((pair) => pair.url);
       const before = members.get(name);
-      if (before !== undefined) throw duplicateName(name, before, urls);
+      if (before !== undefined) throw createDuplicateNameError(name, before, urls);
       members.set(name, urls);
       for (const url of urls) {
         const owner = owners.get(url);
-        if (owner !== undefined) throw duplicateUrl(url, owner, name);
+        if (owner !== undefined) throw createDuplicateUrlError(url, owner, name);
         owners.set(url, name);
       }
     }
@@ -65,7 +65,7 @@ export function initialCluster(values: readonly string[], token: string): Initia
   return { text: values.join(","), token, members };
 }
 
-export function duplicateName(
+export function createDuplicateNameError(
   name: string,
   some: readonly string[],
   others: readonly string[],
@@ -73,11 +73,11 @@ export function duplicateName(
   return new RefusedError(
     "duplicate_name",
     `discovery: found duplicate name: ${JSON.stringify(name)} is the name of ${some.join(",")} and of ${others.join(",")}`,
-    { advice: "give each member a unique" + settingName(" --name", " name") },
+    { advice: "give each member a unique" + getSettingName(" --name", " name") },
   );
 }
 
-export function duplicateUrl(url: string, some: string, other: string): RefusedError {
+export function createDuplicateUrlError(url: string, some: string, other: string): RefusedError {
   return new RefusedError(
     "duplicate_url",
     `discovery: cluster has duplicate url: ${url} is advertised by ${JSON.stringify(some)} and by ${JSON.stringify(other)}`,

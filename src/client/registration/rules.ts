@@ -1,7 +1,7 @@
 /** The checks and errors that the v2 and v3 discovery clients share. Pure. */
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { duplicateName, duplicateUrl, readMemberValue } from "./initial-cluster.ts";
+import { createDuplicateNameError, createDuplicateUrlError, readMemberValue } from "./initial-cluster.ts";
 
 export interface Registrant {
   readonly name: string;
@@ -47,7 +47,7 @@ export interface RegistrationProgress {
  * Returns the size and the names of the voters so far.
  * @param members In the order of registration. Those beyond `size` are proxies, and are left out.
  */
-export function progressOf(size: number, members: readonly Registration[]): RegistrationProgress {
+export function toRegistrationProgress(size: number, members: readonly Registration[]): RegistrationProgress {
   return {
     size,
     names: members.slice(0, size).map(({ value }) => value.slice(0, Math.max(0, value.indexOf("=")))),
@@ -61,13 +61,13 @@ export function progressOf(size: number, members: readonly Registration[]): Regi
 export function checkNoConflict(self: Registrant, members: readonly Registration[]): void {
   for (const { value } of members) {
     for (const { name, url } of readMemberValue(value)) {
-      if (name === self.name) throw duplicateName(name, [url], self.peerUrls);
-      if (self.peerUrls.includes(url)) throw duplicateUrl(url, name, self.name);
+      if (name === self.name) throw createDuplicateNameError(name, [url], self.peerUrls);
+      if (self.peerUrls.includes(url)) throw createDuplicateUrlError(url, name, self.name);
     }
   }
 }
 
-export function memberRemoved(name: string): RefusedError {
+export function createMemberRemovedError(name: string): RefusedError {
   return new RefusedError(
     "member_removed",
     `the registration of ${JSON.stringify(name)} was deleted from the token`,
@@ -75,7 +75,7 @@ export function memberRemoved(name: string): RefusedError {
   );
 }
 
-export function duplicateId(id: string, cause: string): RefusedError {
+export function createDuplicateIdError(id: string, cause: string): RefusedError {
   return new RefusedError(
     "duplicate_id",
     `discovery: found duplicate id: ${id} is already registered: ${cause}`,

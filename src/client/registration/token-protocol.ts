@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import type { Registrant, RegistrationProgress } from "./rules.ts";
 
@@ -45,7 +45,7 @@ export interface RegistrationContext {
  * Runs `protocol.register`, passes on its errors, and logs each change of the member list. A member with an empty name
  * is a proxy.
  */
-export function clusterByToken(
+export function bootstrapWithToken(
   protocol: TokenProtocol,
   member: Registrant,
   context: RegistrationContext,
@@ -53,7 +53,7 @@ export function clusterByToken(
   const { token, logFields, hint } = protocol;
   const info = (msg: string, fields: LogFields): void =>
     context.logger.info(msg, { ...logFields, ...fields });
-  const self = formatId(memberId(member.peerUrls, token));
+  const self = formatId(computeMemberId(member.peerUrls, token));
   const logged = new Set<string>();
   let previous = "";
   return protocol.register(member, context, ({ size, names }) => {

@@ -9,7 +9,7 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { containsSecret, hasChecksum, SECRET_DIGITS } from "#wire/signed/secret-checksum.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { tokenIn } from "../http/token-url.ts";
+import { extractToken } from "../http/token-url.ts";
 
 export interface JoinUrl {
   /** The URL of the token and of its page. It has no secret, so it is safe to log. */
@@ -56,7 +56,7 @@ export function isJoinUrl(text: string): boolean {
 
 /** Whether the text is a join URL, a signed token or the URL of its page. */
 export function isSigned(text: string): boolean {
-  return isJoinUrl(text) || SIGNED_TOKEN.test(tokenIn(text));
+  return isJoinUrl(text) || SIGNED_TOKEN.test(extractToken(text));
 }
 
 /** Turns a join URL into the URL of its token's page. Other text is returned unchanged. @throws RefusedError bad_secret */
@@ -65,7 +65,7 @@ export function toPageUrl(text: string): string {
 }
 
 /** Throws RefusedError token_url for a signed token, because etcd's discovery protocols cannot use one. */
-export function refuseSigned(text: string): void {
+export function assertOpenToken(text: string): void {
   if (isSigned(text))
     throw new RefusedError("token_url", "this is a signed token, which only `quorate join` can use", {
       advice: "set QUORATE_JOIN_URL to the join URL, and run `quorate join`",
@@ -74,7 +74,7 @@ export function refuseSigned(text: string): void {
 
 /** Splits a join URL into its server and its secret. @param subject The name of the text in error messages. */
 function parse(text: string, subject: string): { server: string; secret: string } {
-  if (SIGNED_TOKEN.test(tokenIn(text)) && !hasJoinSecret(text))
+  if (SIGNED_TOKEN.test(extractToken(text)) && !hasJoinSecret(text))
     throw new RefusedError("bad_secret", `the URL of the token's page was given in place of ${subject}`, {
       advice: COPY_AGAIN,
     });

@@ -1,8 +1,8 @@
 /** The operator's changes to a signed token. Each can throw the errors of `SignedToken`, including `wrong_clock`. */
 
 import { RefusedError } from "#lib/errors.ts";
-import type { TokenSettings } from "#wire/signed/messages.ts";
-import { nextReport, type ReportContent, votersIn } from "./next-report.ts";
+import type { SignedTokenSettings } from "#wire/signed/messages.ts";
+import { buildNextReport, countReportedVoters, type ReportContent } from "./next-report.ts";
 import { readIfKnown } from "./read-if-known.ts";
 import { repeatIfStale } from "./repeat-if-stale.ts";
 import type { SignedToken } from "./signed-token.ts";
@@ -19,9 +19,9 @@ export const OPEN_TOKEN_SIZE =
  * Creates a signed token, by signing a descriptor that lets machines found the cluster for `windowMs`. It reads the
  * token first only to learn the service's time.
  */
-export async function createToken(
+export async function createSignedToken(
   token: ManagedToken,
-  settings: TokenSettings,
+  settings: SignedTokenSettings,
   windowMs: number,
 ): Promise<void> {
   await readIfKnown(token);
@@ -43,15 +43,15 @@ export function resizeToken(token: ManagedToken, size: number, mayShrink = false
       throw new RefusedError("incomplete", "the token's cluster has not reported yet", {
         advice: "start its founders first, or create a token of another size",
       });
-    if (size < votersIn(report) && !mayShrink)
+    if (size < countReportedVoters(report) && !mayShrink)
       throw new RefusedError(
         "size_out_of_range",
-        `the cluster has ${votersIn(report)} voting members, so its size cannot be ${size}`,
+        `the cluster has ${countReportedVoters(report)} voting members, so its size cannot be ${size}`,
         { advice: "shrink it with `quorate token resize`" },
       );
     const time = Date.now();
     const resizedAt = Math.max(time, (report.resizedAt ?? 0) + 1);
-    const next = { ...nextReport(report, undefined, report), size, resizedAt };
+    const next = { ...buildNextReport(report, undefined, report), size, resizedAt };
     await token.post({ ...next, time });
     return next;
   });
@@ -61,7 +61,7 @@ export function resizeToken(token: ManagedToken, size: number, mayShrink = false
  * Deletes a signed token. It reads the token first, to compare this machine's clock with the service's.
  * @throws the errors of `SignedToken`.
  */
-export async function deleteToken(token: ManagedToken): Promise<void> {
+export async function deleteSignedToken(token: ManagedToken): Promise<void> {
   await token.read();
   token.checkClock();
   await token.post({ purpose: "deletion", time: Date.now() });

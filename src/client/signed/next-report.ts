@@ -1,15 +1,15 @@
 /** Decides what a reporter signs next. Pure. */
 import {
-  isNewer,
+  hasSameMembers,
+  isNewerReport,
   type Report,
   type ReportedAlarm,
   type ReportedMember,
-  sameMembers,
-  type TokenSettings,
+  type SignedTokenSettings,
 } from "#wire/signed/messages.ts";
 
 /** A cluster, as one member sees it after asking a quorum. */
-export interface ClusterView {
+export interface ObservedCluster {
   /** Lower-case hex. */
   readonly clusterId: string;
   readonly members: readonly ReportedMember[];
@@ -29,23 +29,26 @@ export type ReportContent = Omit<Report, "token" | "time">;
  * newer one wins, unless it lacks a resize that the other has. Otherwise a service could undo a resize by hiding it
  * from one member, and letting that member's sequence number overtake the others'.
  */
-export function trustedReport<R extends Report>(kept: R | undefined, shown: R | undefined): R | undefined {
+export function chooseTrustedReport<R extends Report>(
+  kept: R | undefined,
+  shown: R | undefined,
+): R | undefined {
   if (kept === undefined || shown === undefined) return kept ?? shown;
   const resized = kept.generation === shown.generation ? (shown.resizedAt ?? 0) - (kept.resizedAt ?? 0) : 0;
-  return resized > 0 || (resized === 0 && isNewer(shown, kept)) ? shown : kept;
+  return resized > 0 || (resized === 0 && isNewerReport(shown, kept)) ? shown : kept;
 }
 
 /**
  * Returns a report of `cluster` that is newer than both `kept` and `shown`.
  * @param settings Used before the first report. Without them, the wanted size is the current one.
  */
-export function nextReport(
-  { clusterId, members }: Pick<ClusterView, "clusterId" | "members">,
+export function buildNextReport(
+  { clusterId, members }: Pick<ObservedCluster, "clusterId" | "members">,
   kept: Report | undefined,
   shown: Report | undefined,
-  settings: TokenSettings = { size: votersIn({ members }) },
+  settings: SignedTokenSettings = { size: countReportedVoters({ members }) },
 ): ReportContent {
-  const last = trustedReport(kept, shown);
+  const last = chooseTrustedReport(kept, shown);
   const { size, label, domain, clientPort, srvName } = last ?? settings;
   const { generation = 1, resizedAt, lastBackup } = last ?? {};
   const sequences = [kept, shown].map((each) => (each?.generation === generation ? each.sequence : 0));
@@ -94,11 +97,11 @@ export function isCurrent(shown: Report | undefined, next: ReportContent): boole
   return (
     shown?.sequence === next.sequence - 1 &&
     same.every((field) => shown[field] === next[field]) &&
-    sameMembers(shown.members, next.members)
+    hasSameMembers(shown.members, next.members)
   );
 }
 
 /** Counts the voting members. */
-export function votersIn({ members }: Pick<ClusterView, "members">): number {
+export function countReportedVoters({ members }: Pick<ObservedCluster, "members">): number {
   return members.filter(({ isLearner }) => !isLearner).length;
 }

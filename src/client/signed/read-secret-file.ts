@@ -1,6 +1,6 @@
 /** Reads `--secret-file`. */
 import { readFileSync, statSync } from "node:fs";
-import { codeOf, RefusedError } from "#lib/errors.ts";
+import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { isJoinUrl } from "./join-url.ts";
 
@@ -23,7 +23,7 @@ export function readSecretFile(file: string): string {
       });
     throw new RefusedError(
       "bad_secret",
-      `cannot read --secret-file ${hideSecrets(file)} (${codeOf(error)})`,
+      `cannot read --secret-file ${hideSecrets(file)} (${getErrorCode(error)})`,
       {
         advice: "it must name a file that this user can read",
       },

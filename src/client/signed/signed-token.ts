@@ -1,6 +1,6 @@
 /** Reads and changes a signed token at its service, and trusts only what the token's key has signed. */
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { EnvironmentError, hasCode, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { CHALLENGE_HEADER, CLOCK_SKEW_MAX_MS, type Envelope } from "#wire/signed/messages.ts";
 import { selectTokenDomains } from "#wire/signed/token-domain.ts";
@@ -10,11 +10,11 @@ import { isTemporary, type ServiceRequest, send, type TokenService } from "../ht
 import { ServiceClock } from "./service-clock.ts";
 import { type VerifiedState, verifyState } from "./verify-state.ts";
 
-const REFUSALS: Readonly<Record<number, ErrorCode>> = {
+const ERROR_CODES_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
   401: "key_required",
   404: "token_unknown",
   409: "report_stale",
-  410: "token_retired",
+  410: "token_deleted",
 };
 const CAUSE_LENGTH_MAX = 400;
 /** The service chooses the challenge and we sign it, so we ignore any challenge that does not have this form. */
@@ -26,7 +26,7 @@ const CHALLENGE = /^[\w-]{1,64}$/;
 const CHECK_AGE_MS_MAX = 60_000;
 
 /**
- * Each request can throw an EnvironmentError if a retry may help, or a RefusedError: `token_unknown`, `token_retired`
+ * Each request can throw an EnvironmentError if a retry may help, or a RefusedError: `token_unknown`, `token_deleted`
  * (deleted), `bad_signature`, `not_a_service`, and for a change also `key_required`, `report_stale` or `refused_by_service`.
  */
 export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey> {
@@ -102,7 +102,7 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     try {
       await this.read();
     } catch (error) {
-      if (!hasCode(error, "token_unknown") && !hasCode(error, "token_retired")) throw error;
+      if (!hasCode(error, "token_unknown") && !hasCode(error, "token_deleted")) throw error;
     }
   }
 
@@ -155,7 +155,7 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
         if (!hasCode(cause, "bad_signature")) throw cause;
         throw new RefusedError(
           "bad_signature",
-          `${origin} sent a forged or damaged message (${messageOf(cause)}), so quorate ignores it`,
+          `${origin} sent a forged or damaged message (${getErrorMessage(cause)}), so quorate ignores it`,
           {
             advice: "tell the service's operator, or move the token to another service with `quorate adopt`",
             cause,
@@ -167,7 +167,7 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     const answer = `${origin} answered ${status}${excerpt(typeof cause === "string" ? cause : body, CAUSE_LENGTH_MAX)}`;
     if (isTemporary(response)) throw new EnvironmentError("service_unavailable", answer);
     if (status >= 400 && typeof cause === "string")
-      throw new RefusedError(REFUSALS[status] ?? "refused_by_service", answer);
+      throw new RefusedError(ERROR_CODES_BY_STATUS[status] ?? "refused_by_service", answer);
     throw new RefusedError("not_a_service", answer, {
       advice: "a signed token needs a current `quorate serve` at this address, and follows no redirect",
     });

@@ -7,7 +7,7 @@ import {
   type Descriptor,
   type Envelope,
   isLive,
-  type MessageOf,
+  type MessageByPurpose,
   type Purpose,
   type Report,
   type SignedRegistration,
@@ -65,9 +65,9 @@ export function verifyAs<P extends Purpose>(
   purpose: P,
   token: string,
   value: unknown,
-): Verified<MessageOf<P>> {
+): Verified<MessageByPurpose<P>> {
   const { message, envelope } = verifyMessage(token, value);
-  if (message.purpose === purpose) return { ...(message as MessageOf<P>), envelope };
+  if (message.purpose === purpose) return { ...(message as MessageByPurpose<P>), envelope };
   throw new RefusedError(
     "bad_signature",
     `the message is a ${message.purpose}, but was sent as a ${purpose}`,

@@ -3,7 +3,7 @@
 import { unreachable } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
-import { tokenService } from "../http/token-service.ts";
+import { createTokenService } from "../http/token-service.ts";
 import { parseProxy } from "../http/token-url.ts";
 import type { InitialCluster } from "../registration/initial-cluster.ts";
 import type { RegistrationProgress } from "../registration/rules.ts";
@@ -20,14 +20,14 @@ export interface RegistrationWatcher {
   readonly registering?: () => void;
 }
 
-export interface Registered {
+export interface RegistrationResult {
   readonly cluster: InitialCluster;
   /** Whether the member had registered before this call, and so may already have run. */
   readonly before: boolean;
 }
 
 /** Creates the protocol for a discovery URL. @param proxy `--discovery-proxy`, or empty. */
-export function v2Protocol(
+export function createV2Protocol(
   tokenUrl: string,
   proxy: string,
   role?: "observer",
@@ -41,7 +41,7 @@ export function v2Protocol(
     async register(member, { mark, logger, signal }, progress) {
       const proxyUrl = parseProxy(proxy);
       if (proxyUrl !== undefined)
-        logger.info("running proxy with discovery", { "proxy-url": redacted(proxyUrl) });
+        logger.info("running proxy with discovery", { "proxy-url": redactPassword(proxyUrl) });
       const retry = (error: string, ms: number): void => {
         logger.warn(MSG.discoveryUnreachable, { ...logFields, error });
         logger.info(MSG.discoveryRetry, {
@@ -57,7 +57,7 @@ export function v2Protocol(
   };
 }
 
-function redacted(url: URL): string {
+function redactPassword(url: URL): string {
   const copy = new URL(url);
   if (copy.password !== "") copy.password = "xxxxx";
   return copy.href;
@@ -71,8 +71,8 @@ export async function registerV2(
   request: RegistrationRequest & { readonly tls: TlsFiles; readonly proxy?: string },
   watcher: RegistrationWatcher,
   signal: AbortSignal,
-): Promise<Registered> {
-  const service = { ...tokenService(request.tokenUrl, request.tls, request.proxy), signal };
+): Promise<RegistrationResult> {
+  const service = { ...createTokenService(request.tokenUrl, request.tls, request.proxy), signal };
   const registration = new V2Registration(request);
   let step = registration.start();
   let reported = "";
@@ -84,12 +84,12 @@ export async function registerV2(
     switch (step.type) {
       case "request":
         if (step.request.type === "register") watcher.registering?.();
-        step = registration.answered(await sendV2(service, step.request), Math.random());
+        step = registration.onResponse(await sendV2(service, step.request), Math.random());
         break;
       case "pause":
         if (step.reason !== undefined) watcher.retry(step.reason, step.ms);
         await pause(step.ms, signal);
-        step = registration.resumed();
+        step = registration.resume();
         break;
       case "complete":
         return { cluster: step.cluster, before: step.before };

@@ -7,25 +7,29 @@
 
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
-import { type InitialCluster, initialCluster, memberValue } from "../registration/initial-cluster.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  type InitialCluster,
+} from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
   checkNoConflict,
-  duplicateId,
-  memberRemoved,
-  progressOf,
+  createDuplicateIdError,
+  createMemberRemovedError,
   type Registrant,
   type RegistrationProgress,
+  toRegistrationProgress,
 } from "../registration/rules.ts";
 import {
-  badEndpoint,
+  createBadEndpointError,
   EMPTY_RESPONSE,
-  type Listing,
   type NodeResponse,
   type TokenNode,
   type TokenResponse,
   V2_ERROR,
+  type V2Listing,
 } from "./response.ts";
 
 export type TokenRequest =
@@ -35,7 +39,7 @@ export type TokenRequest =
   | { readonly type: "watchSelf"; readonly id: string; readonly waitIndex: number }
   | { readonly type: "watchPeers"; readonly waitIndex: number };
 
-export type Step =
+export type RegistrationStep =
   | { readonly type: "request"; readonly request: TokenRequest }
   /** Wait, then call `resume`. `reason` is undefined if the pause is not worth reporting. */
   | { readonly type: "pause"; readonly ms: number; readonly reason: string | undefined }
@@ -80,21 +84,21 @@ export class V2Registration {
 
   constructor(request: RegistrationRequest) {
     this.#request = request;
-    this.#id = formatId(memberId(request.peerUrls, request.tokenUrl));
-    this.#value = memberValue(request.name, request.peerUrls);
+    this.#id = formatId(computeMemberId(request.peerUrls, request.tokenUrl));
+    this.#value = formatMemberValue(request.name, request.peerUrls);
   }
 
   /** Undefined until the service has listed the members. */
   get progress(): RegistrationProgress | undefined {
-    return this.#size === 0 ? undefined : progressOf(this.#size, this.#nodes);
+    return this.#size === 0 ? undefined : toRegistrationProgress(this.#size, this.#nodes);
   }
 
-  start(): Step {
+  start(): RegistrationStep {
     return this.#send({ type: "read" });
   }
 
   /** Call this after a pause. */
-  resumed(): Step {
+  resume(): RegistrationStep {
     return this.#send(this.#pending);
   }
 
@@ -102,23 +106,23 @@ export class V2Registration {
    * Handles the response to the last request.
    * @param random Jitter in [0, 1), which spreads the retries of nodes that lost the service together.
    */
-  answered(response: TokenResponse, random: number): Step {
+  onResponse(response: TokenResponse, random: number): RegistrationStep {
     try {
       switch (response.type) {
         case "unavailable":
           return this.#tryAgain(response.reason, random);
         case "foreign":
-          throw badEndpoint(response.reason);
+          throw createBadEndpointError(response.reason);
         case "rejected":
-          return this.#refused(response, random);
+          return this.#onRejected(response, random);
         case "quiet":
-          return this.#quiet(response.afterMs, random);
+          return this.#onQuiet(response.afterMs, random);
         case "node":
           this.#pauses = 0;
-          return this.#succeeded(response);
+          return this.#onSuccess(response);
         case "listing":
           this.#pauses = 0;
-          return this.#list(response);
+          return this.#onListing(response);
         default:
           return unreachable(response);
       }
@@ -128,13 +132,13 @@ export class V2Registration {
     }
   }
 
-  #send(request: TokenRequest): Step {
+  #send(request: TokenRequest): RegistrationStep {
     this.#pending = request;
     return { type: "request", request };
   }
 
   /** Restarts from the size, as etcd does. The member list then shows the effect of any lost request. */
-  #tryAgain(reason: string, random: number): Step {
+  #tryAgain(reason: string, random: number): RegistrationStep {
     if (this.#pending.type === "register") this.#mayHaveRegistered = true;
     this.#pending = { type: "read" };
     const ms = Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** this.#pauses);
@@ -142,14 +146,14 @@ export class V2Registration {
     return { type: "pause", ms: Math.round(ms * (0.5 + random / 2)), reason };
   }
 
-  #quiet(afterMs: number, random: number): Step {
+  #onQuiet(afterMs: number, random: number): RegistrationStep {
     if (this.#pending.type !== "watchSelf" && this.#pending.type !== "watchPeers")
       return this.#tryAgain(EMPTY_RESPONSE, random);
     if (afterMs >= QUIET_SHORTEST_MS) return this.#send(this.#pending);
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
 
-  #refused(response: TokenResponse & { readonly type: "rejected" }, random: number): Step {
+  #onRejected(response: TokenResponse & { readonly type: "rejected" }, random: number): RegistrationStep {
     const { errorCode, message } = response;
     if (errorCode === V2_ERROR.keyNotFound) {
       throw new RefusedError("token_unknown", `${message}: the token does not exist or has expired`, {
@@ -163,28 +167,28 @@ export class V2Registration {
       throw new RefusedError("refused_by_service", message);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
     if (this.#mayHaveRegistered) return this.#send({ type: "read" });
-    throw duplicateId(this.#id, response.cause === "" ? message : response.cause);
+    throw createDuplicateIdError(this.#id, response.cause === "" ? message : response.cause);
   }
 
-  #succeeded(response: NodeResponse): Step {
-    if (this.#pending.type === "watchPeers") return this.#event(response);
+  #onSuccess(response: NodeResponse): RegistrationStep {
+    if (this.#pending.type === "watchPeers") return this.#onEvent(response);
     if (this.#pending.type !== "register") return this.#send({ type: "read" });
     this.#registeredIndex = response.node.createdIndex;
     return this.#send({ type: "watchSelf", id: this.#id, waitIndex: this.#registeredIndex });
   }
 
-  #list(response: Listing): Step {
+  #onListing(response: V2Listing): RegistrationStep {
     const size = readSize(response.size);
     this.#size = size;
     this.#nodes = response.members;
     const own = this.#nodes.find((node) => node.id === this.#id);
     if (own !== undefined && own.value !== this.#value)
-      throw duplicateId(this.#id, `${own.value} has that ID`);
+      throw createDuplicateIdError(this.#id, `${own.value} has that ID`);
     if (own !== undefined && this.#registeredIndex === undefined && !this.#mayHaveRegistered)
       this.#before = true;
     if (this.#before && this.#request.earlierRegistration === "rejected")
-      throw duplicateId(this.#id, `${this.#value} registered before`);
-    const voters = this.#voters();
+      throw createDuplicateIdError(this.#id, `${this.#value} registered before`);
+    const voters = this.#getVoters();
     const observes = this.#request.role === "observer";
     if (voters.length >= size && !observes && (own === undefined || !voters.includes(own)))
       throw new ClusterFullError(voters);
@@ -197,30 +201,30 @@ export class V2Registration {
       return this.#send({ type: "register", id: this.#id, value: this.#value });
     }
     if (own === undefined && listedIndex >= (this.#registeredIndex ?? 0)) {
-      throw memberRemoved(this.#request.name);
+      throw createMemberRemovedError(this.#request.name);
     }
     return this.#send({ type: "watchPeers", waitIndex: listedIndex + 1 });
   }
 
-  #event({ action, node }: NodeResponse): Step {
+  #onEvent({ action, node }: NodeResponse): RegistrationStep {
     const known = this.#nodes.some((other) => other.id === node.id);
     // A known member changed, so reload the list. etcd would count the event as another member.
     if (known || !["set", "create", "update"].includes(action)) return this.#send({ type: "read" });
     if (node.id !== "" && !node.id.startsWith("_")) this.#nodes = [...this.#nodes, node];
-    if (this.#voters().length >= this.#size) return this.#complete();
+    if (this.#getVoters().length >= this.#size) return this.#complete();
     return this.#send({ type: "watchPeers", waitIndex: node.modifiedIndex + 1 });
   }
 
-  #complete(): Step {
-    const values = this.#voters().map((node) => node.value);
+  #complete(): RegistrationStep {
+    const values = this.#getVoters().map((node) => node.value);
     return {
       type: "complete",
-      cluster: initialCluster(values, this.#request.tokenUrl),
+      cluster: buildInitialCluster(values, this.#request.tokenUrl),
       before: this.#before,
     };
   }
 
-  #voters(): readonly TokenNode[] {
+  #getVoters(): readonly TokenNode[] {
     return this.#nodes.slice(0, this.#size);
   }
 }

@@ -4,12 +4,12 @@ import { UnreachableError } from "#wire/client/http-client.ts";
 import { type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
 import type { TokenRequest } from "./registration.ts";
 import {
-  type Failure,
-  type Listing,
-  listingOf,
   type NodeResponse,
   parseTokenResponse,
   type TokenResponse,
+  toV2Listing,
+  type V2Failure,
+  type V2Listing,
 } from "./response.ts";
 
 /** etcd's limit for requests other than long polls. */
@@ -19,11 +19,11 @@ const POLL_TIMEOUT_MS = 120_000;
 const READ = { method: "GET", query: { quorum: false, recursive: false, sorted: false } } as const;
 
 /** Reads a token's size and members. Like `sendV2`, it rejects only with the abort reason of the signal. */
-export async function readV2(service: TokenService): Promise<Listing | Failure> {
+export async function readV2(service: TokenService): Promise<V2Listing | V2Failure> {
   const size = await exchange(service, { ...READ, path: "_config/size" });
   if (size.type !== "node") return size;
   const list = await exchange(service, READ);
-  return list.type === "node" ? listingOf(size, list) : list;
+  return list.type === "node" ? toV2Listing(size, list) : list;
 }
 
 /** Sends a request, and returns a `V2Failure` if it fails. It rejects only with the abort reason of the signal. */
@@ -53,7 +53,7 @@ async function exchange(
   service: TokenService,
   request: ServiceRequest,
   isPoll = false,
-): Promise<NodeResponse | Failure> {
+): Promise<NodeResponse | V2Failure> {
   const timeoutMs = isPoll ? POLL_TIMEOUT_MS : (service.timeoutMs ?? REQUEST_TIMEOUT_MS);
   const started = performance.now();
   try {

@@ -4,7 +4,7 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { sorted } from "#lib/sorted.ts";
+import { sortCopy } from "#lib/sort-copy.ts";
 import { excerpt } from "../http/excerpt.ts";
 
 /** A registered member as the service lists it. */
@@ -27,7 +27,7 @@ export interface NodeResponse {
 }
 
 /** A token's size and members, which take two requests. */
-export interface Listing {
+export interface V2Listing {
   readonly type: "listing";
   /** The stored text, which may not be a number. */
   readonly size: string;
@@ -36,7 +36,7 @@ export interface Listing {
   readonly index: number | undefined;
 }
 
-export type Failure =
+export type V2Failure =
   /** A long poll that ended without an event. `afterMs`: how long it lasted. */
   | { readonly type: "quiet"; readonly afterMs: number }
   /** An etcd v2 error. `message` is its full text, as etcd's client would print it. */
@@ -51,7 +51,7 @@ export type Failure =
   /** The server is not a discovery service. */
   | { readonly type: "foreign"; readonly reason: string };
 
-export type TokenResponse = NodeResponse | Listing | Failure;
+export type TokenResponse = NodeResponse | V2Listing | V2Failure;
 
 /** The codes of etcd's v2 errors that the client reacts to. */
 export const V2_ERROR = {
@@ -65,12 +65,12 @@ export const V2_ERROR = {
 export const EMPTY_RESPONSE = "it sent an empty response";
 
 /** Combines the responses for the size key and the token's directory. Members are sorted in the order of registration. */
-export function listingOf(size: NodeResponse, { children, index }: NodeResponse): Listing {
-  const members = sorted(children, (a, b) => a.createdIndex - b.createdIndex);
+export function toV2Listing(size: NodeResponse, { children, index }: NodeResponse): V2Listing {
+  const members = sortCopy(children, (a, b) => a.createdIndex - b.createdIndex);
   return { type: "listing", size: size.node.value, members, index };
 }
 
-export function badEndpoint(reason: string): RefusedError {
+export function createBadEndpointError(reason: string): RefusedError {
   return new RefusedError("bad_endpoint", `discovery: bad discovery endpoint: ${reason}`);
 }
 
@@ -80,11 +80,11 @@ export function parseTokenResponse(
   etcdIndex: string | undefined,
   body: string,
   afterMs: number,
-): NodeResponse | Failure {
+): NodeResponse | V2Failure {
   if (status >= 500 || status === 429 || status === 408)
     return { type: "unavailable", reason: `it answered ${status}${excerpt(body)}` };
   const json = parseJsonObject(body);
-  if (status !== 200 && status !== 201) return readRefusal(status, json, body);
+  if (status !== 200 && status !== 201) return readErrorResponse(status, json, body);
   if (body === "") return { type: "quiet", afterMs };
   const found = json?.["node"];
   const node = readNode(found);
@@ -106,7 +106,11 @@ export function parseTokenResponse(
   };
 }
 
-function readRefusal(status: number, json: Record<string, unknown> | undefined, body: string): Failure {
+function readErrorResponse(
+  status: number,
+  json: Record<string, unknown> | undefined,
+  body: string,
+): V2Failure {
   const { errorCode, message, cause, index } = json ?? {};
   if (typeof errorCode !== "number" || typeof message !== "string")
     return { type: "foreign", reason: `it answered ${status}${excerpt(body)}` };

@@ -7,22 +7,26 @@
 import { RefusedError } from "#lib/errors.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { type InitialCluster, initialCluster, memberValue } from "../registration/initial-cluster.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  type InitialCluster,
+} from "../registration/initial-cluster.ts";
 import {
   ClusterFullError,
   checkNoConflict,
-  duplicateId,
-  memberRemoved,
-  progressOf,
+  createDuplicateIdError,
+  createMemberRemovedError,
   type Registrant,
   type RegistrationProgress,
+  toRegistrationProgress,
 } from "../registration/rules.ts";
 import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
 import type { DiscoveryV3Config } from "./config.ts";
-import { folderOf, isMember, readRegistry, type V3Listing } from "./registry.ts";
+import { getRegistryFolder, isMember, readRegistry, type V3Listing } from "./registry.ts";
 import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts";
 
 export interface TokenV3Request extends Registrant {
@@ -53,7 +57,7 @@ const FINAL: readonly number[] = [
 /** The prefix of etcd's own errors. These are retried, because a missing permission may still be granted. */
 const ETCD_TEXT = /^(?:etcdserver|auth): /;
 
-export function v3Protocol(config: DiscoveryV3Config): TokenProtocol {
+export function createV3Protocol(config: DiscoveryV3Config): TokenProtocol {
   const { token } = config;
   const logFields = { "discovery-token": token, "discovery-endpoints": config.endpoints };
   return {
@@ -104,21 +108,22 @@ class V3Registration {
     const { token, name, peerUrls } = request;
     this.#request = request;
     this.#tools = tools;
-    this.#folder = folderOf(token);
-    this.#id = formatId(memberId(peerUrls, token));
+    this.#folder = getRegistryFolder(token);
+    this.#id = formatId(computeMemberId(peerUrls, token));
     this.#ownKey = `${this.#folder}/members/${this.#id}`;
-    this.#ownValue = memberValue(name, peerUrls);
+    this.#ownValue = formatMemberValue(name, peerUrls);
   }
 
   async run(): Promise<InitialCluster> {
     for (;;) {
       const list = await this.#check();
       if (!this.#hasRegistered && (await this.#register(list))) continue;
-      if (!list.members.some(({ key }) => key === this.#ownKey)) throw memberRemoved(this.#request.name);
+      if (!list.members.some(({ key }) => key === this.#ownKey))
+        throw createMemberRemovedError(this.#request.name);
       const complete = list.members.length >= list.size ? list.members : await this.#wait(list);
       if (complete !== undefined) {
         const values = complete.slice(0, list.size).map(({ value }) => value);
-        return initialCluster(values, this.#request.token);
+        return buildInitialCluster(values, this.#request.token);
       }
     }
   }
@@ -129,8 +134,8 @@ class V3Registration {
       try {
         const list = await this.#list();
         this.#failures = 0;
-        this.#tools.progress(progressOf(list.size, list.members));
-        this.#refuseFull(list);
+        this.#tools.progress(toRegistrationProgress(list.size, list.members));
+        this.#assertNotFull(list);
         return list;
       } catch (error) {
         await this.#backOff("cluster status check", error);
@@ -156,7 +161,7 @@ class V3Registration {
     return { ...found, size: readSize(found.size) };
   }
 
-  #refuseFull({ size, members }: List): void {
+  #assertNotFull({ size, members }: List): void {
     const voters = members.slice(0, size);
     if (voters.length < size || voters.some(({ key }) => key === this.#ownKey)) return;
     throw new ClusterFullError(voters);
@@ -168,10 +173,10 @@ class V3Registration {
     this.#hasRegistered = true;
     const own = members.find(({ key }) => key === this.#ownKey);
     if (own === undefined) checkNoConflict(this.#request, members.slice(0, size));
-    else if (own.value !== this.#ownValue) throw duplicateId(this.#id, `${own.value} has that ID`);
+    else if (own.value !== this.#ownValue) throw createDuplicateIdError(this.#id, `${own.value} has that ID`);
     else if (mark.exists()) return false;
     // The cluster is complete, so this member may have voted before it lost its data.
-    else if (members.length >= size) throw duplicateId(this.#id, `${own.value} registered before`);
+    else if (members.length >= size) throw createDuplicateIdError(this.#id, `${own.value} registered before`);
     mark.put();
     for (;;) {
       try {
@@ -198,7 +203,7 @@ class V3Registration {
           if (isMember(this.#folder, event) && !known.has(event.key)) known.set(event.key, event);
         }
         const found = [...known.values()];
-        if (found.length > members.length) progress(progressOf(size, found));
+        if (found.length > members.length) progress(toRegistrationProgress(size, found));
         if (found.length >= size) return found;
       }
     } catch (error) {

@@ -1,7 +1,7 @@
 /** A token's keys in the v3 protocol, and its addresses for the requests that quorate adds over HTTP. */
 import { join } from "node:path/posix";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { urlOfToken } from "../http/token-url.ts";
+import { buildTokenUrl } from "../http/token-url.ts";
 import type { DiscoveryV3Config } from "./config.ts";
 import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts";
 
@@ -25,7 +25,7 @@ export async function readRegistry(
   rpc: Pick<DiscoveryRpc, "range">,
   token: string,
 ): Promise<V3Listing | undefined> {
-  const folder = folderOf(token);
+  const folder = getRegistryFolder(token);
   const [size] = (await rpc.range(`${folder}/_config/size`)).pairs;
   if (size === undefined) return undefined;
   const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
@@ -36,7 +36,7 @@ export async function readRegistry(
 }
 
 /** Returns the common prefix of a token's keys, `/_etcd/registry/TOKEN`. */
-export const folderOf = (token: string): string => join("/_etcd/registry", token);
+export const getRegistryFolder = (token: string): string => join("/_etcd/registry", token);
 
 /** Like etcd, the client skips a key that holds no `NAME=URL`. */
 export const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
@@ -46,9 +46,9 @@ export const isMember = (folder: string, { key, value }: RegistryPair): boolean 
  * Returns the token's HTTP URL at each endpoint, because quorate also serves HTTP on its v3 port. Unix sockets are left
  * out.
  */
-export function httpUrlsOf({ endpoints, useTls, token }: DiscoveryV3Config): readonly URL[] {
+export function listTokenHttpUrls({ endpoints, useTls, token }: DiscoveryV3Config): readonly URL[] {
   return endpoints
     .map((endpoint) => (endpoint.includes("://") ? endpoint : `${useTls ? "https" : "http"}://${endpoint}`))
     .filter((url) => /^https?:/.test(url) && ZonedUrl.canParse(url))
-    .map((url) => urlOfToken(url, token, "_etcd/registry/"));
+    .map((url) => buildTokenUrl(url, token, "_etcd/registry/"));
 }

@@ -6,10 +6,10 @@
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { KEEPALIVE_MS_MIN } from "#wire/client/grpc-channel.ts";
-import { type CallOptions, GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import { grpcTarget } from "#wire/client/grpc-target.ts";
+import { type GrpcCallOptions, GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
+import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
@@ -86,7 +86,9 @@ class GrpcDiscovery implements DiscoveryRpc {
     this.#client = new GrpcClient({
       endpoints,
       isSecure: useTls,
-      tls: endpoints.some((endpoint) => grpcTarget(endpoint, useTls).secure) ? readTls(config) : undefined,
+      tls: endpoints.some((endpoint) => parseGrpcTarget(endpoint, useTls).secure)
+        ? readTls(config)
+        : undefined,
       keepalive: {
         intervalMs: config.keepaliveTimeMs || KEEPALIVE_MS_MIN,
         timeoutMs: config.keepaliveTimeoutMs,
@@ -104,7 +106,7 @@ class GrpcDiscovery implements DiscoveryRpc {
       await this.#withFailover((options) => this.#client.logIn(options), dialTimeoutMs);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      if (!UNANSWERED.includes(error.code)) throw this.#loginRefused(error);
+      if (!UNANSWERED.includes(error.code)) throw this.#createLoginError(error);
       const message = `cannot log in to the discovery service ${endpoints.join(",")}: ${error.message}`;
       throw new EnvironmentError("discovery_unreachable", message, { cause: error });
     }
@@ -115,7 +117,7 @@ class GrpcDiscovery implements DiscoveryRpc {
     const { header, kvs } = await this.#withFailover((options) =>
       this.#client.call(KV.Range, request, options),
     );
-    return { revision: header?.revision ?? 0, pairs: kvs.map(pairOf) };
+    return { revision: header?.revision ?? 0, pairs: kvs.map(toRegistryPair) };
   }
 
   async put(key: string, value: string): Promise<void> {
@@ -140,13 +142,13 @@ class GrpcDiscovery implements DiscoveryRpc {
           throw new RpcError(Code.canceled, `the watch was cancelled: ${why}`);
         }
         yield events.map(({ type, kv }) => ({
-          ...(kv === undefined ? NO_PAIR : pairOf(kv)),
+          ...(kv === undefined ? NO_PAIR : toRegistryPair(kv)),
           type: type === EventType.delete ? "delete" : "put",
         }));
       }
       throw new RpcError(Code.unavailable, "the watch has ended");
     } catch (error) {
-      this.#nextEndpoint();
+      this.#switchEndpoint();
       throw error;
     }
   }
@@ -157,7 +159,7 @@ class GrpcDiscovery implements DiscoveryRpc {
 
   /** Tries each endpoint once, with the full timeout. Even the put is safe to repeat, because its value is the same. */
   async #withFailover<T>(
-    call: (options: CallOptions) => Promise<T>,
+    call: (options: GrpcCallOptions) => Promise<T>,
     timeoutMs = this.#config.requestTimeoutMs,
   ): Promise<T> {
     const { endpoints } = this.#config;
@@ -166,19 +168,19 @@ class GrpcDiscovery implements DiscoveryRpc {
         return await call({ endpoint: endpoints[this.#current], timeoutMs, metadata: METADATA });
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
-        if (error.message === RPC_ERRORS.authFailed.message) throw this.#loginRefused(error);
+        if (error.message === RPC_ERRORS.authFailed.message) throw this.#createLoginError(error);
         if (!UNANSWERED.includes(error.code)) throw error;
-        this.#nextEndpoint();
+        this.#switchEndpoint();
         if (attempt >= endpoints.length) throw error;
       }
     }
   }
 
-  #nextEndpoint(): void {
+  #switchEndpoint(): void {
     this.#current = (this.#current + 1) % this.#config.endpoints.length;
   }
 
-  #loginRefused(cause: RpcError): RefusedError {
+  #createLoginError(cause: RpcError): RefusedError {
     const message = `${cause.message} (--discovery-user ${this.#config.user}, --discovery-password)`;
     return new RefusedError("discovery_auth", message, { cause });
   }
@@ -187,7 +189,7 @@ class GrpcDiscovery implements DiscoveryRpc {
 const NO_PAIR: RegistryPair = { key: "", value: "", createRevision: 0 };
 
 /** Decodes a pair, and trims its key and value as etcd does. */
-function pairOf(kv: KeyValue | Encoded): RegistryPair {
+function toRegistryPair(kv: KeyValue | Encoded): RegistryPair {
   if ("encoded" in kv) return NO_PAIR;
   const { key, value, createRevision } = kv;
   return { key: utf8Decode(key).trim(), value: utf8Decode(value).trim(), createRevision };
@@ -209,7 +211,7 @@ function readPem(file: string): Buffer | undefined {
   try {
     return file === "" ? undefined : readFileSync(file);
   } catch (error) {
-    const message = `cannot read ${file}: ${messageOf(error)} (--discovery-cert, -key, -cacert)`;
+    const message = `cannot read ${file}: ${getErrorMessage(error)} (--discovery-cert, -key, -cacert)`;
     throw new EnvironmentError("file_unreadable", message, { cause: error });
   }
 }

@@ -7,10 +7,10 @@ import { customAlphabet } from "nanoid";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
-import type { Cluster } from "../rules/cluster.ts";
-import { RetryLaterError, refuse } from "../rules/refusal.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
+import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
-import { digestOf, KeyFile, type Keys, typedKey } from "./key-file.ts";
+import { hashKey, KeyFile, type KeySet, parseKeyField } from "./key-file.ts";
 
 export interface AccessOptions {
   /** Without this file, anybody may create tokens. */
@@ -23,14 +23,14 @@ export interface AccessOptions {
 }
 
 /** A client's normalised address, and the key that it sent. The key has not been checked yet. */
-export interface Credentials {
+export interface RequestCredentials {
   readonly from: string;
   readonly key: string | undefined;
 }
 
 /** Receives the requests that lack a valid key, in order to log them. */
 export interface KeyEvents {
-  keyRefused(caller: Caller, reason: string): void;
+  keyRejected(caller: Caller, reason: string): void;
 }
 
 export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
@@ -39,7 +39,7 @@ export const SEND_KEY = "send it as `Authorization: Bearer KEY`";
  * Keys have 192 random bits, so they can be stored without a slow hash. Their length also distinguishes an owner key
  * from a token.
  */
-const mintKey = customAlphabet("0123456789abcdef", 48);
+const generateKey = customAlphabet("0123456789abcdef", 48);
 
 const WRONG_ADMIN_KEYS = { burst: 5, perSecond: 1 / 12, clientsMax: 10_000 };
 /**
@@ -71,7 +71,7 @@ export class Access {
     events: KeyEvents,
   ) {
     if (generatesAdminKey && adminKeyFile !== undefined && !existsSync(adminKeyFile)) {
-      writePrivateFile(adminKeyFile, `admin ${mintKey()}\n`);
+      writePrivateFile(adminKeyFile, `admin ${generateKey()}\n`);
       logger.info("generated an admin key", { file: adminKeyFile });
     }
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
@@ -85,28 +85,28 @@ export class Access {
    * @param advice How this kind of client sends a key.
    * @throws RefusedError key_required.
    */
-  creator(credentials: Credentials, advice: string): Caller {
+  authenticateCreator(credentials: RequestCredentials, advice: string): Caller {
     if (this.newKeys === undefined) return this.#recognizeAdmin(credentials);
-    const keyName = this.newKeys.nameOf(credentials.key);
+    const keyName = this.newKeys.findKeyName(credentials.key);
     return this.#authenticate(keyName, credentials, "creating a token needs a key", advice);
   }
 
   /** Whether `authenticateCreator` would recognise the key, and the key is too strong to guess. */
   isStrongCreator(key: string | undefined): boolean {
-    return key !== undefined && (this.newKeys ?? this.adminKeys)?.strong.nameOf(key) !== undefined;
+    return key !== undefined && (this.newKeys ?? this.adminKeys)?.strong.findKeyName(key) !== undefined;
   }
 
   /**
    * Identifies a client of the admin API.
    * @throws RefusedError key_required, admin_disabled, too_many_requests.
    */
-  admin(credentials: Credentials): Caller {
+  authenticateAdmin(credentials: RequestCredentials): Caller {
     if (this.adminKeys === undefined)
-      refuse("admin_disabled", "the admin API is disabled", {
+      rejectRequest("admin_disabled", "the admin API is disabled", {
         advice: "start the service with --admin-key FILE",
       });
     return this.#authenticate(
-      this.#adminName(credentials),
+      this.#findAdminName(credentials),
       credentials,
       "this request needs an admin key",
       SEND_KEY,
@@ -122,15 +122,15 @@ export class Access {
    * @param verify Must be synchronous, or concurrent guesses would all pass the limit before the first one is counted.
    * @throws RefusedError too_many_requests.
    */
-  checkSession(from: string, cookie: string, verify: (keys: Keys) => boolean): boolean {
+  checkSession(from: string, cookie: string, verify: (keys: KeySet) => boolean): boolean {
     const keys = this.adminKeys;
     if (keys === undefined) return false;
     if (verify(keys.strong)) return true;
-    const attempt = digestOf(`${from} ${cookie}`).toString("base64");
+    const attempt = hashKey(`${from} ${cookie}`).toString("base64");
     if (this.#seenSessions.get(attempt) === true) return verify(keys);
     const isValid = limitGuess(this.#wrongAdminKeys, from, () => verify(keys) || undefined) === true;
     this.#seenSessions.set(attempt, true);
-    if (!isValid) this.#events.keyRefused({ from }, "the console's session is not signed with an admin key");
+    if (!isValid) this.#events.keyRejected({ from }, "the console's session is not signed with an admin key");
     return isValid;
   }
 
@@ -140,15 +140,15 @@ export class Access {
    * `--require-owner-key`.
    * @throws RefusedError too_many_requests.
    */
-  owner({ from, key }: Credentials, { signed, ownerKeyHash }: Cluster): Caller {
+  authenticateOwner({ from, key }: RequestCredentials, { signed, ownerKeyHash }: TokenCluster): Caller {
     const isProtected = signed !== undefined || ownerKeyHash !== undefined || this.#requiresOwnerKey;
     // Count a guess only if the response would reveal whether the key is an admin key.
     const isGuess = isProtected && !isOwnerKey(ownerKeyHash, key);
-    const keyName = isGuess ? this.#adminName({ from, key }) : this.adminKeys?.nameOf(key);
+    const keyName = isGuess ? this.#findAdminName({ from, key }) : this.adminKeys?.findKeyName(key);
     if (keyName !== undefined) return { from, keyName };
-    const authorize = (cluster: Cluster): void => {
+    const authorize = (cluster: TokenCluster): void => {
       if (cluster.signed !== undefined)
-        refuse("key_required", `the URL alone cannot change a signed token${wrongKeyNote(key)}`, {
+        rejectRequest("key_required", `the URL alone cannot change a signed token${describeWrongKey(key)}`, {
           advice: "use `quorate token delete JOIN_URL`, or an admin key",
         });
       this.#checkOwnerKey(cluster.ownerKeyHash, key);
@@ -157,22 +157,22 @@ export class Access {
   }
 
   /** Returns the owner key for a new token, if the service issues them. Only the hash may be stored. */
-  mintOwnerKey(derived?: string): { readonly key: string; readonly hash: string } | undefined {
+  generateOwnerKey(derived?: string): { readonly key: string; readonly hash: string } | undefined {
     if (!this.#requiresOwnerKey) return undefined;
-    const key = derived ?? mintKey();
-    return { key, hash: digestOf(key).toString("hex") };
+    const key = derived ?? generateKey();
+    return { key, hash: hashKey(key).toString("hex") };
   }
 
   #checkOwnerKey(hash: string | undefined, key: string | undefined): void {
     if (hash === undefined) {
       if (this.#requiresOwnerKey)
-        refuse("key_required", "this token has no owner key, so this request needs an admin key", {
+        rejectRequest("key_required", "this token has no owner key, so this request needs an admin key", {
           advice: "ask the operator",
         });
     } else if (!isOwnerKey(hash, key))
-      refuse(
+      rejectRequest(
         "key_required",
-        `this request needs the owner key that came with the token${wrongKeyNote(key)}`,
+        `this request needs the owner key that came with the token${describeWrongKey(key)}`,
         { advice: `${SEND_KEY}, or ask the operator` },
       );
   }
@@ -181,10 +181,10 @@ export class Access {
    * Checks for an admin key at a service where anybody may create tokens, so a wrong key is not an error. Guesses are
    * still limited, because a full registry would reveal which key is right.
    */
-  #recognizeAdmin(credentials: Credentials): Caller {
+  #recognizeAdmin(credentials: RequestCredentials): Caller {
     const { from } = credentials;
     try {
-      const keyName = this.#adminName(credentials, this.#strayKeys);
+      const keyName = this.#findAdminName(credentials, this.#strayKeys);
       return keyName === undefined ? { from } : { from, keyName };
     } catch (error) {
       if (error instanceof RetryLaterError) return { from };
@@ -196,22 +196,22 @@ export class Access {
    * Returns the name of the admin key, if the client sent one. Strong keys bypass the limit on guesses, so that other
    * clients at the operator's address cannot lock the operator out.
    */
-  #adminName({ from, key }: Credentials, guesses = this.#wrongAdminKeys): string | undefined {
+  #findAdminName({ from, key }: RequestCredentials, guesses = this.#wrongAdminKeys): string | undefined {
     const keys = this.adminKeys;
     if (key === undefined || keys === undefined) return undefined;
-    return keys.strong.nameOf(key) ?? limitGuess(guesses, from, () => keys.nameOf(key));
+    return keys.strong.findKeyName(key) ?? limitGuess(guesses, from, () => keys.findKeyName(key));
   }
 
   #authenticate(
     keyName: string | undefined,
-    { from, key }: Credentials,
+    { from, key }: RequestCredentials,
     need: string,
     advice: string,
   ): Caller {
     if (keyName !== undefined) return { from, keyName };
-    const reason = need + wrongKeyNote(key);
-    this.#events.keyRefused({ from }, reason);
-    return refuse("key_required", reason, {
+    const reason = need + describeWrongKey(key);
+    this.#events.keyRejected({ from }, reason);
+    return rejectRequest("key_required", reason, {
       advice: `ask the operator for one${key === undefined ? `, and ${advice}` : ""}`,
     });
   }
@@ -223,7 +223,7 @@ export class Access {
  * @param check Returns undefined for a wrong key.
  */
 function limitGuess<T>(guesses: ClientBuckets, from: string, check: () => T | undefined): T | undefined {
-  const seconds = guesses.secondsUntil(from, performance.now());
+  const seconds = guesses.getWaitSeconds(from, performance.now());
   if (seconds > 0) {
     const level = guesses.findEmptyLevel(from, performance.now());
     throw new RetryLaterError("too_many_requests", `too many wrong keys from your ${level}`, seconds, {
@@ -239,18 +239,18 @@ function limitGuess<T>(guesses: ClientBuckets, from: string, check: () => T | un
  * Returns the key in an Authorization header. A bearer token is either the key or the key's whole line of the key file.
  * With HTTP basic authentication, the key is the password, or the user name if the password is empty.
  */
-export function keyIn(authorization: string | undefined): string | undefined {
+export function parseAuthorizationKey(authorization: string | undefined): string | undefined {
   const [, scheme, value] = /^(bearer|basic) +(\S.*)$/i.exec(authorization ?? "") ?? [];
   if (value === undefined) return undefined;
-  if (scheme?.toLowerCase() === "bearer") return typedKey(value);
+  if (scheme?.toLowerCase() === "bearer") return parseKeyField(value);
   const pair = Buffer.from(value, "base64").toString();
   return pair.slice(pair.indexOf(":") + 1) || pair.slice(0, -1);
 }
 
 function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
-  return hash !== undefined && key !== undefined && timingSafeEqual(digestOf(key), Buffer.from(hash, "hex"));
+  return hash !== undefined && key !== undefined && timingSafeEqual(hashKey(key), Buffer.from(hash, "hex"));
 }
 
-function wrongKeyNote(key: string | undefined): string {
+function describeWrongKey(key: string | undefined): string {
   return key === undefined ? "" : ", and the given key is not valid";
 }

@@ -4,9 +4,9 @@ import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
-import { cachedFor } from "#lib/limits/cached-for.ts";
+import { cacheResult } from "#lib/limits/cache-result.ts";
 import { Networks } from "#lib/networks.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */
@@ -34,34 +34,34 @@ export class ClientAddresses {
    * Returns the normalised address, or an empty string without a socket. Every client on the service's own machine is
    * `127.0.0.1`, so that the rules do not mistake them for different machines.
    */
-  addressOf(c: Pick<HttpOrigin, "env">): string {
+  getAddress(c: Pick<HttpOrigin, "env">): string {
     const incoming = c.env?.incoming;
     if (incoming === undefined) return "";
     const address = normalise(incoming.socket.remoteAddress ?? "");
     if (!this.#isTrusted(address)) return isOwn(incoming, address) ? LOOPBACK : address;
-    return this.#clientBehind(address, String(incoming.headers["x-forwarded-for"] ?? ""));
+    return this.#findClientBehindProxy(address, String(incoming.headers["x-forwarded-for"] ?? ""));
   }
 
   /** Like `getAddress`, for a gRPC call. */
-  addressOfCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string {
-    const address = normalise(withoutPort(call.remoteAddress));
-    if (!this.#isTrusted(address)) return ownAddresses().has(address) ? LOOPBACK : address;
-    return this.#clientBehind(address, call.metadataAll("x-forwarded-for").join(","));
+  getCallAddress(call: Pick<ServerCall, "remoteAddress" | "metadataAll">): string {
+    const address = normalise(stripPort(call.remoteAddress));
+    if (!this.#isTrusted(address)) return getOwnAddresses().has(address) ? LOOPBACK : address;
+    return this.#findClientBehindProxy(address, call.metadataAll("x-forwarded-for").join(","));
   }
 
   /** Like `getAddress`, but returns undefined unless the request came through a trusted proxy. */
-  forwardedFor(incoming: Incoming): string | undefined {
-    if (this.#proxies === undefined || this.directClientOf(incoming.socket) !== undefined) return undefined;
-    return this.addressOf({ env: { incoming } });
+  getForwardedAddress(incoming: Incoming): string | undefined {
+    if (this.#proxies === undefined || this.getDirectAddress(incoming.socket) !== undefined) return undefined;
+    return this.getAddress({ env: { incoming } });
   }
 
-  forwardedForCall(call: Pick<Call, "remoteAddress" | "metadataAll">): string | undefined {
-    const isForwarded = this.#proxies?.has(normalise(withoutPort(call.remoteAddress))) === true;
-    return isForwarded ? this.addressOfCall(call) : undefined;
+  getForwardedCallAddress(call: Pick<ServerCall, "remoteAddress" | "metadataAll">): string | undefined {
+    const isForwarded = this.#proxies?.has(normalise(stripPort(call.remoteAddress))) === true;
+    return isForwarded ? this.getCallAddress(call) : undefined;
   }
 
   /** Returns a socket's remote address, or undefined for a trusted proxy, which carries many clients. */
-  directClientOf({ remoteAddress = "" }: Pick<Socket, "remoteAddress">): string | undefined {
+  getDirectAddress({ remoteAddress = "" }: Pick<Socket, "remoteAddress">): string | undefined {
     const address = normalise(remoteAddress);
     return this.#isTrusted(address) ? undefined : address;
   }
@@ -71,16 +71,16 @@ export class ClientAddresses {
     const incoming = c.env?.incoming;
     if (incoming === undefined || Object.keys(incoming.headers).some((name) => PROXY_HEADER.test(name)))
       return false;
-    return isLoopbackAddress(this.directClientOf(incoming.socket) ?? "");
+    return isLoopbackAddress(this.getDirectAddress(incoming.socket) ?? "");
   }
 
   /** Returns the host and scheme that the outermost proxy saw, if the request came through a trusted proxy. */
-  forwarded(c: HttpOrigin): Record<"host" | "proto", string | undefined> | undefined {
+  getForwardedOrigin(c: HttpOrigin): Record<"host" | "proto", string | undefined> | undefined {
     const incoming = c.env?.incoming;
-    if (incoming === undefined || this.directClientOf(incoming.socket) !== undefined) return undefined;
+    if (incoming === undefined || this.getDirectAddress(incoming.socket) !== undefined) return undefined;
     return {
-      host: firstOf(incoming.headers["x-forwarded-host"]),
-      proto: firstOf(incoming.headers["x-forwarded-proto"])?.toLowerCase(),
+      host: getFirstValue(incoming.headers["x-forwarded-host"]),
+      proto: getFirstValue(incoming.headers["x-forwarded-proto"])?.toLowerCase(),
     };
   }
 
@@ -88,12 +88,12 @@ export class ClientAddresses {
     return this.#proxies?.has(address) ?? false;
   }
 
-  #clientBehind(proxy: string, forwardedFor: string): string {
+  #findClientBehindProxy(proxy: string, forwardedFor: string): string {
     let address = proxy;
     const chain = forwardedFor.split(",").slice(-PROXY_CHAIN_MAX);
     // Read from the right. An entry is reliable only if the next hop, which wrote it, is trusted.
     for (let at = chain.length - 1; at >= 0 && this.#isTrusted(address); at--) {
-      const next = withoutPort(chain[at]?.trim() ?? "");
+      const next = stripPort(chain[at]?.trim() ?? "");
       if (!ipaddr.isValid(next)) break;
       address = normalise(next);
     }
@@ -116,7 +116,7 @@ const OWN_ADDRESSES_MS = 5000;
  * A gRPC call does not expose its local address, so its remote address is compared with the addresses of all network
  * interfaces.
  */
-const ownAddresses = cachedFor(OWN_ADDRESSES_MS, () => {
+const getOwnAddresses = cacheResult(OWN_ADDRESSES_MS, () => {
   const interfaces = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   return new Set(interfaces.map(({ address }) => normalise(address)));
 });
@@ -130,12 +130,12 @@ function normalise(address: string): string {
 }
 
 /** Some proxies write entries with a port, such as `1.2.3.4:80` or `[2001:db8::1]:80`. */
-function withoutPort(entry: string): string {
+function stripPort(entry: string): string {
   const match = /^\[([^\]]+)\](?::\d+)?$/.exec(entry) ?? /^([^:]+):\d+$/.exec(entry);
   return match?.[1] ?? entry;
 }
 
-function firstOf(header: string | string[] | undefined): string | undefined {
+function getFirstValue(header: string | string[] | undefined): string | undefined {
   const text = (Array.isArray(header) ? header[0] : header)?.split(",", 1)[0]?.trim();
   return text === "" ? undefined : text;
 }

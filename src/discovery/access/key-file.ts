@@ -2,7 +2,7 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { reloading } from "#wire/pki/reloading.ts";
+import { loadWithReload } from "#wire/pki/reloading.ts";
 import { isGuessable } from "../rules/guessable-key.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
 
@@ -20,21 +20,21 @@ interface NamedKey {
 }
 
 /** All keys of a file, or a subset of them. */
-export interface Keys {
+export interface KeySet {
   /**
    * Returns the key's name, or undefined for an unknown key. The time taken does not depend on how much of the key is
    * right.
    */
-  nameOf(key: string | undefined): string | undefined;
+  findKeyName(key: string | undefined): string | undefined;
   /** Returns the `hashKey` digest of each key with this name. */
-  digestsOf(name: string): readonly Buffer[];
+  listKeyDigests(name: string): readonly Buffer[];
 }
 
-export class KeyFile implements Keys {
+export class KeyFile implements KeySet {
   /** The keys that are too strong to guess. */
-  readonly strong: Keys = {
-    nameOf: (key) => findName(this.#listStrong(), key),
-    digestsOf: (name) => listDigests(this.#listStrong(), name),
+  readonly strong: KeySet = {
+    findKeyName: (key) => findName(this.#listStrong(), key),
+    listKeyDigests: (name) => listDigests(this.#listStrong(), name),
   };
   readonly #read: () => readonly NamedKey[];
   /** Cached for one turn of the event loop, so that the requests of that turn share one check for a changed file. */
@@ -42,22 +42,22 @@ export class KeyFile implements Keys {
 
   /** @throws EnvironmentError if the file is unreadable or invalid. */
   constructor(path: string, logger: Logger) {
-    this.#read = reloading([path], ([content]) => parseKeys(path, String(content)), logger, "key");
+    this.#read = loadWithReload([path], ([content]) => parseKeys(path, String(content)), logger, "key");
   }
 
-  nameOf(key: string | undefined): string | undefined {
-    return key === undefined ? undefined : findName(this.#current(), key);
+  findKeyName(key: string | undefined): string | undefined {
+    return key === undefined ? undefined : findName(this.#getKeys(), key);
   }
 
-  digestsOf(name: string): readonly Buffer[] {
-    return listDigests(this.#current(), name);
+  listKeyDigests(name: string): readonly Buffer[] {
+    return listDigests(this.#getKeys(), name);
   }
 
   #listStrong(): readonly NamedKey[] {
-    return this.#current().filter(({ isStrong }) => isStrong);
+    return this.#getKeys().filter(({ isStrong }) => isStrong);
   }
 
-  #current(): readonly NamedKey[] {
+  #getKeys(): readonly NamedKey[] {
     if (this.#keys === undefined) {
       this.#keys = this.#read();
       setImmediate(() => {
@@ -70,7 +70,7 @@ export class KeyFile implements Keys {
 
 function findName(keys: readonly NamedKey[], key: string | undefined): string | undefined {
   if (key === undefined) return undefined;
-  const given = digestOf(key);
+  const given = hashKey(key);
   return keys.filter(({ digest }) => timingSafeEqual(digest, given))[0]?.name;
 }
 
@@ -84,13 +84,13 @@ export function isKey(text: string): boolean {
 }
 
 /** Returns the key in a form's field or a bearer token, which holds `KEY` or a whole line of a key file. */
-export function typedKey(field: string | null): string {
+export function parseKeyField(field: string | null): string {
   const [first = "", second = "#"] = (field ?? "").trim().split(/\s+/, 2);
   return second.startsWith("#") ? first : second;
 }
 
 /** Returns the key's SHA-256, which has a fixed length and can therefore be compared in constant time. */
-export function digestOf(key: string): Buffer {
+export function hashKey(key: string): Buffer {
   return hash("sha256", key, "buffer");
 }
 
@@ -114,7 +114,7 @@ export function parseKeys(path: string, content: string): readonly NamedKey[] {
     if (keys.size === KEYS_MAX)
       throw invalid(`there are more than ${KEYS_MAX} keys`, { advice: "remove the unused ones" });
     const isStrong = key.length >= STRONG_LENGTH_MIN && !isGuessable(key);
-    keys.set(key, { name, key, digest: digestOf(key), isStrong });
+    keys.set(key, { name, key, digest: hashKey(key), isStrong });
   }
   return [...keys.values()];
 }

@@ -24,7 +24,7 @@ export class OpenPolls {
    * @returns a function to call when the poll has ended, or undefined if the client has reached its limit.
    */
   add(client: string, end: () => void): (() => void) | undefined {
-    const slots = this.#clients.of(client);
+    const slots = this.#clients.getSlots(client);
     if (!slots.take()) {
       this.#onLimit(client, slots.fullLevel ?? "address");
       return undefined;
@@ -38,7 +38,7 @@ export class OpenPolls {
 
   /** Returns the error for a client that `add` has just rejected. */
   describeLimit(client: string): string {
-    const level = this.#clients.of(client).fullLevel ?? "address";
+    const level = this.#clients.getSlots(client).fullLevel ?? "address";
     return `too many long polls and watches from your ${level} (--client-limit); try again later`;
   }
 

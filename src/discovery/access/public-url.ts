@@ -2,7 +2,7 @@
  * Determines the base of discovery URLs. etcd hashes the URL's text into its IDs, so members that were started with
  * different spellings reject each other.
  */
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 
 import type { ClientAddresses, HttpOrigin } from "./client-address.ts";
 
@@ -31,22 +31,23 @@ export class PublicUrls {
   }
 
   /** Returns the canonical base URL for a request, without a trailing slash. */
-  baseOf(c: HttpOrigin): string {
+  getBaseUrl(c: HttpOrigin): string {
     if (this.publicUrl !== undefined) return this.publicUrl;
-    const [scheme, host] = this.#schemeAndHost(c);
+    const [scheme, host] = this.#getSchemeAndHost(c);
     const origin = `${scheme}://${host}`;
-    if (origin !== this.#last.origin) this.#last = { origin, base: canonicalBase(origin) ?? this.#fallback };
+    if (origin !== this.#last.origin)
+      this.#last = { origin, base: toCanonicalBase(origin) ?? this.#fallback };
     return this.#last.base;
   }
 
   /** Returns the canonical base URL for a gRPC call, without a trailing slash. */
-  baseOfCall({ origin = "" }: Pick<Call, "origin">): string {
-    return this.publicUrl ?? canonicalBase(origin) ?? this.#fallback;
+  getCallBaseUrl({ origin = "" }: Pick<ServerCall, "origin">): string {
+    return this.publicUrl ?? toCanonicalBase(origin) ?? this.#fallback;
   }
 
   /** Lists the discovery URLs that a member may have been started with, given the token's path and query. */
-  candidates(c: HttpOrigin, path: string, query: string): readonly string[] {
-    const [, host] = this.#schemeAndHost(c);
+  listCandidates(c: HttpOrigin, path: string, query: string): readonly string[] {
+    const [, host] = this.#getSchemeAndHost(c);
     const bases = [`http://${host}`, `https://${host}`];
     if (this.publicUrl !== undefined) bases.push(this.publicUrl);
     return bases
@@ -54,10 +55,10 @@ export class PublicUrls {
       .filter((url) => url.length <= DISCOVERY_URL_LENGTH_MAX);
   }
 
-  #schemeAndHost(c: HttpOrigin): [scheme: string, host: string] {
+  #getSchemeAndHost(c: HttpOrigin): [scheme: string, host: string] {
     const url = c.req.url;
     const scheme = url.startsWith("https:") ? "https" : "http";
-    const forwarded = this.#clients.forwarded(c);
+    const forwarded = this.#clients.getForwardedOrigin(c);
     const proto = forwarded?.proto === "https" || forwarded?.proto === "http" ? forwarded.proto : scheme;
     const given = c.env?.incoming?.headers.host;
     return [proto, forwarded?.host ?? given ?? url.slice(scheme.length + 3, url.indexOf("/", 8))];
@@ -65,7 +66,7 @@ export class PublicUrls {
 }
 
 /** Returns the origin in lower case, without a default port or a trailing slash or dot. Undefined if it is invalid. */
-function canonicalBase(text: string): string | undefined {
+function toCanonicalBase(text: string): string | undefined {
   const match = /^(https?):\/\/([^/]+)\/*$/i.exec(text);
   const scheme = match?.[1]?.toLowerCase();
   const host = match?.[2]?.toLowerCase();

@@ -1,13 +1,13 @@
 /** Applies `--rate-limit` to new tokens. */
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
-import { RetryLaterError } from "../rules/refusal.ts";
+import { RetryLaterError } from "../rules/rejection.ts";
 
 /** A bucket is full again after a second, so only the clients of the last second matter. */
 const CLIENTS_MAX = 10_000;
 
 export class RateLimit {
   /** The number of requests rejected since the start. */
-  refused = 0;
+  rejectedCount = 0;
   /** Called with the client's address for each rejected request. */
   onRejected: ((from: string) => void) | undefined;
   readonly #buckets: Record<"keyed" | "other", ClientBuckets>;
@@ -31,7 +31,7 @@ export class RateLimit {
     const now = this.#monotonicNow();
     const seconds = buckets.take(from, now);
     if (seconds === 0) return;
-    this.refused++;
+    this.rejectedCount++;
     this.onRejected?.(from);
     const level = buckets.findEmptyLevel(from, now);
     throw new RetryLaterError("too_many_requests", `too many new tokens from your ${level}`, seconds, {

@@ -4,7 +4,7 @@
  * in their history.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
-import { digestOf } from "./key-file.ts";
+import { hashKey } from "./key-file.ts";
 
 /**
  * 192 random bits cannot be guessed, so attempts are not limited. A limit would let another user lock the operator out.
@@ -25,14 +25,14 @@ export class SignInLink {
 
   /** Returns whether the code is valid. A valid code is replaced, so that it cannot be used again. */
   redeem(code: string): boolean {
-    if (!timingSafeEqual(digestOf(code), digestOf(this.#code))) return false;
+    if (!timingSafeEqual(hashKey(code), hashKey(this.#code))) return false;
     this.#code = createSecret();
     return true;
   }
 
   /** See `KeySet.listKeyDigests`. */
-  digestsOf(name: string): readonly Buffer[] {
-    return name === this.keyName ? [digestOf(this.key)] : [];
+  listKeyDigests(name: string): readonly Buffer[] {
+    return name === this.keyName ? [hashKey(this.key)] : [];
   }
 }
 

@@ -5,27 +5,27 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
 import { Registry as MetricRegistry } from "@prometheus-io/client";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { Metrics } from "#lib/metrics.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { matchesHost } from "#wire/pki/host-name.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
-import { certificatesIn, isSignedBy, privateKeyIn } from "#wire/pki/key-pair.ts";
-import { readFileOf, unusable } from "#wire/pki/reloading.ts";
+import { isSignedBy, parsePemCertificates, parsePemPrivateKey } from "#wire/pki/key-pair.ts";
+import { readPkiFile, unusableFileError } from "#wire/pki/reloading.ts";
 import { checkContext, DEFAULT_PROTOCOL } from "#wire/pki/secure-context.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import { type CertificateOrder, orderCertificate } from "./order-certificate.ts";
-import { renewalTime, retryDelay, type Validity } from "./renewal-times.ts";
+import { computeRenewalTime, computeRetryDelay, type Validity } from "./renewal-times.ts";
 
 export type AcmeOptions = Pick<CertificateOrder, "directory" | "host" | "contact" | "binding">;
 
-interface Issued extends Validity {
+interface IssuedCertificate extends Validity {
   readonly material: SecureContextOptions;
 }
 
-interface Retry {
+interface RetryState {
   readonly failures: number;
   /** In ms since the epoch. */
   readonly notBeforeMs: number;
@@ -54,8 +54,8 @@ export class ManagedCertificate implements ServerTls {
   /** A hash of the external account binding, if there is one. */
   readonly #bindingHash: string | undefined;
   readonly #stop = new AbortController();
-  #issued: Issued | undefined;
-  #retry: Retry;
+  #issued: IssuedCertificate | undefined;
+  #retry: RetryState;
   #running: Promise<void> | undefined;
 
   /** Loads the stored certificate, or creates the account's key. @throws EnvironmentError for an unreadable key. */
@@ -73,12 +73,16 @@ export class ManagedCertificate implements ServerTls {
     prepareAccountKey(account, logger);
     this.#retry = readRetry(this.#files.retry, this.#bindingHash);
     try {
-      if (existsSync(certificate)) this.#issued = parse(certificate, readFileSync(certificate), options.host);
+      if (existsSync(certificate))
+        this.#issued = parseCertificate(certificate, readFileSync(certificate), options.host);
     } catch (error) {
-      logger.warn("the stored certificate cannot be used; ordering a new one", { error: messageOf(error) });
+      logger.warn("the stored certificate cannot be used; ordering a new one", {
+        error: getErrorMessage(error),
+      });
     }
     // A crash just after the certificate was stored leaves the record of an unfinished attempt.
-    if (renewalTime(this.#issued) > Date.now()) this.#retry = { ...this.#retry, failures: 0, error: "" };
+    if (computeRenewalTime(this.#issued) > Date.now())
+      this.#retry = { ...this.#retry, failures: 0, error: "" };
     const metrics = new Metrics(this.metrics, "quorate_certificate_");
     metrics.computedGauge(
       "expiry_timestamp_seconds",
@@ -100,7 +104,10 @@ export class ManagedCertificate implements ServerTls {
    * The time of the next attempt, in ms since 1970, and the error of the last attempt, which is empty after a success.
    */
   get renewal(): { readonly at: number; readonly error: string } {
-    return { at: Math.max(renewalTime(this.#issued), this.#retry.notBeforeMs), error: this.#retry.error };
+    return {
+      at: Math.max(computeRenewalTime(this.#issued), this.#retry.notBeforeMs),
+      error: this.#retry.error,
+    };
   }
 
   /** Every handshake fails until the first certificate arrives. */
@@ -126,7 +133,7 @@ export class ManagedCertificate implements ServerTls {
     const { signal } = this.#stop;
     if (this.#retry.failures > 0 && this.#retry.notBeforeMs > Date.now()) this.#logFailure();
     while (!signal.aborted) {
-      const waitMs = Math.max(renewalTime(this.#issued), this.#retry.notBeforeMs) - Date.now();
+      const waitMs = Math.max(computeRenewalTime(this.#issued), this.#retry.notBeforeMs) - Date.now();
       if (waitMs <= 0) await this.#attempt();
       else await sleep(Math.min(waitMs, WAIT_STEP_MS), undefined, { signal }).catch(() => undefined);
     }
@@ -134,29 +141,31 @@ export class ManagedCertificate implements ServerTls {
 
   async #attempt(): Promise<void> {
     const failures = this.#retry.failures + 1;
-    const failed = (error: string, afterMs = 0): Retry => ({
+    const buildFailedState = (error: string, afterMs = 0): RetryState => ({
       failures,
-      notBeforeMs: Math.max(Date.now() + retryDelay(failures, this.#issued), afterMs),
-      error: truncate(printable(error), ERROR_CHARS_MAX),
+      notBeforeMs: Math.max(Date.now() + computeRetryDelay(failures, this.#issued), afterMs),
+      error: truncate(toPrintable(error), ERROR_CHARS_MAX),
     });
     const timeout = AbortSignal.timeout(ORDER_MS);
     let retryAfterMs = 0;
     try {
-      this.#store(failed("the service stopped during the attempt"));
+      this.#store(buildFailedState("the service stopped during the attempt"));
       this.#issued = await this.#obtain(AbortSignal.any([this.#stop.signal, timeout]), (timeMs) => {
         retryAfterMs = Math.min(timeMs, Date.now() + RETRY_AFTER_MS_MAX) || 0;
       });
       // Pause even after a success, in case the new certificate is already due for renewal.
-      this.#retry = { failures: 0, notBeforeMs: Date.now() + retryDelay(1, this.#issued), error: "" };
+      this.#retry = { failures: 0, notBeforeMs: Date.now() + computeRetryDelay(1, this.#issued), error: "" };
       this.#logger.info("obtained a certificate; new connections use it", {
         host: this.#options.host,
         "not-after": new Date(this.#issued.toMs).toISOString(),
-        "renew-at": new Date(renewalTime(this.#issued)).toISOString(),
+        "renew-at": new Date(computeRenewalTime(this.#issued)).toISOString(),
       });
     } catch (error) {
       if (this.#stop.signal.aborted) return;
-      const reason = timeout.aborted ? `the CA did not finish in ${ORDER_MS / 1000} s` : messageOf(error);
-      this.#retry = failed(reason, retryAfterMs);
+      const reason = timeout.aborted
+        ? `the CA did not finish in ${ORDER_MS / 1000} s`
+        : getErrorMessage(error);
+      this.#retry = buildFailedState(reason, retryAfterMs);
       this.#logFailure();
     }
     this.challenges.clear();
@@ -167,26 +176,26 @@ export class ManagedCertificate implements ServerTls {
     }
   }
 
-  async #obtain(signal: AbortSignal, onRetryAfter: (timeMs: number) => void): Promise<Issued> {
+  async #obtain(signal: AbortSignal, onRetryAfter: (timeMs: number) => void): Promise<IssuedCertificate> {
     const { host, directory } = this.#options;
-    const key = newKey();
+    const key = generatePrivateKey();
     const chain = await orderCertificate({
       ...this.#options,
-      accountKey: String(readFileOf("key", this.#files.account)),
+      accountKey: String(readPkiFile("key", this.#files.account)),
       key,
       challenges: this.challenges,
       onTerms: (terms) =>
         this.#logger.info("ordering a certificate, which accepts the CA's terms", {
           host,
           "acme-directory": directory,
-          terms: truncate(printable(terms), ERROR_CHARS_MAX),
+          terms: truncate(toPrintable(terms), ERROR_CHARS_MAX),
         }),
       onRetryAfter,
       signal,
     });
-    const issued = parse("the CA's certificate", Buffer.from(key + chain), host);
+    const issued = parseCertificate("the CA's certificate", Buffer.from(key + chain), host);
     if (issued.fromMs > Date.now() + CLOCK_SKEW_MS || issued.toMs <= Date.now())
-      throw unusable(
+      throw unusableFileError(
         "the CA's certificate",
         "it has expired or is not yet valid; check this machine's clock",
       );
@@ -194,7 +203,7 @@ export class ManagedCertificate implements ServerTls {
     return issued;
   }
 
-  #store(retry: Retry): void {
+  #store(retry: RetryState): void {
     writePrivateFile(this.#files.retry, JSON.stringify({ ...retry, bindingHash: this.#bindingHash }));
   }
 
@@ -216,19 +225,19 @@ export class ManagedCertificate implements ServerTls {
  */
 function prepareAccountKey(file: string, logger: Logger): void {
   if (existsSync(file)) {
-    const pem = readFileOf("key", file);
+    const pem = readPkiFile("key", file);
     try {
-      privateKeyIn(file, pem);
+      parsePemPrivateKey(file, pem);
       return;
     } catch (error) {
       writePrivateFile(`${file}.damaged`, pem);
       logger.warn("the ACME account key cannot be used; creating a new account", {
-        error: messageOf(error),
+        error: getErrorMessage(error),
         "moved-to": `${file}.damaged`,
       });
     }
   }
-  writePrivateFile(file, newKey());
+  writePrivateFile(file, generatePrivateKey());
 }
 
 /**
@@ -236,13 +245,15 @@ function prepareAccountKey(file: string, logger: Logger): void {
  * @param pem A private key followed by its certificate chain.
  * @throws EnvironmentError whose message begins with `name`.
  */
-function parse(name: string, pem: Buffer, host: string): Issued {
-  const chain = certificatesIn(name, pem);
+function parseCertificate(name: string, pem: Buffer, host: string): IssuedCertificate {
+  const chain = parsePemCertificates(name, pem);
   const [leaf] = chain;
-  if (leaf === undefined || !matchesHost(leaf, host)) throw unusable(name, `it is not valid for ${host}`);
-  if (!leaf.checkPrivateKey(createPrivateKey(pem))) throw unusable(name, "it does not match its key");
+  if (leaf === undefined || !matchesHost(leaf, host))
+    throw unusableFileError(name, `it is not valid for ${host}`);
+  if (!leaf.checkPrivateKey(createPrivateKey(pem)))
+    throw unusableFileError(name, "it does not match its key");
   if (chain.slice(1).some((issuer, at) => !isSignedBy(chain[at] ?? leaf, issuer)))
-    throw unusable(name, "its chain is broken");
+    throw unusableFileError(name, "its chain is broken");
   const material = { cert: pem, key: pem, ...DEFAULT_PROTOCOL };
   checkContext(material, [name]);
   return { material, fromMs: leaf.validFromDate.getTime(), toMs: leaf.validToDate.getTime() };
@@ -253,9 +264,9 @@ function parse(name: string, pem: Buffer, host: string): Issued {
  * written by a clock that was far ahead. The same holds if the binding has changed, because the operator has then
  * followed the advice in the stored error.
  */
-function readRetry(file: string, bindingHash: string | undefined): Retry {
+function readRetry(file: string, bindingHash: string | undefined): RetryState {
   try {
-    const stored = JSON.parse(readFileSync(file, "utf8")) as Retry & { readonly bindingHash?: string };
+    const stored = JSON.parse(readFileSync(file, "utf8")) as RetryState & { readonly bindingHash?: string };
     const { failures, notBeforeMs, error } = stored;
     const isPlausible = notBeforeMs > 0 && notBeforeMs <= Date.now() + RETRY_AFTER_MS_MAX;
     if (Number.isInteger(failures) && isPlausible && stored.bindingHash === bindingHash)
@@ -266,7 +277,7 @@ function readRetry(file: string, bindingHash: string | undefined): Retry {
   return { failures: 0, notBeforeMs: 0, error: "" };
 }
 
-function newKey(): string {
+function generatePrivateKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   return String(privateKey.export({ type: "pkcs8", format: "pem" }));
 }

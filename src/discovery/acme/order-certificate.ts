@@ -1,9 +1,9 @@
 /** One ACME order with the HTTP-01 challenge (RFC 8555 §7.4, §8.3). */
 import { setTimeout as sleep } from "node:timers/promises";
 import acme from "acme-client";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { chooseProxy } from "#wire/client/choose-proxy.ts";
 import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
-import { chooseProxy } from "#wire/client/proxy-for.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 import { type AccountBinding, HMAC_KEY_SOURCES } from "../config/account-binding.ts";
 
@@ -41,7 +41,7 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
   const client = await openAccount(request);
   let order = await client.createOrder({ identifiers: [{ type: "dns", value: host }] });
   // The library's own polling cannot be aborted, and would delay a shutdown.
-  const leave = async (status: string): Promise<void> => {
+  const pollWhileStatus = async (status: string): Promise<void> => {
     for (let ms = POLL_MS.first; order.status === status; ms = Math.min(2 * ms, POLL_MS.max)) {
       await sleep(ms, undefined, { signal });
       order = await client.getOrder(order);
@@ -51,24 +51,25 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
   for (const { status, challenges } of await client.getAuthorizations(order)) {
     if (status === "valid") continue;
     const challenge = challenges.find(({ type }) => type === "http-01");
-    if (challenge === undefined) throw failure("the CA does not offer the HTTP-01 challenge");
+    if (challenge === undefined) throw createOrderError("the CA does not offer the HTTP-01 challenge");
     request.challenges.set(challenge.token, await client.getChallengeKeyAuthorization(challenge));
     if (challenge.status === "pending") await client.completeChallenge(challenge);
   }
-  await leave("pending");
+  await pollWhileStatus("pending");
   if (order.status !== "ready") {
     const challenges = (await client.getAuthorizations(order)).flatMap((each) => each.challenges);
     const problem = challenges.find(({ error }) => error !== undefined)?.error;
-    throw failure(
-      `the CA could not validate ${host}: ${detailOf(problem)}`,
+    throw createOrderError(
+      `the CA could not validate ${host}: ${describeProblem(problem)}`,
       "check that the name's A and AAAA records point to this machine, and that port 80 is open to the internet",
     );
   }
 
   const [, signingRequest] = await acme.crypto.createCsr({ altNames: [host] }, request.key);
   order = await client.finalizeOrder(order, signingRequest);
-  await leave("processing");
-  if (order.status !== "valid") throw failure(`the CA did not issue a certificate: ${detailOf(order.error)}`);
+  await pollWhileStatus("processing");
+  if (order.status !== "valid")
+    throw createOrderError(`the CA did not issue a certificate: ${describeProblem(order.error)}`);
   return client.getCertificate(order);
 }
 
@@ -96,8 +97,8 @@ async function openAccount({
     });
   } catch (error) {
     if (binding === undefined || error instanceof EnvironmentError) throw error;
-    throw failure(
-      `the CA rejected the account with the key ID ${JSON.stringify(binding.kid)}: ${messageOf(error)}`,
+    throw createOrderError(
+      `the CA rejected the account with the key ID ${JSON.stringify(binding.kid)}: ${getErrorMessage(error)}`,
       "check --acme-eab-kid and its HMAC key, or get a new pair from the CA, because some are valid only once",
     );
   }
@@ -112,7 +113,8 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
   const client = new HttpClient({ tls: chooseTrust, proxyFor: chooseProxy });
   acme.axios.defaults.adapter = async (config) => {
     const url = new URL(config.url ?? "");
-    if (url.protocol !== "https:") throw failure(`the CA named ${url.href}, which is not an https URL`);
+    if (url.protocol !== "https:")
+      throw createOrderError(`the CA named ${url.href}, which is not an https URL`);
     const { status, headers, body } = await client
       .request(url, {
         // GET also returns a nonce (RFC 8555 §7.2), so it replaces HEAD.
@@ -129,7 +131,7 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
       .catch((error: unknown) => {
         if (!(error instanceof UnreachableError)) throw error;
         // Replace the HTTP client's advice, which names flags of other commands.
-        throw failure(
+        throw createOrderError(
           error.problem,
           "check --acme-directory and HTTPS_PROXY; for a private CA, set SSL_CERT_FILE to its root certificate",
         );
@@ -139,7 +141,7 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
       onRetryAfter(/^\d+$/.test(after) ? Date.now() + 1000 * Number(after) : Date.parse(after));
     // Check this here, because the library's errors do not include the problem's type.
     if (status >= 400 && binding === undefined && body.includes(BINDING_REQUIRED))
-      throw failure(
+      throw createOrderError(
         "the CA requires external account binding",
         `get a key ID and an HMAC key from the CA, then restart with the ID in --acme-eab-kid and the key in ${HMAC_KEY_SOURCES}`,
       );
@@ -147,8 +149,8 @@ function useOwnTransport({ signal, binding, onRetryAfter }: CertificateOrder): v
   };
 }
 
-const detailOf = (problem: object | undefined): string =>
+const describeProblem = (problem: object | undefined): string =>
   problem !== undefined && "detail" in problem ? String(problem.detail) : "it gave no reason";
 
-const failure = (problem: string, advice?: string): EnvironmentError =>
+const createOrderError = (problem: string, advice?: string): EnvironmentError =>
   new EnvironmentError("certificate_not_issued", problem, { advice });

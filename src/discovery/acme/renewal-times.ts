@@ -14,7 +14,7 @@ const RETRY_MS_MIN = 1000;
 const RETRIES_PER_LIFETIME = 30;
 
 /** A certificate is renewed after two thirds of its lifetime, however short that is. */
-export function renewalTime(validity: Validity | undefined): number {
+export function computeRenewalTime(validity: Validity | undefined): number {
   return validity === undefined ? 0 : validity.toMs - (validity.toMs - validity.fromMs) / 3;
 }
 
@@ -22,7 +22,7 @@ export function renewalTime(validity: Validity | undefined): number {
  * Returns the delay before the next attempt.
  * @param failures The number of consecutive failures, including the latest one.
  */
-export function retryDelay(failures: number, validity: Validity | undefined): number {
+export function computeRetryDelay(failures: number, validity: Validity | undefined): number {
   const share = validity === undefined ? Infinity : (validity.toMs - validity.fromMs) / RETRIES_PER_LIFETIME;
   return Math.max(RETRY_MS_MIN, Math.min(FIRST_RETRY_MS * 2 ** (failures - 1), RETRY_MS_MAX, share));
 }

@@ -3,7 +3,7 @@ import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { type FlagValues, text } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { EAB_KEY_VARIABLE } from "#lib/flags/secret-flags.ts";
-import { readFileOf } from "#wire/pki/reloading.ts";
+import { readPkiFile } from "#wire/pki/reloading.ts";
 
 export interface AccountBinding {
   readonly kid: string;
@@ -37,7 +37,7 @@ export function parseAccountBinding(
   if ((file === "") === (variable === ""))
     throw new UsageError(`--acme-eab-kid needs either ${HMAC_KEY_SOURCES}`);
   const readHmacKey = (): string => {
-    const key = (variable || String(readFileOf("key", file))).trim();
+    const key = (variable || String(readPkiFile("key", file))).trim();
     if (/^[\w+/-]+={0,2}$/.test(key)) return key;
     throw new EnvironmentError("key_unusable", `${file || EAB_KEY_VARIABLE} does not hold an HMAC key`, {
       advice: "expected only the base64url text that the CA gave you",

@@ -7,7 +7,7 @@ import { joinHostPort } from "#lib/host-port.ts";
 export const ADMIN_KEY_FILE = "admin.key";
 
 /** Returns the values by flag name, as a user would type them. */
-export function publicDefaults(host: string): Readonly<Record<string, string>> {
+export function buildPublicDefaults(host: string): Readonly<Record<string, string>> {
   const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   const all = addresses.some(({ family }) => family === "IPv6") ? "[::]" : "0.0.0.0";
   // A wildcard would collide with systemd-resolved, which has port 53 on a loopback address.

@@ -8,15 +8,15 @@ import {
   choice,
   duration,
   type FlagValues,
-  formerly,
   integer,
   list,
   type MergedGroups,
   QUORATE_PREFIX,
   text,
-  variableName,
+  toVariableName,
+  withFormerName,
 } from "#lib/flags/flags.ts";
-import { type Environment, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { checkNoArguments, type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
@@ -24,11 +24,11 @@ import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { LOG_LEVELS } from "#lib/log/logger.ts";
 import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { normalName } from "../rules/domain-name.ts";
+import { normalizeDnsName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { BINDING_FLAGS, parseAccountBinding } from "./account-binding.ts";
-import { ADMIN_KEY_FILE, publicDefaults } from "./public-defaults.ts";
+import { ADMIN_KEY_FILE, buildPublicDefaults } from "./public-defaults.ts";
 import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
 const HOUR_MS = 3_600_000;
@@ -138,7 +138,7 @@ export const SERVE_FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": formerly("data", text("directory for the registry", "./quorate-data", "DIR")),
+    "data-dir": withFormerName("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
       "maximum size of the registry in MiB, of which one network may use about a tenth; 0 means half of the free disk space or of etcd's quota, up to 4096",
@@ -234,7 +234,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
   const contact = values.contact || undefined;
   const isSecure = publicHost !== undefined && values.listenHttp.some(({ scheme }) => scheme === "https");
   const usesAcme = isSecure && values.certFile === "" && values.keyFile === "";
-  check(values, rest, usesAcme);
+  checkFlags(values, rest, usesAcme);
   const acmeFlag = [...given].find((name) => name.startsWith("acme-"));
   if (acmeFlag !== undefined && !usesAcme)
     throw new UsageError(`--${acmeFlag} needs --public and an https:// address, without --cert-file`);
@@ -322,17 +322,17 @@ export function isLoopbackHost(host: string): boolean {
 function parseWithDefaults(argv: readonly string[], environment: Environment) {
   const parsed = parseFlags(ACCEPTED_FLAGS, argv, environment);
   if (parsed.values.public === "") return { ...parsed, defaulted: [] as string[] };
-  const defaults = Object.entries(publicDefaults(parsed.values.public)).filter(
+  const defaults = Object.entries(buildPublicDefaults(parsed.values.public)).filter(
     ([name]) => !parsed.given.has(name),
   );
-  const variables = defaults.map(([name, value]) => [variableName(name, QUORATE_PREFIX), value] as const);
+  const variables = defaults.map(([name, value]) => [toVariableName(name, QUORATE_PREFIX), value] as const);
   return {
     ...parseFlags(ACCEPTED_FLAGS, argv, { ...environment, ...Object.fromEntries(variables) }),
     defaulted: defaults.map(([name]) => name),
   };
 }
 
-function check(
+function checkFlags(
   options: FlagValues<MergedGroups<typeof SERVE_FLAGS>>,
   rest: readonly string[],
   usesAcme: boolean,
@@ -342,10 +342,10 @@ function check(
     throw new UsageError(`unexpected argument "${extra}"`, {
       advice: `write a boolean flag as --NAME=${extra}`,
     });
-  refuseArguments(rest);
+  checkNoArguments(rest);
   if (options.listenHttp.length === 0) throw new UsageError("--listen-http needs at least one address");
-  refuseRepeated("--listen-http", options.listenHttp);
-  refuseRepeated("--listen-dns", options.listenDns);
+  checkNoDuplicates("--listen-http", options.listenHttp);
+  checkNoDuplicates("--listen-dns", options.listenDns);
   if (options.dataDir === "") throw new UsageError("--data-dir must not be empty");
   const https = options.listenHttp.find(({ scheme }) => scheme === "https");
   if (usesAcme && !options.listenHttp.some(isExposed)) {
@@ -378,7 +378,7 @@ function check(
 }
 
 /** A repeated address would fail with "the port is in use", which wrongly suggests another program. */
-function refuseRepeated(flag: string, addresses: readonly HostPort[]): void {
+function checkNoDuplicates(flag: string, addresses: readonly HostPort[]): void {
   const seen = new Set<string>();
   for (const { host, port } of addresses) {
     // Port 0 picks a different free port each time.
@@ -418,7 +418,7 @@ function parseNetworkText(given: string): string {
 }
 
 function parseDomain(given: string): string {
-  const domain = normalName(given);
+  const domain = normalizeDnsName(given);
   if (domain === undefined || isIP(domain) !== 0) {
     throw new Error("expected a domain name such as discovery.example.com");
   }

@@ -4,7 +4,7 @@ import { isWithin } from "../rules/domain-name.ts";
 import type { ServeOptions } from "./serve-flags.ts";
 
 /** Includes the domains that tokens may claim. Empty if DNS is disabled. */
-export function servedZones(options: ServeOptions): readonly ServedZone[] {
+export function listServedZones(options: ServeOptions): readonly ServedZone[] {
   const { dnsNameServers: servers } = options;
   const names = options.listenDns.length === 0 ? [] : [...options.dnsZones, ...options.dnsAllowedDomains];
   return [...new Set(names)].map((zone) => ({

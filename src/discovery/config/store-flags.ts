@@ -1,8 +1,8 @@
 /** The flags that locate a registry in an etcd cluster. `serve`, `backup` and `registry copy` share them. */
 import { UsageError } from "#lib/errors.ts";
 import { choice, type FlagValues, list, text } from "#lib/flags/flags.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
-import { normalName } from "../rules/domain-name.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { normalizeDnsName } from "../rules/domain-name.ts";
 
 export interface EtcdStoreOptions {
   /** Empty if `srvDomain` is set. */
@@ -18,7 +18,7 @@ export interface EtcdStoreOptions {
     | undefined;
 }
 
-export type StoreAccess = FlagValues<typeof STORE_ACCESS_FLAGS>;
+export type StoreAccessFlags = FlagValues<typeof STORE_ACCESS_FLAGS>;
 
 export const STORE_ACCESS_FLAGS = {
   "store-prefix": {
@@ -66,7 +66,7 @@ export function readStoreOptions(
   }
   if ((storeEndpoints.length === 0) === (storeSrv === ""))
     throw new UsageError("--store etcd needs either --store-endpoints or --store-srv");
-  return etcdStoreOptions(storeSrv || storeEndpoints, values);
+  return buildEtcdStoreOptions(storeSrv || storeEndpoints, values);
 }
 
 /**
@@ -74,12 +74,15 @@ export function readStoreOptions(
  * @param cluster Client URLs, or a domain with SRV records.
  * @throws UsageError
  */
-export function etcdStoreOptions(cluster: readonly string[] | string, access: StoreAccess): EtcdStoreOptions {
+export function buildEtcdStoreOptions(
+  cluster: readonly string[] | string,
+  access: StoreAccessFlags,
+): EtcdStoreOptions {
   const { storePrefix, storeCacert, storeCert: certFile, storeKey: keyFile } = access;
   const endpoints = typeof cluster === "string" ? [] : cluster.map(parseEndpoint);
   if ((certFile === "") !== (keyFile === ""))
     throw new UsageError("--store-cert and --store-key must be set together");
-  const plain = endpoints.find((endpoint) => !dialTarget(endpoint)?.secure);
+  const plain = endpoints.find((endpoint) => !parseDialTarget(endpoint)?.secure);
   if (plain !== undefined && storeCacert + certFile !== "")
     throw new UsageError(`--store-cacert and --store-cert need https:// endpoints, but ${plain} has no TLS`);
   return {
@@ -88,16 +91,16 @@ export function etcdStoreOptions(cluster: readonly string[] | string, access: St
     prefix: storePrefix,
     caFile: storeCacert || undefined,
     keyPair: certFile === "" ? undefined : { certFile, keyFile },
-    user: userOf(access),
+    user: parseStoreUser(access),
   };
 }
 
 /** Names the registry in messages, without credentials. */
-export function storeLocation({ prefix, endpoints, srvDomain }: EtcdStoreOptions): string {
+export function describeStore({ prefix, endpoints, srvDomain }: EtcdStoreOptions): string {
   return `${prefix} at ${srvDomain ?? endpoints.join(",")}`;
 }
 
-function userOf(access: StoreAccess): EtcdStoreOptions["user"] {
+function parseStoreUser(access: StoreAccessFlags): EtcdStoreOptions["user"] {
   const { storeUser: name, storePassword: password, storePasswordFile: passwordFile } = access;
   const sources = "--store-password-file or QUORATE_STORE_PASSWORD";
   if (name + password + passwordFile === "") return undefined;
@@ -117,14 +120,14 @@ function parseEndpoint(given: string): string {
   if (given.includes("@"))
     throw new UsageError("an etcd endpoint must not contain credentials", { advice: "use --store-user" });
   const endpoint = given.replace(/\/$/, "");
-  if (dialTarget(endpoint) !== undefined) return endpoint;
+  if (parseDialTarget(endpoint) !== undefined) return endpoint;
   throw new UsageError(
     `bad etcd endpoint ${JSON.stringify(given)}: expected http://HOST:PORT or https://HOST:PORT`,
   );
 }
 
 function parseSrvDomain(given: string): string {
-  const domain = normalName(given);
+  const domain = normalizeDnsName(given);
   if (domain !== undefined && !domain.startsWith("_")) return domain;
   throw new UsageError(`bad SRV domain ${JSON.stringify(given)}: expected a name such as etcd.example.com`);
 }

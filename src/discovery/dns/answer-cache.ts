@@ -9,7 +9,7 @@
  * need a string key for every query, and its hits measured 10 to 35 % slower.
  */
 
-import { fnvFinish, fnvOfText, fnvStep } from "#lib/bytes/fnv.ts";
+import { fnvFinish, fnvHashText, fnvStep } from "#lib/bytes/fnv.ts";
 import type { DnsAnswer } from "./reply.ts";
 
 /** The maximum number of entries. A 60-byte question and its answer take about 300 bytes. */
@@ -28,7 +28,7 @@ const LOWER = Uint8Array.from({ length: 256 }, (_value, byte) =>
 /** The scope of answers that do not depend on any cluster. */
 export const UNCHANGING = 0;
 
-interface Entry {
+interface CacheEntry {
   readonly answer: DnsAnswer;
   readonly questionEnd: number;
   readonly scope: number;
@@ -59,7 +59,7 @@ export interface AnswerCacheLimits {
 
 export class AnswerCache {
   /** Allocated with the first answer, because the main thread's cache serves only TCP and mostly stays empty. */
-  #slots: (Entry | undefined)[] = [];
+  #slots: (CacheEntry | undefined)[] = [];
   /** The hash of each slot's entry. Scanning this array is faster than visiting eight objects. */
   readonly #hashes: Uint32Array;
   readonly #bytesMax: number;
@@ -92,7 +92,7 @@ export class AnswerCache {
    */
   find(message: Uint8Array, questionEnd: number): DnsAnswer | undefined {
     const hash = this.#hash(message, questionEnd);
-    const first = this.#setOf(hash);
+    const first = this.#getFirstSlot(hash);
     for (let slot = first; slot < first + SLOTS_PER_SET; slot++) {
       if (this.#hashes[slot] !== hash) continue;
       const entry = this.#slots[slot];
@@ -104,14 +104,15 @@ export class AnswerCache {
   }
 
   /** Call this before reading the registry, and pass the result to `put`. */
-  generation(scope: number): number {
+  getGeneration(scope: number): number {
     return Atomics.load(this.#generations, scope);
   }
 
   put(answer: DnsAnswer, questionEnd: number, scope: number, generation: number, isNameError: boolean): void {
-    if (this.#slots.length === 0) this.#slots = Array<Entry | undefined>(this.#hashes.length).fill(undefined);
+    if (this.#slots.length === 0)
+      this.#slots = Array<CacheEntry | undefined>(this.#hashes.length).fill(undefined);
     const hash = this.#hash(answer.wire, questionEnd);
-    const slot = isNameError ? this.#setOf(hash) : this.#slotFor(hash, questionEnd, answer);
+    const slot = isNameError ? this.#getFirstSlot(hash) : this.#chooseSlot(hash, questionEnd, answer);
     this.#evict(slot);
     this.#slots[slot] = { answer, questionEnd, scope, generation };
     this.#hashes[slot] = hash;
@@ -132,21 +133,21 @@ export class AnswerCache {
   }
 
   /** Maps a name to a scope other than UNCHANGING. */
-  scopeOf(name: string): number {
-    return 1 + (fnvOfText(name, this.#seed) % (GENERATIONS - 1));
+  getScope(name: string): number {
+    return 1 + (fnvHashText(name, this.#seed) % (GENERATIONS - 1));
   }
 
-  #isCurrent(entry: Entry): boolean {
-    return this.generation(entry.scope) === entry.generation;
+  #isCurrent(entry: CacheEntry): boolean {
+    return this.getGeneration(entry.scope) === entry.generation;
   }
 
-  #setOf(hash: number): number {
+  #getFirstSlot(hash: number): number {
     return (hash * SLOTS_PER_SET) & (this.#hashes.length - 1);
   }
 
   /** Prefers the slot with the same question, then an empty or invalid slot, then the next one in turn. */
-  #slotFor(hash: number, questionEnd: number, answer: DnsAnswer): number {
-    const first = this.#setOf(hash);
+  #chooseSlot(hash: number, questionEnd: number, answer: DnsAnswer): number {
+    const first = this.#getFirstSlot(hash);
     let best = first + 1 + (this.#setCursor++ % (SLOTS_PER_SET - 1));
     for (let slot = first + 1; slot < first + SLOTS_PER_SET; slot++) {
       const entry = this.#slots[slot];
@@ -174,7 +175,7 @@ export class AnswerCache {
   }
 }
 
-function isSameQuestion(entry: Entry, message: Uint8Array, questionEnd: number): boolean {
+function isSameQuestion(entry: CacheEntry, message: Uint8Array, questionEnd: number): boolean {
   if (entry.questionEnd !== questionEnd) return false;
   const cached = entry.answer.wire;
   const nameEnd = questionEnd - 4;

@@ -5,15 +5,15 @@ import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { codeOf, EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, type Problem, toProblem } from "#lib/errors.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { portInUse } from "#wire/server/port-in-use.ts";
+import { describePortInUse } from "#wire/server/port-in-use.ts";
 
 /** The number of connections that the kernel queues while the event loop is busy. */
 const TCP_BACKLOG = 511;
 
 /** Resolves a listen host to its addresses. An empty host means both wildcard addresses. */
-export async function addressesOf(host: string): Promise<readonly string[]> {
+export async function resolveListenHost(host: string): Promise<readonly string[]> {
   if (host === "") return ["0.0.0.0", "::"];
   try {
     return (await lookup(host, { all: true })).map(({ address }) => address);
@@ -31,7 +31,7 @@ export async function bindUdp(socket: Socket, address: string, port: number): Pr
   const listening = once(socket, "listening");
   socket.bind({ address, port, exclusive: true });
   await listening.catch((error: unknown) => {
-    throw cannotListen("UDP", address, port, error);
+    throw createListenError("UDP", address, port, error);
   });
   return socket.address().port;
 }
@@ -55,11 +55,11 @@ export async function bindTcp(server: Server, address: string, port: number): Pr
   const listening = once(server, "listening");
   server.listen({ host: address, port, ipv6Only: isIPv6(address), exclusive: true, backlog: TCP_BACKLOG });
   await listening.catch((error: unknown) => {
-    throw cannotListen("TCP", address, port, error);
+    throw createListenError("TCP", address, port, error);
   });
 }
 
-function cannotListen(
+function createListenError(
   transport: "UDP" | "TCP",
   address: string,
   port: number,
@@ -67,7 +67,7 @@ function cannotListen(
 ): EnvironmentError {
   const where = `--listen-dns ${joinHostPort(address, port)} (${transport})`;
   const failures: Readonly<Record<string, readonly [ErrorCode, Problem]>> = {
-    EADDRINUSE: ["port_taken", portInUse(port, "--listen-dns")],
+    EADDRINUSE: ["port_taken", describePortInUse(port, "--listen-dns")],
     EACCES: [
       "listen_failed",
       {
@@ -78,6 +78,6 @@ function cannotListen(
     EADDRNOTAVAIL: ["address_absent", { problem: "this machine does not have that address" }],
     EAFNOSUPPORT: ["address_absent", { problem: "this machine has no IPv6" }],
   };
-  const [code, { problem, advice }] = failures[codeOf(error)] ?? ["listen_failed", toProblem(error)];
+  const [code, { problem, advice }] = failures[getErrorCode(error)] ?? ["listen_failed", toProblem(error)];
   return new EnvironmentError(code, `${where}: ${problem}`, { advice, cause: error });
 }

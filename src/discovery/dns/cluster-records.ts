@@ -6,16 +6,21 @@
  */
 
 import ipaddr from "ipaddr.js";
-import { unhealthyMembers } from "#wire/signed/judge-health.ts";
+import { listUnhealthyMembers } from "#wire/signed/assess-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { type Cluster, isSealed, type Scheme } from "../rules/cluster.ts";
+import { isSealed, type Scheme, type TokenCluster } from "../rules/cluster.ts";
 import type { RRset, Srv } from "../rules/dns-records.ts";
 import { isHostLabel } from "../rules/domain-name.ts";
-import { isLocalOnly, knownPeerUrls } from "../rules/peer-url.ts";
-import { currentMembers, currentVoters, isFollowed, wantedSizeOf } from "../rules/signed/current-members.ts";
-import { reportOf } from "../rules/signed/stored-messages.ts";
+import { isLocalOnly, parseKnownUrls } from "../rules/peer-url.ts";
+import {
+  getWantedSize,
+  hasReported,
+  listCurrentMembers,
+  listCurrentVoters,
+} from "../rules/signed/current-members.ts";
+import { getStoredReport } from "../rules/signed/stored-messages.ts";
 import { isName } from "./name.ts";
-import { addressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
+import { buildAddressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
 
 /** Where and how a cluster is published. */
 export interface Site {
@@ -38,7 +43,7 @@ const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 /** `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
 
-interface Peer {
+interface Endpoint {
   readonly scheme: Scheme;
   readonly port: number;
   readonly host: string;
@@ -46,8 +51,8 @@ interface Peer {
 }
 
 /** Returns the names that exist even before they have records, so that an early query never gets NXDOMAIN. */
-export function clusterNames(origin: string, srvName?: string): readonly string[] {
-  return [origin, ...srvNames(origin, srvName).map(([name]) => name)].filter(isName);
+export function listClusterNames(origin: string, srvName?: string): readonly string[] {
+  return [origin, ...listSrvNames(origin, srvName).map(([name]) => name)].filter(isName);
 }
 
 /**
@@ -55,7 +60,7 @@ export function clusterNames(origin: string, srvName?: string): readonly string[
  * wildcard cannot match part of a label, so secondaries could not answer for arbitrary suffixes, and only the token's
  * own suffix is published.
  */
-function srvNames(origin: string, srvName: string | undefined): (readonly [string, readonly string[]])[] {
+function listSrvNames(origin: string, srvName: string | undefined): (readonly [string, readonly string[]])[] {
   const suffixes = srvName === undefined ? [""] : ["", `-${srvName}`];
   return [
     ...suffixes.flatMap((suffix) =>
@@ -68,10 +73,10 @@ function srvNames(origin: string, srvName: string | undefined): (readonly [strin
 }
 
 /** Returns all records of a cluster's current members at a site. Proxies are not published. */
-export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
+export function buildClusterRecords(cluster: TokenCluster, site: Site): readonly RRset[] {
   const ttl = isSealed(cluster) ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
-  const members = currentMembers(cluster);
-  const peers = new Map(members.map((member) => [member, peersOf(member.peerUrls)]));
+  const members = listCurrentMembers(cluster);
+  const peers = new Map(members.map((member) => [member, parseEndpoints(member.peerUrls)]));
   const scheme = [...peers.values()].flat()[0]?.scheme;
   const summary: RRset = {
     name: site.origin,
@@ -79,35 +84,37 @@ export function clusterRecords(cluster: Cluster, site: Site): readonly RRset[] {
     ttl,
     data: [
       [
-        `size=${wantedSizeOf(cluster)}`,
-        `registered=${currentVoters(cluster).length}`,
+        `size=${getWantedSize(cluster)}`,
+        `registered=${listCurrentVoters(cluster).length}`,
         `sealed=${isSealed(cluster)}`,
       ],
     ],
   };
   if (scheme === undefined) return [summary];
 
-  const labels = labelsOf(members, peers, site);
+  const labels = chooseLabels(members, peers, site);
   const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   // Unhealthy members are given to clients only if no healthy member is left, because the report may be outdated.
   const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
-  const unhealthy = new Set(unhealthyMembers(reportOf(cluster)?.health));
+  const unhealthy = new Set(listUnhealthyMembers(getStoredReport(cluster)?.health));
   const addresses: RRset[] = [];
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
-    const isJoining = isFollowed(cluster) && (member.isLearner || member.name === "");
-    const clients = isJoining ? [] : clientsOf(member, servers, cluster.clientPort ?? site.clientPort);
-    const own = addressesOf(servers);
-    const forClients = addressesOf(clients);
+    const isJoining = hasReported(cluster) && (member.isLearner || member.name === "");
+    const clients = isJoining
+      ? []
+      : listClientEndpoints(member, servers, cluster.clientPort ?? site.clientPort);
+    const own = listAddresses(servers);
+    const forClients = listAddresses(clients);
     const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;
-    const clientName = own.join() === forClients.join() ? ownName : clientNameOf(member, site);
+    const clientName = own.join() === forClients.join() ? ownName : formatClientName(member, site);
     addSrv(services, "_etcd-server", servers, ownName);
     addSrv(unhealthy.has(member.id) ? fallback : services, "_etcd-client", clients, clientName);
-    if (isName(ownName)) addresses.push(...addressSets(ownName, ttl, own));
+    if (isName(ownName)) addresses.push(...buildAddressSets(ownName, ttl, own));
     if (clientName !== ownName && isName(clientName))
-      addresses.push(...addressSets(clientName, ttl, forClients));
+      addresses.push(...buildAddressSets(clientName, ttl, forClients));
   }
-  const srv = srvNames(site.origin, cluster.srvName).flatMap(([name, sources]): RRset[] => {
+  const srv = listSrvNames(site.origin, cluster.srvName).flatMap(([name, sources]): RRset[] => {
     const set = [services, fallback]
       .flatMap((all) => sources.map((service) => all.get(service)))
       .find((each) => each?.size !== 0);
@@ -123,7 +130,7 @@ type Services = ReadonlyMap<string, Map<string, Srv>>;
  * Adds an SRV record for each distinct host and port.
  * @param addressName The target for peers that have an address instead of a name.
  */
-function addSrv(services: Services, service: string, peers: readonly Peer[], addressName: string): void {
+function addSrv(services: Services, service: string, peers: readonly Endpoint[], addressName: string): void {
   for (const { scheme, host, port, isAddress } of peers) {
     const set = services.get(service + SUFFIX[scheme]);
     const target = isAddress ? addressName : host;
@@ -133,9 +140,13 @@ function addSrv(services: Services, service: string, peers: readonly Peer[], add
 }
 
 /** Returns where a member serves clients. Without a client URL that other machines can use, its peer hosts are assumed. */
-function clientsOf(member: ReportedMember, servers: readonly Peer[], defaultPort: number): readonly Peer[] {
-  const urls = knownPeerUrls(member.clientUrls);
-  const reachable = peersOf(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
+function listClientEndpoints(
+  member: ReportedMember,
+  servers: readonly Endpoint[],
+  defaultPort: number,
+): readonly Endpoint[] {
+  const urls = parseKnownUrls(member.clientUrls);
+  const reachable = parseEndpoints(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
   if (reachable.length > 0) return reachable;
   return servers.map((peer) => ({
     ...peer,
@@ -145,11 +156,11 @@ function clientsOf(member: ReportedMember, servers: readonly Peer[], defaultPort
 }
 
 /** The name for a member's client addresses, if they differ from its peer addresses. */
-function clientNameOf({ id }: ReportedMember, { origin }: Site): string {
+function formatClientName({ id }: ReportedMember, { origin }: Site): string {
   return `${id}-client.${origin}`;
 }
 
-function addressesOf(peers: readonly Peer[]): string[] {
+function listAddresses(peers: readonly Endpoint[]): string[] {
   return [...new Set(peers.filter((peer) => peer.isAddress).map((peer) => peer.host))];
 }
 
@@ -157,18 +168,18 @@ function addressesOf(peers: readonly Peer[]): string[] {
  * Selects the members whose names can label their address records. A name must be a valid host label. Ignoring case, it
  * must also differ from all IDs, reserved names, advertised hosts and earlier members' names.
  */
-function labelsOf(
+function chooseLabels(
   members: readonly ReportedMember[],
-  peers: ReadonlyMap<ReportedMember, readonly Peer[]>,
+  peers: ReadonlyMap<ReportedMember, readonly Endpoint[]>,
   site: Site,
 ): ReadonlyMap<ReportedMember, string> {
   const labels = new Map<ReportedMember, string>();
   if (site.labels === "id") return labels;
   const used = new Set([
     ...site.taken,
-    ...members.flatMap((member) => [`${member.id}.${site.origin}`, clientNameOf(member, site)]),
+    ...members.flatMap((member) => [`${member.id}.${site.origin}`, formatClientName(member, site)]),
   ]);
-  const clients = members.map((member) => peersOf(member.clientUrls));
+  const clients = members.map((member) => parseEndpoints(member.clientUrls));
   for (const peer of [...peers.values(), ...clients].flat())
     if (!peer.isAddress) used.add(peer.host.toLowerCase());
   for (const member of members) {
@@ -181,8 +192,8 @@ function labelsOf(
 }
 
 /** Parses the URLs, and skips those that DNS cannot express. */
-function peersOf(urls: readonly string[]): readonly Peer[] {
-  return urls.flatMap((url): Peer[] => {
+function parseEndpoints(urls: readonly string[]): readonly Endpoint[] {
+  return urls.flatMap((url): Endpoint[] => {
     const [, scheme, v6, host = "", port] = PEER_URL.exec(url) ?? [];
     if (scheme === undefined) return [];
     const rest = { scheme: scheme.toLowerCase() === "https" ? "https" : "http", port: Number(port) } as const;

@@ -29,7 +29,7 @@ export function lookup(part: ZonePart, name: string, type: number): LookupOutcom
     return {
       type: "success",
       answer,
-      additional: type === TYPE.ANY ? [] : addressesFor(answer, part.records),
+      additional: type === TYPE.ANY ? [] : findTargetAddresses(answer, part.records),
     };
   }
   const exists =
@@ -40,7 +40,7 @@ export function lookup(part: ZonePart, name: string, type: number): LookupOutcom
 }
 
 /** Returns the known A and AAAA records of an answer's targets (RFC 1035 §3.3.11, RFC 2782). */
-function addressesFor(answer: RRset, records: readonly RRset[]): RRset[] {
+function findTargetAddresses(answer: RRset, records: readonly RRset[]): RRset[] {
   const targets = new Set(listTargets(answer));
   if (targets.size === 0) return [];
   return records.filter(

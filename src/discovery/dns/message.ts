@@ -6,9 +6,9 @@
 import { Packet } from "dns2";
 import { assert } from "#lib/assert.ts";
 import type { RRset, Srv } from "../rules/dns-records.ts";
-import { CLASS, HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
-import { questionLabels, UNUSABLE_LABEL, uint16 } from "./query.ts";
-import { resourcesOf } from "./resources.ts";
+import { CLASS, DNS_HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
+import { readQuestionLabels, readUint16, UNUSABLE_LABEL } from "./query.ts";
+import { toDns2Resources } from "./resources.ts";
 
 export type Section = "answer" | "authority" | "additional";
 
@@ -37,7 +37,7 @@ class Overflow extends Error {}
 export class MessageWriter {
   #bytes: Uint8Array;
   readonly #bytesMax: number;
-  #at = HEADER_BYTES;
+  #at = DNS_HEADER_BYTES;
   #section = 0;
   /** The offsets of names that compression pointers may refer to, keyed in lower case. */
   readonly #names = new Map<string, number>();
@@ -53,8 +53,8 @@ export class MessageWriter {
     );
     this.#bytesMax = bytesMax;
     this.#bytes = new Uint8Array(Math.min(FIRST_BYTES, bytesMax));
-    this.#set16(0, header.id);
-    this.#set16(2, header.flags | (header.opcode << 11) | (header.rcode & 15));
+    this.#setUint16(0, header.id);
+    this.#setUint16(2, header.flags | (header.opcode << 11) | (header.rcode & 15));
   }
 
   /** Bytes written so far. */
@@ -68,28 +68,28 @@ export class MessageWriter {
   }
 
   /** Writes a question of class IN. The name has no trailing dot. */
-  question(name: string, type: number): void {
-    this.#name(name);
-    this.#uint16(type);
-    this.#uint16(CLASS.IN);
-    this.#set16(4, 1);
+  writeQuestion(name: string, type: number): void {
+    this.#writeName(name);
+    this.#writeUint16(type);
+    this.#writeUint16(CLASS.IN);
+    this.#setUint16(4, 1);
   }
 
   /** Copies the question of a valid query, with its name in lower case. */
   echoQuestion(query: Uint8Array, questionEnd: number): void {
-    const labels = questionLabels(query);
-    let next = HEADER_BYTES;
+    const labels = readQuestionLabels(query);
+    let next = DNS_HEADER_BYTES;
     const starts = labels.map(() => {
       const start = next;
       next += 1 + (query[start] ?? 0);
       return start;
     });
     // Label lengths are below 64, so case folding leaves them alone. Type and class are copied unchanged.
-    for (let at = HEADER_BYTES; at < questionEnd; at++) {
+    for (let at = DNS_HEADER_BYTES; at < questionEnd; at++) {
       const byte = query[at] ?? 0;
-      this.#uint8(byte >= 65 && byte <= 90 && at < questionEnd - 4 ? byte + 32 : byte);
+      this.#writeUint8(byte >= 65 && byte <= 90 && at < questionEnd - 4 ? byte + 32 : byte);
     }
-    this.#set16(4, 1);
+    this.#setUint16(4, 1);
     // Register each suffix without an unusable label as a compression target.
     for (let i = labels.length - 1; i >= 0 && labels[i] !== UNUSABLE_LABEL; i--) {
       this.#names.set(labels.slice(i).join("."), starts[i] ?? 0);
@@ -106,7 +106,7 @@ export class MessageWriter {
     const start = this.#at;
     this.#newNames = [];
     try {
-      this.#records(set);
+      this.#writeRecords(set);
     } catch (error) {
       if (!(error instanceof Overflow)) throw error;
       this.#at = start;
@@ -114,7 +114,7 @@ export class MessageWriter {
       return false;
     }
     const countAt = COUNT_AT[section];
-    this.#set16(countAt, uint16(this.#bytes, countAt) + set.data.length);
+    this.#setUint16(countAt, readUint16(this.#bytes, countAt) + set.data.length);
     return true;
   }
 
@@ -123,15 +123,15 @@ export class MessageWriter {
     return this.#bytes.subarray(0, this.#at);
   }
 
-  #records(set: RRset): void {
+  #writeRecords(set: RRset): void {
     if (set.type === "SRV") {
-      for (const srv of set.data) this.#srv(set, srv);
+      for (const srv of set.data) this.#writeSrv(set, srv);
       return;
     }
     // Let dns2 encode the record with the root as its owner, and replace that one byte with the compressed name.
-    for (const resource of resourcesOf(set, "")) {
-      this.#name(set.name);
-      for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#uint8(byte);
+    for (const resource of toDns2Resources(set, "")) {
+      this.#writeName(set.name);
+      for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#writeUint8(byte);
     }
     if (set.type === "SOA") this.#serialAt = this.#at - SOA_NUMBERS_BYTES;
   }
@@ -141,23 +141,23 @@ export class MessageWriter {
    * forbids and etcd 3.4 cannot read. It does not compress single records, but that is slow: clients choose the
    * targets, and an answer full of long targets took 60 ms instead of 2.
    */
-  #srv({ name, ttl }: RRset, { priority, weight, port, target }: Srv): void {
-    this.#name(name);
-    for (const word of [TYPE.SRV, CLASS.IN, ttl >>> 16, ttl, 0]) this.#uint16(word);
+  #writeSrv({ name, ttl }: RRset, { priority, weight, port, target }: Srv): void {
+    this.#writeName(name);
+    for (const word of [TYPE.SRV, CLASS.IN, ttl >>> 16, ttl, 0]) this.#writeUint16(word);
     const dataAt = this.#at;
-    for (const word of [priority, weight, port]) this.#uint16(word);
-    for (const label of target === "" ? [] : target.split(".")) this.#label(label);
-    this.#uint8(0);
-    this.#set16(dataAt - 2, this.#at - dataAt);
+    for (const word of [priority, weight, port]) this.#writeUint16(word);
+    for (const label of target === "" ? [] : target.split(".")) this.#writeLabel(label);
+    this.#writeUint8(0);
+    this.#setUint16(dataAt - 2, this.#at - dataAt);
   }
 
-  #name(name: string): void {
+  #writeName(name: string): void {
     let rest = name.toLowerCase();
     let own = name;
     while (own !== "") {
       const known = this.#names.get(rest);
       if (known !== undefined) {
-        this.#uint16(POINTER | known);
+        this.#writeUint16(POINTER | known);
         return;
       }
       if (this.#at < POINTER_REACH) {
@@ -165,33 +165,33 @@ export class MessageWriter {
         this.#newNames.push(rest);
       }
       const end = own.includes(".") ? own.indexOf(".") : own.length;
-      this.#label(own.slice(0, end));
+      this.#writeLabel(own.slice(0, end));
       own = own.slice(end + 1);
       rest = rest.slice(end + 1);
     }
-    this.#uint8(0);
+    this.#writeUint8(0);
   }
 
-  #label(label: string): void {
+  #writeLabel(label: string): void {
     assert(
       label.length >= 1 && label.length <= 63,
       () => `invalid DNS label length of ${label.length} bytes`,
     );
-    this.#uint8(label.length);
-    for (let i = 0; i < label.length; i++) this.#uint8(label.charCodeAt(i));
+    this.#writeUint8(label.length);
+    for (let i = 0; i < label.length; i++) this.#writeUint8(label.charCodeAt(i));
   }
 
-  #uint8(value: number): void {
+  #writeUint8(value: number): void {
     if (this.#at >= this.#bytes.length) this.#grow();
     this.#bytes[this.#at++] = value;
   }
 
-  #uint16(value: number): void {
-    this.#uint8(value >>> 8);
-    this.#uint8(value);
+  #writeUint16(value: number): void {
+    this.#writeUint8(value >>> 8);
+    this.#writeUint8(value);
   }
 
-  #set16(at: number, value: number): void {
+  #setUint16(at: number, value: number): void {
     this.#bytes[at] = value >>> 8;
     this.#bytes[at + 1] = value;
   }

@@ -4,25 +4,30 @@ import { Registry as MetricRegistry } from "@prometheus-io/client";
 import { Metrics } from "#lib/metrics.ts";
 import type { DnsServer } from "./server.ts";
 
-export function dnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry {
+export function createDnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry {
   const registry = new MetricRegistry();
   const metrics = new Metrics(registry);
-  const total = (name: string, help: string, label: string, read: () => Record<string, number>): void =>
+  const addCounter = (name: string, help: string, label: string, read: () => Record<string, number>): void =>
     metrics.computedCounter(name, help, () => Object.entries(read()), [label]);
   const gauge = metrics.computedGauge.bind(metrics);
 
-  total("quorate_dns_queries_total", "DNS queries that were answered", "transport", () => ({
+  addCounter("quorate_dns_queries_total", "DNS queries that were answered", "transport", () => ({
     udp: dns.stats.udpQueries,
     tcp: dns.stats.tcpQueries,
   }));
-  total("quorate_dns_answer_cache_total", "DNS answers by source", "result", () => ({
+  addCounter("quorate_dns_answer_cache_total", "DNS answers by source", "result", () => ({
     hit: dns.stats.cache.hits,
     miss: dns.stats.cache.misses,
   }));
-  total("quorate_dns_limited_total", "UDP queries redirected to TCP by the rate limit", "action", () => ({
-    truncated: dns.stats.rateLimited,
-  }));
-  total("quorate_dns_transfers_total", "Zone transfers served", "type", () => ({
+  addCounter(
+    "quorate_dns_limited_total",
+    "UDP queries redirected to TCP by the rate limit",
+    "action",
+    () => ({
+      truncated: dns.stats.rateLimited,
+    }),
+  );
+  addCounter("quorate_dns_transfers_total", "Zone transfers served", "type", () => ({
     axfr: dns.stats.transfers,
   }));
   gauge("quorate_dns_tcp_connections", "Open DNS connections over TCP", () => dns.stats.tcpConnections);

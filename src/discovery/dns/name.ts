@@ -17,13 +17,13 @@ export function isBelow(name: string, ancestor: string): boolean {
 }
 
 /** Returns the label directly below `ancestor`: `c` for the name `a.b.c.d` and its ancestor `d`. */
-export function childLabel(name: string, ancestor: string): string {
+export function getChildLabel(name: string, ancestor: string): string {
   const left = ancestor === "" ? name : name.slice(0, -ancestor.length - 1);
   return left.slice(left.lastIndexOf(".") + 1);
 }
 
 /** Returns `b.c` for `a.b.c`, and `""` for a single label. */
-export function parentOf(name: string): string {
+export function getParentDomain(name: string): string {
   const dot = name.indexOf(".");
   return dot === -1 ? "" : name.slice(dot + 1);
 }

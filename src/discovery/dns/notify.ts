@@ -13,7 +13,7 @@ import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { OPCODE } from "./protocol.ts";
-import { type EncodableSet, resourcesOf } from "./resources.ts";
+import { type EncodableSet, toDns2Resources } from "./resources.ts";
 
 export interface NotifyTimes {
   /** The minimum time between NOTIFY messages for the same secondary and zone. */
@@ -67,11 +67,11 @@ export class Notifier {
     this.#name = joinHostPort(target.host, target.port);
     this.#socket = createSocket(isIPv6(target.host) ? "udp6" : "udp4");
     this.#socket.on("error", (error) => logger.warn("cannot send NOTIFY", { secondary: this.#name, error }));
-    this.#socket.on("message", (answer) => this.#answered(answer));
-    this.#socket.bind(0, sourceFor(target.host, options.sources));
+    this.#socket.on("message", (answer) => this.#handleAnswer(answer));
+    this.#socket.bind(0, chooseSourceAddress(target.host, options.sources));
   }
 
-  changed(zones: readonly string[]): void {
+  notifyZones(zones: readonly string[]): void {
     for (const zone of zones) this.#notify(zone);
   }
 
@@ -110,7 +110,7 @@ export class Notifier {
     }
   }
 
-  #answered(answer: Buffer): void {
+  #handleAnswer(answer: Buffer): void {
     if (answer.length < Packet.HEADER_SIZE) return;
     const { id, qr, opcode, rcode } = Packet.Header.parse(answer);
     if (qr === 0 || opcode !== OPCODE.NOTIFY) return;
@@ -141,7 +141,7 @@ export class Notifier {
 }
 
 /** Returns the listen address to send from, or undefined to let the kernel choose. */
-export function sourceFor(target: string, sources: readonly string[]): string | undefined {
+export function chooseSourceAddress(target: string, sources: readonly string[]): string | undefined {
   return sources.find(
     (source) =>
       isIPv6(source) === isIPv6(target) &&
@@ -152,9 +152,9 @@ export function sourceFor(target: string, sources: readonly string[]): string | 
 }
 
 /** Encodes a NOTIFY. It includes the SOA record, which saves an up-to-date secondary a query (RFC 1996 §3.7). */
-export function notifyMessage(zone: string, soa: EncodableSet, id: number): Uint8Array {
+export function encodeNotify(zone: string, soa: EncodableSet, id: number): Uint8Array {
   const packet = new Packet(new Packet.Header({ id, aa: 1, opcode: OPCODE.NOTIFY }));
   packet.questions.push(new Packet.Question(zone, Packet.TYPE.SOA, Packet.CLASS.IN));
-  packet.answers.push(...resourcesOf(soa));
+  packet.answers.push(...toDns2Resources(soa));
   return packet.toBuffer();
 }

@@ -38,7 +38,7 @@ export type Rcode = (typeof RCODE)[keyof typeof RCODE];
 export const FLAG = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100 } as const;
 
 /** RFC 1035 §4.1.1: six 16-bit words. */
-export const HEADER_BYTES = 12;
+export const DNS_HEADER_BYTES = 12;
 /** The UDP size limit for a client without EDNS (RFC 1035 §2.3.4). */
 export const UDP_BYTES_CLASSIC = 512;
 /** The largest UDP reply, also announced in our OPT record. This size avoids IP fragmentation. */

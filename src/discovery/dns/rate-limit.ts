@@ -8,7 +8,7 @@
  * Each network has a token bucket, stored as the time at which it is full again. Threads share the table without locks,
  * so a race may allow one extra reply.
  */
-import { fnvOfText } from "#lib/bytes/fnv.ts";
+import { fnvHashText } from "#lib/bytes/fnv.ts";
 import { identifyNetwork } from "#lib/limits/client.ts";
 
 /**
@@ -50,8 +50,8 @@ export class ResponseRateLimiter {
   /** Returns whether the client may get a full reply. All threads must read `nowMs` from the same clock. */
   allow(address: string, nowMs: number): boolean {
     const { fullAt, networks } = this.#table;
-    const network = fnvOfText(identifyNetwork(address), this.#table.seed);
-    const slot = this.#slotOf(network, nowMs);
+    const network = fnvHashText(identifyNetwork(address), this.#table.seed);
+    const slot = this.#chooseSlot(network, nowMs);
     const known = networks[slot] === network ? (fullAt[slot] ?? 0) : 0;
     // The extra half reply absorbs floating-point error.
     const latest = nowMs + WINDOW_MS + this.#costMs / 2;
@@ -64,7 +64,7 @@ export class ResponseRateLimiter {
   }
 
   /** Picks one of two slots, preferring the network's current slot and then a free one. */
-  #slotOf(network: number, nowMs: number): number {
+  #chooseSlot(network: number, nowMs: number): number {
     const { fullAt, networks } = this.#table;
     const mask = networks.length - 1;
     const first = network & mask;

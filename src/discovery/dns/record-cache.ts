@@ -11,13 +11,13 @@ const BYTES_MAX = 16 * 1024 * 1024;
 /** An upper estimate for one record with its names. */
 const RECORD_BYTES = 400;
 
-interface Entry {
+interface CacheEntry {
   readonly generation: number;
   readonly parts: Promise<readonly ZonePart[]>;
 }
 
 export class RecordCache {
-  readonly #entries = new LRUCache<string, Entry>({ maxSize: BYTES_MAX });
+  readonly #entries = new LRUCache<string, CacheEntry>({ maxSize: BYTES_MAX });
 
   /**
    * Returns the cached records, or loads them once for all concurrent callers.

@@ -4,10 +4,10 @@
  */
 import type { MessagePort, Worker } from "node:worker_threads";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
-import type { Cluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 import type { ClusterSource } from "./responder.ts";
 
-type Method = "findByLabel" | "findByDomain" | "domainBelow";
+type Method = "findByLabel" | "findByDomain" | "hasDomainBelow";
 
 export interface RegistryCall {
   readonly type: "call";
@@ -17,12 +17,12 @@ export interface RegistryCall {
 }
 
 export type RegistryResult =
-  | { readonly type: "result"; readonly id: number; readonly value: Cluster | boolean | undefined }
+  | { readonly type: "result"; readonly id: number; readonly value: TokenCluster | boolean | undefined }
   /** The registry could not be read. The main thread has logged why. */
   | { readonly type: "failure"; readonly id: number };
 
 /** Serves one call on the main thread. */
-export async function answerCall(
+export async function serveRegistryCall(
   port: Pick<Worker, "postMessage">,
   call: RegistryCall,
   discovery: ClusterSource,
@@ -55,24 +55,24 @@ export class RemoteRegistry implements ClusterSource {
   }
 
   /** Call this with each result that arrives on the port. */
-  take(result: RegistryResult): void {
+  handleResult(result: RegistryResult): void {
     this.#waiting.get(result.id)?.(result);
     this.#waiting.delete(result.id);
   }
 
-  async findByLabel(label: string): Promise<Cluster | undefined> {
-    return (await this.#call("findByLabel", label)) as Cluster | undefined;
+  async findByLabel(label: string): Promise<TokenCluster | undefined> {
+    return (await this.#call("findByLabel", label)) as TokenCluster | undefined;
   }
 
-  async findByDomain(domain: string): Promise<Cluster | undefined> {
-    return (await this.#call("findByDomain", domain)) as Cluster | undefined;
+  async findByDomain(domain: string): Promise<TokenCluster | undefined> {
+    return (await this.#call("findByDomain", domain)) as TokenCluster | undefined;
   }
 
-  async domainBelow(domain: string): Promise<boolean> {
-    return (await this.#call("domainBelow", domain)) as boolean;
+  async hasDomainBelow(domain: string): Promise<boolean> {
+    return (await this.#call("hasDomainBelow", domain)) as boolean;
   }
 
-  all(): AsyncIterable<Cluster> {
+  all(): AsyncIterable<TokenCluster> {
     throw new InvariantError("only the main thread transfers zones");
   }
 
@@ -81,7 +81,7 @@ export class RemoteRegistry implements ClusterSource {
   }
 
   /** The responder's PENDING_MAX bounds the number of pending calls. */
-  async #call(method: Method, name: string): Promise<Cluster | boolean | undefined> {
+  async #call(method: Method, name: string): Promise<TokenCluster | boolean | undefined> {
     const id = ++this.#lastId;
     const result = await new Promise<RegistryResult>((resolve) => {
       this.#waiting.set(id, resolve);

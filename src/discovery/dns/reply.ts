@@ -2,14 +2,14 @@
 import { Packet } from "dns2";
 import { must } from "#lib/assert.ts";
 import {
+  DNS_HEADER_BYTES,
   FLAG,
-  HEADER_BYTES,
   MESSAGE_BYTES_MAX,
   OPT_BYTES,
   UDP_BYTES_CLASSIC,
   UDP_BYTES_MAX,
 } from "./protocol.ts";
-import { type Query, uint16 } from "./query.ts";
+import { type DnsQuery, readUint16 } from "./query.ts";
 
 /** Undefined means that the message is not a query and gets no reply. */
 export type DnsReply = Buffer | undefined;
@@ -36,27 +36,27 @@ const OPT_RECORDS = [0, 1].map((extendedRcode) =>
 );
 
 /** Returns the size limit of a reply. Announced sizes below 512 count as 512 (RFC 6891 §6.2.3). */
-export function replyBytesMax(query: Query, overUdp: boolean): number {
+export function getReplyBytesMax(query: DnsQuery, overUdp: boolean): number {
   if (!overUdp) return MESSAGE_BYTES_MAX;
   return Math.min(Math.max(query.udpBytes, UDP_BYTES_CLASSIC), UDP_BYTES_MAX);
 }
 
 /** Builds a reply without records. An extended `rcode` requires EDNS. `flags` are `FLAG` bits other than QR. */
-export function bareReply(query: Query, message: Uint8Array, rcode: number, flags = 0): Buffer {
+export function buildEmptyReply(query: DnsQuery, message: Uint8Array, rcode: number, flags = 0): Buffer {
   const end = query.questionEnd;
   const reply = Buffer.allocUnsafe(end + (query.edns ? OPT_BYTES : 0));
   reply.set(message.subarray(0, end));
   reply.writeUInt16BE(FLAG.QR | flags | (query.flags & COPIED_FLAGS) | (rcode & 15), 2);
-  reply.fill(0, 4, HEADER_BYTES);
-  if (end > HEADER_BYTES) reply[5] = 1;
+  reply.fill(0, 4, DNS_HEADER_BYTES);
+  if (end > DNS_HEADER_BYTES) reply[5] = 1;
   if (query.edns) writeOpt(reply, end, query, rcode, 0);
   return reply;
 }
 
 /** Copies an answer and adapts it to the query. `serial` is the current SOA serial. */
-export function replyWith(
+export function buildReply(
   answer: DnsAnswer,
-  query: Query,
+  query: DnsQuery,
   message: Uint8Array,
   bytesMax: number,
   serial: number,
@@ -65,16 +65,17 @@ export function replyWith(
   const optBytes = query.edns ? OPT_BYTES : 0;
   const whole = wire.length + optBytes <= bytesMax;
   const end = whole ? wire.length : additionalAt;
-  if (end + optBytes > bytesMax) return bareReply(query, message, (wire[3] ?? 0) & 15, FLAG.AA | FLAG.TC);
+  if (end + optBytes > bytesMax)
+    return buildEmptyReply(query, message, (wire[3] ?? 0) & 15, FLAG.AA | FLAG.TC);
 
   const reply = Buffer.allocUnsafe(end + optBytes);
   wire.copy(reply, 0, 0, end);
   reply[0] = message[0] ?? 0;
   reply[1] = message[1] ?? 0;
   reply[2] = (wire[2] ?? 0) | ((query.flags & FLAG.RD) >> 8);
-  for (let at = HEADER_BYTES; at < query.questionEnd; at++) reply[at] = message[at] ?? 0;
+  for (let at = DNS_HEADER_BYTES; at < query.questionEnd; at++) reply[at] = message[at] ?? 0;
   if (serialAt > 0) reply.writeUInt32BE(serial, serialAt);
-  const additional = whole ? uint16(wire, 10) : 0;
+  const additional = whole ? readUint16(wire, 10) : 0;
   reply[10] = additional >> 8;
   reply[11] = additional;
   if (query.edns) writeOpt(reply, end, query, 0, additional);
@@ -82,7 +83,13 @@ export function replyWith(
 }
 
 /** Writes an OPT record with version 0, our UDP size, the high rcode bits and the query's DO bit (RFC 6891 §6.1.2). */
-export function writeOpt(reply: Buffer, at: number, query: Query, rcode: number, additional: number): void {
+export function writeOpt(
+  reply: Buffer,
+  at: number,
+  query: DnsQuery,
+  rcode: number,
+  additional: number,
+): void {
   const record = OPT_RECORDS[rcode >> 4]?.[Number(query.dnssecOk)];
   reply.set(
     must(record, () => `no OPT record for the rcode ${rcode}`),

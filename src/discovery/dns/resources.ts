@@ -13,12 +13,12 @@ const TXT_STRING_BYTES_MAX = 255;
  * Converts a record set to one dns2 record per value.
  * @param name The owner name.
  */
-export function resourcesOf(set: EncodableSet, name = set.name): Resource[] {
+export function toDns2Resources(set: EncodableSet, name = set.name): Resource[] {
   const common = { name, type: Packet.TYPE[set.type], class: Packet.CLASS.IN, ttl: set.ttl };
-  return fieldsOf(set).map((fields) => new Packet.Resource({ ...common, ...fields }));
+  return toDns2Fields(set).map((fields) => new Packet.Resource({ ...common, ...fields }));
 }
 
-function fieldsOf(set: EncodableSet): readonly Partial<Resource>[] {
+function toDns2Fields(set: EncodableSet): readonly Partial<Resource>[] {
   switch (set.type) {
     case "A":
       return set.data.map((address) => ({ address }));

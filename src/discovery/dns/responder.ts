@@ -5,24 +5,32 @@ import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
-import type { Cluster } from "../rules/cluster.ts";
-import { dnsLabelOf } from "../rules/dns-label.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
+import { getDnsLabel } from "../rules/dns-label.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { isHashedLabel, isWithin, normalName } from "../rules/domain-name.ts";
+import { isHashedLabel, isWithin, normalizeDnsName } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/service.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
-import { clusterNames, clusterRecords, type Site } from "./cluster-records.ts";
+import { buildClusterRecords, listClusterNames, type Site } from "./cluster-records.ts";
 import { type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
 import { LookupQueues } from "./lookup-queues.ts";
 import { MessageWriter, type Section } from "./message.ts";
-import { childLabel, parentOf } from "./name.ts";
+import { getChildLabel, getParentDomain } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
-import { type Query, questionLabels, readQuery, refusalOf, UNUSABLE_LABEL } from "./query.ts";
+import { checkQuery, type DnsQuery, readQuery, readQuestionLabels, UNUSABLE_LABEL } from "./query.ts";
 import { RecordCache } from "./record-cache.ts";
-import { bareReply, type DnsAnswer, type DnsReply, replyBytesMax, replyWith } from "./reply.ts";
+import { buildEmptyReply, buildReply, type DnsAnswer, type DnsReply, getReplyBytesMax } from "./reply.ts";
 import { isTransferable } from "./transferable.ts";
 import { TruncationBudget } from "./truncation-budget.ts";
-import { negativeSoaOf, serialOf, soaOf, type Zone, type ZoneOptions, zoneOf, zonesOf } from "./zone.ts";
+import {
+  buildNegativeSoa,
+  buildSoa,
+  buildZones,
+  findZone,
+  toSoaSerial,
+  type Zone,
+  type ZoneOptions,
+} from "./zone.ts";
 
 /** A zone transfer builds the records of this many clusters at a time. */
 const CLUSTERS_PER_TURN = 8;
@@ -31,7 +39,7 @@ export type Transport = "udp" | "tcp";
 
 export type ClusterSource = Pick<
   Discovery,
-  "index" | "findByLabel" | "findByDomain" | "domainBelow" | "all" | "onChange"
+  "index" | "findByLabel" | "findByDomain" | "hasDomainBelow" | "all" | "onChange"
 >;
 
 /** Plain values, which can be sent to another thread. */
@@ -83,8 +91,8 @@ export class Responder {
   constructor(options: ResponderOptions) {
     this.#options = options;
     this.#source = options.discovery;
-    this.#answers = new AnswerCache(options.scopes ?? createScopes(randomSeed()));
-    this.zones = zonesOf(options);
+    this.#answers = new AnswerCache(options.scopes ?? createScopes(createRandomSeed()));
+    this.zones = buildZones(options);
     this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change), {
       onReset: () => this.#answers.invalidateAll(),
     });
@@ -99,15 +107,15 @@ export class Responder {
   respond(message: Uint8Array, transport: Transport, from?: string): DnsReply | Promise<DnsReply> {
     const query = readQuery(message);
     if (query === undefined) return undefined;
-    const refusal = refusalOf(query);
-    if (refusal !== RCODE.NOERROR) return bareReply(query, message, refusal);
+    const errorRcode = checkQuery(query);
+    if (errorRcode !== RCODE.NOERROR) return buildEmptyReply(query, message, errorRcode);
     if (query.opcode === OPCODE.NOTIFY) {
       // A primary has nothing to fetch, so it only acknowledges a NOTIFY (RFC 1996 §3.10).
-      return this.zoneNamed(questionLabels(message).join(".")) === undefined
-        ? bareReply(query, message, RCODE.NOTAUTH)
-        : bareReply(query, message, RCODE.NOERROR, FLAG.AA);
+      return this.findZoneByName(readQuestionLabels(message).join(".")) === undefined
+        ? buildEmptyReply(query, message, RCODE.NOTAUTH)
+        : buildEmptyReply(query, message, RCODE.NOERROR, FLAG.AA);
     }
-    const bytesMax = replyBytesMax(query, transport === "udp");
+    const bytesMax = getReplyBytesMax(query, transport === "udp");
     if (query.type === TYPE.AXFR || query.type === TYPE.IXFR) {
       return this.#respondTransfer(query, message, bytesMax, transport);
     }
@@ -115,22 +123,22 @@ export class Responder {
     const cached = this.#answers.find(message, query.questionEnd);
     if (cached !== undefined) {
       this.#hits++;
-      return replyWith(cached, query, message, bytesMax, serialOf(this.#source.index));
+      return buildReply(cached, query, message, bytesMax, toSoaSerial(this.#source.index));
     }
-    const name = questionLabels(message).join(".");
-    const zone = zoneOf(this.zones, name);
-    if (zone === undefined) return bareReply(query, message, RCODE.REFUSED);
+    const name = readQuestionLabels(message).join(".");
+    const zone = findZone(this.zones, name);
+    if (zone === undefined) return buildEmptyReply(query, message, RCODE.REFUSED);
     this.#misses++;
     return this.#lookUp(query, message, bytesMax, zone, name, transport, from);
   }
 
-  zoneNamed(name: string): Zone | undefined {
+  findZoneByName(name: string): Zone | undefined {
     const lower = name.toLowerCase();
     return this.zones.find((zone) => zone.name === lower);
   }
 
-  soa(zone: Zone): Extract<RRset, { type: "SOA" }> {
-    return soaOf(zone, this.#source.index);
+  getSoa(zone: Zone): Extract<RRset, { type: "SOA" }> {
+    return buildSoa(zone, this.#source.index);
   }
 
   /**
@@ -138,9 +146,9 @@ export class Responder {
    * This lists the addresses of all clusters, so it is only for secondaries.
    * @param onDamaged Called for each token that is left out because its records cannot be built.
    */
-  async *zoneRecords(
+  async *listZoneRecords(
     zone: Zone,
-    onDamaged?: (cluster: Cluster, error: unknown) => void,
+    onDamaged?: (cluster: TokenCluster, error: unknown) => void,
   ): AsyncIterable<RRset> {
     yield* zone.records;
     yield* zone.delegations;
@@ -152,7 +160,7 @@ export class Responder {
       if (++count % CLUSTERS_PER_TURN === 0) await ownLane.nextTurn();
       let parts: readonly ClusterPart[] = [];
       try {
-        parts = this.#partsIn(zone, cluster);
+        parts = this.#buildParts(zone, cluster);
       } catch (error) {
         onDamaged?.(cluster, error);
       }
@@ -167,16 +175,16 @@ export class Responder {
     }
   }
 
-  recordsOf(cluster: Cluster): readonly RRset[] {
-    return this.zones.flatMap((zone) => this.#partsIn(zone, cluster).flatMap(({ records }) => records));
+  listRecords(cluster: TokenCluster): readonly RRset[] {
+    return this.zones.flatMap((zone) => this.#buildParts(zone, cluster).flatMap(({ records }) => records));
   }
 
   /** Returns the cluster's own domain if it is served, or else the token's name in the first `--dns-zone`. */
-  domainOf(cluster: Cluster): string | undefined {
+  getDomain(cluster: TokenCluster): string | undefined {
     const { domain } = cluster;
-    if (domain !== undefined && zoneOf(this.zones, domain)?.holdsDomains === true) return domain;
-    const zone = this.zoneNamed(normalName(this.#options.zones[0] ?? "") ?? "");
-    return zone && originOf(cluster, zone);
+    if (domain !== undefined && findZone(this.zones, domain)?.holdsDomains === true) return domain;
+    const zone = this.findZoneByName(normalizeDnsName(this.#options.zones[0] ?? "") ?? "");
+    return zone && getOrigin(cluster, zone);
   }
 
   get stats(): ResponderStats {
@@ -188,19 +196,19 @@ export class Responder {
   }
 
   /** Over UDP, IXFR gets the current SOA so that the client retries over TCP (RFC 1995 §2), and AXFR is invalid. */
-  #respondTransfer(query: Query, message: Uint8Array, bytesMax: number, transport: Transport): DnsReply {
+  #respondTransfer(query: DnsQuery, message: Uint8Array, bytesMax: number, transport: Transport): DnsReply {
     // transfer.ts handles permitted TCP transfers before they get here.
-    if (transport !== "udp") return bareReply(query, message, RCODE.REFUSED);
-    if (query.type === TYPE.AXFR) return bareReply(query, message, RCODE.FORMERR);
-    const name = questionLabels(message).join(".");
-    const zone = this.zoneNamed(name);
-    if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
-    const answer = encode(query, message, RCODE.NOERROR, { answer: [soaOf(zone, 0)] });
-    return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
+    if (transport !== "udp") return buildEmptyReply(query, message, RCODE.REFUSED);
+    if (query.type === TYPE.AXFR) return buildEmptyReply(query, message, RCODE.FORMERR);
+    const name = readQuestionLabels(message).join(".");
+    const zone = this.findZoneByName(name);
+    if (zone === undefined) return buildEmptyReply(query, message, RCODE.NOTAUTH);
+    const answer = encode(query, message, RCODE.NOERROR, { answer: [buildSoa(zone, 0)] });
+    return buildReply(answer, query, message, bytesMax, toSoaSerial(this.#source.index));
   }
 
   #lookUp(
-    query: Query,
+    query: DnsQuery,
     message: Uint8Array,
     bytesMax: number,
     zone: Zone,
@@ -208,22 +216,22 @@ export class Responder {
     transport: Transport,
     from: string | undefined,
   ): DnsReply | Promise<DnsReply> {
-    const label = name === zone.name ? undefined : childLabel(name, zone.name);
-    const scope = this.#scopeOf(zone, label);
-    const generation = this.#answers.generation(scope);
+    const label = name === zone.name ? undefined : getChildLabel(name, zone.name);
+    const scope = this.#getScope(zone, label);
+    const generation = this.#answers.getGeneration(scope);
     const cacheAndReply = (outcome: LookupOutcome): DnsReply => {
-      const answer = answerOf(query, message, zone, outcome);
+      const answer = encodeOutcome(query, message, zone, outcome);
       this.#answers.put(answer, query.questionEnd, scope, generation, outcome.type === "nameError");
-      return replyWith(answer, query, message, bytesMax, serialOf(this.#source.index));
+      return buildReply(answer, query, message, bytesMax, toSoaSerial(this.#source.index));
     };
-    if (scope === UNCHANGING) return cacheAndReply(lookup(fixedPartOf(zone), name, query.type));
+    if (scope === UNCHANGING) return cacheAndReply(lookup(buildFixedPart(zone), name, query.type));
     const network = identifyNetwork(from ?? "");
     // Only UDP queries are queued here. TCP clients already take turns through their lanes.
     const isQueued = transport === "udp" && from !== undefined;
     // Reply with TC rather than an error. The source address may be forged, and its real owner can then retry over TCP.
     if (isQueued && this.#queues.isFull(network))
-      return this.#truncations.take() ? bareReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
-    if (!this.#pending.take(network)) return bareReply(query, message, RCODE.SERVFAIL);
+      return this.#truncations.take() ? buildEmptyReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
+    if (!this.#pending.take(network)) return buildEmptyReply(query, message, RCODE.SERVFAIL);
     const lookUp = (): Promise<LookupOutcome> =>
       this.#lookUpInRegistry(zone, name, label, query.type, generation);
     return (isQueued ? this.#queues.run(network, lookUp) : lookUp())
@@ -238,45 +246,47 @@ export class Responder {
     type: number,
     generation: number,
   ): Promise<LookupOutcome> {
-    const domains = zone.holdsDomains ? domainsAround(zone, name) : [];
-    const partsOf = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly ZonePart[]> =>
+    const domains = zone.holdsDomains ? listCandidateDomains(zone, name) : [];
+    const loadParts = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly ZonePart[]> =>
       this.#records.get(`${zone.name} ${method} ${key}`, generation, async () => {
         const cluster = await this.#source[method](key);
-        return cluster === undefined ? [] : this.#partsIn(zone, cluster);
+        return cluster === undefined ? [] : this.#buildParts(zone, cluster);
       });
     const [labelled, ...owned] = await Promise.all([
-      zone.holdsTokens && label !== undefined ? partsOf("findByLabel", label) : [],
-      ...domains.map((domain) => partsOf("findByDomain", domain)),
+      zone.holdsTokens && label !== undefined ? loadParts("findByLabel", label) : [],
+      ...domains.map((domain) => loadParts("findByDomain", domain)),
     ]);
     // The owner of a domain takes precedence over a custom token with the same name.
     const isOwned = owned[domains.indexOf(`${label}.${zone.name}`)]?.length;
     const found = isOwned ? owned : [labelled, ...owned];
-    const outcome = lookup(join([fixedPartOf(zone), ...found.flat()]), name, type);
+    const outcome = lookup(joinParts([buildFixedPart(zone), ...found.flat()]), name, type);
     // A name also exists if a cluster owns a domain below it.
-    if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.domainBelow(name))) {
+    if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.hasDomainBelow(name))) {
       return { type: "noData" };
     }
     return outcome;
   }
 
   /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
-  #partsIn(zone: Zone, cluster: Cluster): readonly ClusterPart[] {
+  #buildParts(zone: Zone, cluster: TokenCluster): readonly ClusterPart[] {
     const { clientPort } = this.#options;
     // Drop records that would replace the zone's own: a member's ID or a custom token can match the name of a child
     // zone or a name server.
     const isAllowed = ({ name, type }: RRset): boolean =>
-      zoneOf(this.zones, name.toLowerCase()) === zone && (type === "TXT" || !zone.taken.has(name));
-    const partAt = (origin: string, labels: Site["labels"]): ClusterPart => ({
+      findZone(this.zones, name.toLowerCase()) === zone && (type === "TXT" || !zone.taken.has(name));
+    const buildPart = (origin: string, labels: Site["labels"]): ClusterPart => ({
       origin,
-      records: clusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }).filter(isAllowed),
-      names: clusterNames(origin, cluster.srvName),
+      records: buildClusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }).filter(
+        isAllowed,
+      ),
+      names: listClusterNames(origin, cluster.srvName),
     });
     const parts: ClusterPart[] = [];
-    const origin = zone.holdsTokens ? originOf(cluster, zone) : undefined;
-    if (origin !== undefined) parts.push(partAt(origin, "id"));
+    const origin = zone.holdsTokens ? getOrigin(cluster, zone) : undefined;
+    if (origin !== undefined) parts.push(buildPart(origin, "id"));
     const { domain } = cluster;
-    if (zone.holdsDomains && domain !== undefined && zoneOf(this.zones, domain) === zone) {
-      parts.push(partAt(domain, "name"));
+    if (zone.holdsDomains && domain !== undefined && findZone(this.zones, domain) === zone) {
+      parts.push(buildPart(domain, "name"));
     }
     return parts;
   }
@@ -285,45 +295,45 @@ export class Responder {
    * A zone that holds custom domains is a single scope, because there are few domains, and one domain can affect the
    * names of another.
    */
-  #scopeOf(zone: Zone, label: string | undefined): number {
-    if (zone.holdsDomains) return this.#answers.scopeOf(zone.name);
-    return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.scopeOf(label);
+  #getScope(zone: Zone, label: string | undefined): number {
+    if (zone.holdsDomains) return this.#answers.getScope(zone.name);
+    return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.getScope(label);
   }
 
   #invalidate({ before, after }: ClusterChange): void {
     const cluster = after ?? before;
-    const label = cluster && dnsLabelOf(cluster);
+    const label = cluster && getDnsLabel(cluster);
     const domain = cluster?.domain;
     for (const zone of this.zones) {
-      const isOwned = domain !== undefined && zoneOf(this.zones, domain) === zone;
+      const isOwned = domain !== undefined && findZone(this.zones, domain) === zone;
       if (isOwned || (zone.holdsTokens && label !== undefined))
-        this.#answers.invalidate(this.#scopeOf(zone, label));
+        this.#answers.invalidate(this.#getScope(zone, label));
     }
   }
 }
 
 /** Returns 32 random bits for a hash function, so that an attacker cannot choose inputs that collide. */
-export function randomSeed(): number {
+export function createRandomSeed(): number {
   return randomInt(2 ** 32);
 }
 
 /** Whether both a custom token and a cluster's own domain can have this name. */
 function isContested(zone: Zone, origin: string): boolean {
-  const isShared = zone.holdsTokens && zone.holdsDomains && parentOf(origin) === zone.name;
-  return isShared && !isHashedLabel(childLabel(origin, zone.name));
+  const isShared = zone.holdsTokens && zone.holdsDomains && getParentDomain(origin) === zone.name;
+  return isShared && !isHashedLabel(getChildLabel(origin, zone.name));
 }
 
-function originOf(cluster: Cluster, zone: Zone): string | undefined {
-  const label = dnsLabelOf(cluster);
+function getOrigin(cluster: TokenCluster, zone: Zone): string | undefined {
+  const label = getDnsLabel(cluster);
   return label && `${label}.${zone.name}`;
 }
 
-/** Returns the records that do not depend on clusters. `replyWith` fills in the SOA serial. */
-function fixedPartOf(zone: Zone): ZonePart {
-  return { records: [soaOf(zone, 0), ...zone.records], names: [...zone.taken] };
+/** Returns the records that do not depend on clusters. `buildReply` fills in the SOA serial. */
+function buildFixedPart(zone: Zone): ZonePart {
+  return { records: [buildSoa(zone, 0), ...zone.records], names: [...zone.taken] };
 }
 
-function join(parts: readonly ZonePart[]): ZonePart {
+function joinParts(parts: readonly ZonePart[]): ZonePart {
   return { records: parts.flatMap((part) => part.records), names: parts.flatMap((part) => part.names) };
 }
 
@@ -331,24 +341,26 @@ function join(parts: readonly ZonePart[]): ZonePart {
  * Returns the domains in the zone whose clusters could have records at a name: the name itself, its parent
  * (`infra0.DOMAIN`) and its grandparent (`_etcd-server._tcp.DOMAIN`).
  */
-function domainsAround(zone: Zone, name: string): readonly string[] {
+function listCandidateDomains(zone: Zone, name: string): readonly string[] {
   if (name.includes(UNUSABLE_LABEL)) return [];
-  return [name, parentOf(name), parentOf(parentOf(name))].filter((domain) => isWithin(domain, zone.name));
+  return [name, getParentDomain(name), getParentDomain(getParentDomain(name))].filter((domain) =>
+    isWithin(domain, zone.name),
+  );
 }
 
-function answerOf(query: Query, message: Uint8Array, zone: Zone, outcome: LookupOutcome): DnsAnswer {
+function encodeOutcome(query: DnsQuery, message: Uint8Array, zone: Zone, outcome: LookupOutcome): DnsAnswer {
   if (outcome.type === "success")
     return encode(query, message, RCODE.NOERROR, {
       answer: [outcome.answer],
       additional: outcome.additional,
     });
   const rcode = outcome.type === "nameError" ? RCODE.NXDOMAIN : RCODE.NOERROR;
-  return encode(query, message, rcode, { authority: [negativeSoaOf(zone)] });
+  return encode(query, message, rcode, { authority: [buildNegativeSoa(zone)] });
 }
 
 /** Encodes an answer, or SERVFAIL if the records exceed the largest possible message. */
 function encode(
-  query: Query,
+  query: DnsQuery,
   message: Uint8Array,
   rcode: Rcode,
   { answer = [], authority = [], additional = [] }: Partial<Record<Section, readonly RRset[]>>,

@@ -6,11 +6,11 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
-import { laneOf } from "#lib/limits/scheduler.ts";
+import { getLane } from "#lib/limits/scheduler.ts";
 import type { Meter, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
-import { plainAddress } from "#lib/networks.ts";
+import { normalizeAddress } from "#lib/networks.ts";
 import { DnsFrameReader, frame } from "./framing.ts";
-import { HEADER_BYTES } from "./protocol.ts";
+import { DNS_HEADER_BYTES } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";
 
 /**
@@ -53,7 +53,7 @@ const TCP_NETWORK_FACTOR = 4;
 
 export type TcpConnections = FairPool<TcpConnection>;
 
-interface Shared {
+interface SharedState {
   readonly limits: TcpLimits;
   readonly answer: TcpHandler;
   readonly onError: (error: unknown) => void;
@@ -65,7 +65,7 @@ interface Shared {
 export class TcpServer {
   /** The caller must call `listen` on this server. */
   readonly server: Server;
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   readonly #clients: PerClientLimit;
   readonly #idleTimer: NodeJS.Timeout;
 
@@ -101,8 +101,8 @@ export class TcpServer {
 
   #accept(socket: Socket): void {
     const { connections, byClient, limits } = this.#shared;
-    const client = plainAddress(socket.remoteAddress ?? "");
-    const slots = this.#clients.of(client);
+    const client = normalizeAddress(socket.remoteAddress ?? "");
+    const slots = this.#clients.getSlots(client);
     if (!slots.take()) {
       socket.on("error", () => {});
       socket.destroy();
@@ -132,7 +132,7 @@ export class TcpServer {
 class TcpConnection {
   readonly #socket: Socket;
   readonly #client: string;
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   readonly #meter: Meter | undefined;
   #reader = new DnsFrameReader();
   #inFlight = 0;
@@ -142,13 +142,13 @@ class TcpConnection {
   #isClosing = false;
   activeAt = performance.now();
 
-  constructor(socket: Socket, client: string, shared: Shared) {
+  constructor(socket: Socket, client: string, shared: SharedState) {
     this.#socket = socket;
     this.#client = client;
     this.#shared = shared;
     this.#meter = shared.limits.budget
       ?.open(socket)
-      .meter(() => socket.writableLength + this.#reader.pending);
+      .addMeter(() => socket.writableLength + this.#reader.pending);
     shared.connections.add(this);
     shared.byClient.add(this, client);
     // Clients often end with a reset. The "close" event follows and cleans up.
@@ -184,7 +184,7 @@ class TcpConnection {
     this.#shared.connections.add(this);
   }
 
-  get #saturated(): boolean {
+  get #isSaturated(): boolean {
     return (
       this.#isYielding || this.#inFlight >= this.#shared.limits.inFlightMax || this.#socket.writableNeedDrain
     );
@@ -195,10 +195,10 @@ class TcpConnection {
     const socket = this.#socket;
     if (socket.destroyed) return;
     socket.cork();
-    while (!this.#saturated && this.#reader.pending > 0 && this.#takeTurn()) {
+    while (!this.#isSaturated && this.#reader.pending > 0 && this.#takeTurn()) {
       const query = this.#reader.next();
       if (query === undefined) break;
-      if (query.length < HEADER_BYTES) {
+      if (query.length < DNS_HEADER_BYTES) {
         // No DNS client sends this, so the framing of the remaining bytes cannot be trusted.
         this.#isClosing = true;
         this.#reader = new DnsFrameReader();
@@ -208,7 +208,7 @@ class TcpConnection {
     }
     socket.uncork();
     this.#meter?.update();
-    if (this.#saturated) {
+    if (this.#isSaturated) {
       socket.pause();
       return;
     }
@@ -224,10 +224,10 @@ class TcpConnection {
   }
 
   #takeTurn(): boolean {
-    const lane = laneOf(this.#socket);
+    const lane = getLane(this.#socket);
     if (lane.takeTurn()) return true;
     this.#isYielding = true;
-    lane.later(() => {
+    lane.runLater(() => {
       this.#isYielding = false;
       this.#processQueries();
     });
@@ -253,8 +253,8 @@ class TcpConnection {
     try {
       for await (const message of messages) {
         this.#send(message);
-        if (this.#socket.writableNeedDrain) await this.#drained();
-        await laneOf(this.#socket).nextTurn();
+        if (this.#socket.writableNeedDrain) await this.#waitForDrain();
+        await getLane(this.#socket).nextTurn();
         if (this.#socket.destroyed) break;
       }
     } catch (error) {
@@ -263,7 +263,7 @@ class TcpConnection {
     }
   }
 
-  #drained(): Promise<void> {
+  #waitForDrain(): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
         this.#socket.off("drain", done);

@@ -2,43 +2,43 @@
 
 import { networkInterfaces } from "node:os";
 import { must } from "#lib/assert.ts";
-import { EnvironmentError, hasCode, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, hasCode } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { Networks } from "#lib/networks.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { divideConnectionLimit } from "#wire/server/connection-limit.ts";
 import { isOutage } from "../registry/store.ts";
-import type { Cluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { createScopes } from "./answer-cache.ts";
-import { addressesOf, bindTcp, probeUdp } from "./bind.ts";
-import { Notifier, type NotifyOptions, notifyMessage } from "./notify.ts";
+import { bindTcp, probeUdp, resolveListenHost } from "./bind.ts";
+import { encodeNotify, Notifier, type NotifyOptions } from "./notify.ts";
 import { createRateTable } from "./rate-limit.ts";
 import {
+  createRandomSeed,
   Responder,
   type ResponderOptions,
   type ResponderSettings,
   type ResponderStats,
-  randomSeed,
 } from "./responder.ts";
 import { TCP_LIMITS, type TcpConnections, type TcpHandler, TcpServer } from "./server-tcp.ts";
 import {
+  buildServfail,
   createStats,
-  inUdpLane,
   type Respond,
-  respondAlways,
   STAT,
-  serverFailure,
   serveUdp,
   type UdpService,
+  withServfailOnError,
+  withUdpLane,
 } from "./serving.ts";
 import { ZoneTransfers } from "./transfer.ts";
 import { CAN_SHARE_PORTS, startUdpThreads } from "./udp-threads.ts";
@@ -85,8 +85,8 @@ export class DnsServer {
   readonly #responder: Responder;
   readonly #respond: Respond;
   readonly #transfers: ZoneTransfers;
-  readonly #bound: Bound[] = [];
-  readonly #logFailure = throttledLog((msg, fields) => this.#logger.error(msg, fields));
+  readonly #bound: BoundAddress[] = [];
+  readonly #logFailure = createThrottledLog((msg, fields) => this.#logger.error(msg, fields));
   #udp: UdpService | undefined;
   #stopNotifying: (() => void) | undefined;
   #tcpQueries = 0;
@@ -109,7 +109,7 @@ export class DnsServer {
 
   constructor(options: DnsOptions) {
     const { zones, allowedDomains, clientPort, nameServers, nameServerAddresses, caaRecords = [] } = options;
-    const scopes = createScopes(randomSeed());
+    const scopes = createScopes(createRandomSeed());
     this.#options = options;
     this.#logger = options.logger.named("discovery/dns/server");
     this.#settings = {
@@ -122,7 +122,7 @@ export class DnsServer {
       scopes,
     };
     this.#responder = new Responder({ ...this.#settings, discovery: options.discovery });
-    this.#respond = respondAlways(this.#responder, this.#onError);
+    this.#respond = withServfailOnError(this.#responder, this.#onError);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
       allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
@@ -153,12 +153,12 @@ export class DnsServer {
     };
   }
 
-  recordsOf(cluster: Cluster): readonly RRset[] {
-    return this.#responder.recordsOf(cluster);
+  listRecords(cluster: TokenCluster): readonly RRset[] {
+    return this.#responder.listRecords(cluster);
   }
 
-  domainOf(cluster: Cluster): string | undefined {
-    return this.#responder.domainOf(cluster);
+  getDomain(cluster: TokenCluster): string | undefined {
+    return this.#responder.getDomain(cluster);
   }
 
   /** Finishes pending queries and closes all sockets. */
@@ -180,17 +180,17 @@ export class DnsServer {
     // A later error, such as running out of file descriptors, affects one client and must not stop the server.
     for (const { tcp } of this.#bound) tcp.server.on("error", onError);
 
-    const rate = { perSecond: rateLimit, table: createRateTable(randomSeed()) };
+    const rate = { perSecond: rateLimit, table: createRateTable(createRandomSeed()) };
     const udp = { listen: this.addresses, rate, closeGraceMs: CLOSE_GRACE_MS };
     const threads = CAN_SHARE_PORTS ? udpThreads : Math.min(udpThreads, 1);
     this.#udp =
       threads > 0 && !isUpgraded()
         ? await startUdpThreads({ threads, udp, settings: this.#settings, discovery, onError })
-        : await serveUdp(udp, inUdpLane(this.#respond), createStats(), onError);
+        : await serveUdp(udp, withUdpLane(this.#respond), createStats(), onError);
 
     for (const { host, port } of this.#bound)
       this.#logger.info(MSG.servingDns, { address: joinHostPort(host, port), zones });
-    warnOfWildcards(this.#bound, this.#logger);
+    warnAboutWildcards(this.#bound, this.#logger);
     if (rateLimit === 0 && !this.#bound.every(({ host }) => isLoopbackAddress(host)))
       this.#logger.warn(
         "DNS responses are not rate limited; set --dns-rate-limit if untrusted networks can reach this server",
@@ -218,7 +218,7 @@ export class DnsServer {
           // The kernel lists an IPv6 address during duplicate address detection, but it cannot be bound yet.
           error: hasCode(error, "address_absent")
             ? "the address is tentative or was removed"
-            : messageOf(error),
+            : getErrorMessage(error),
         },
       );
     }
@@ -231,14 +231,14 @@ export class DnsServer {
     const options: NotifyOptions = {
       sources: this.#bound.map(({ host }) => host),
       write: (name, id) => {
-        const zone = must(responder.zoneNamed(name), () => `NOTIFY for the unknown zone ${name}`);
-        return notifyMessage(name, responder.soa(zone), id);
+        const zone = must(responder.findZoneByName(name), () => `NOTIFY for the unknown zone ${name}`);
+        return encodeNotify(name, responder.getSoa(zone), id);
       },
       logger: logger.named("discovery/dns/notify"),
     };
     const notifiers = secondaries.map((secondary) => new Notifier(secondary, options));
     const notify = (zones: readonly Zone[]): void => {
-      for (const notifier of notifiers) notifier.changed(zones.map(({ name }) => name));
+      for (const notifier of notifiers) notifier.notifyZones(zones.map(({ name }) => name));
     };
     notify(responder.zones);
     const unsubscribe = discovery.onChange(
@@ -260,7 +260,7 @@ export class DnsServer {
       return this.#transfers.answer(query, from) ?? this.#respond(query, "tcp", from);
     } catch (error) {
       this.#onError(error);
-      return serverFailure(query);
+      return buildServfail(query);
     }
   };
 
@@ -272,14 +272,14 @@ export class DnsServer {
   };
 }
 
-interface Bound extends HostPort {
+interface BoundAddress extends HostPort {
   readonly tcp: TcpServer;
 }
 
 /** Listens on every address of one `--listen-dns` value, at a port that is also free for UDP. */
-async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<readonly Bound[]> {
-  const addresses = await addressesOf(endpoint.host);
-  const bound: Bound[] = [];
+async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<readonly BoundAddress[]> {
+  const addresses = await resolveListenHost(endpoint.host);
+  const bound: BoundAddress[] = [];
   let missing: unknown;
   for (const host of addresses) {
     try {
@@ -299,7 +299,7 @@ async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<rea
   return bound;
 }
 
-async function listenTcpOn(host: string, wanted: number, open: () => TcpServer): Promise<Bound> {
+async function listenTcpOn(host: string, wanted: number, open: () => TcpServer): Promise<BoundAddress> {
   for (let tries = 1; ; tries++) {
     const port = await probeUdp(host, wanted);
     const tcp = open();
@@ -314,7 +314,7 @@ async function listenTcpOn(host: string, wanted: number, open: () => TcpServer):
 }
 
 /** On a wildcard address the kernel picks a reply's source address, and resolvers drop replies from the wrong one. */
-function warnOfWildcards(bound: readonly HostPort[], logger: Logger): void {
+function warnAboutWildcards(bound: readonly HostPort[], logger: Logger): void {
   for (const { host, port } of bound) {
     if (host !== "0.0.0.0" && host !== "::") continue;
     const family = host === "::" ? "IPv6" : "IPv4";

@@ -7,7 +7,7 @@ import { bindUdp } from "./bind.ts";
 import { FLAG, RCODE } from "./protocol.ts";
 import { readQuery } from "./query.ts";
 import { type RateTable, ResponseRateLimiter } from "./rate-limit.ts";
-import { bareReply, type DnsReply } from "./reply.ts";
+import { buildEmptyReply, type DnsReply } from "./reply.ts";
 import type { Responder, Transport } from "./responder.ts";
 import { type UdpHandler, UdpServer } from "./server-udp.ts";
 import { TruncationBudget } from "./truncation-budget.ts";
@@ -37,13 +37,13 @@ export type Respond = (
  * Wraps a responder so that it answers SERVFAIL instead of throwing.
  * @param onError Called with the exception behind each SERVFAIL.
  */
-export function respondAlways(
+export function withServfailOnError(
   responder: Pick<Responder, "respond">,
   onError: (error: unknown) => void,
 ): Respond {
   const fail = (message: Uint8Array, error: unknown): DnsReply => {
     onError(error);
-    return serverFailure(message);
+    return buildServfail(message);
   };
   return (message, transport, from) => {
     try {
@@ -64,7 +64,7 @@ export const udpLane: Lane = new Lane(UDP_CLIENTS);
 const WAITING_MAX = 4096;
 
 /** Wraps the responder for serving UDP on the main thread. */
-export function inUdpLane(respond: Respond): Respond {
+export function withUdpLane(respond: Respond): Respond {
   return (query, transport, from) => {
     if (udpLane.pieces === 0 && udpLane.takeTurn()) return respond(query, transport, from);
     return udpLane.pieces < WAITING_MAX
@@ -74,9 +74,9 @@ export function inUdpLane(respond: Respond): Respond {
 }
 
 /** Returns SERVFAIL for a query, and nothing for any other message. */
-export function serverFailure(message: Uint8Array): DnsReply {
+export function buildServfail(message: Uint8Array): DnsReply {
   const query = readQuery(message);
-  return query === undefined ? undefined : bareReply(query, message, RCODE.SERVFAIL);
+  return query === undefined ? undefined : buildEmptyReply(query, message, RCODE.SERVFAIL);
 }
 
 export interface UdpSettings {
@@ -101,7 +101,7 @@ export async function serveUdp(
   onError: (error: Error) => void,
   reusePort = false,
 ): Promise<UdpService> {
-  const answer = rateLimited(respond, rate, stats);
+  const answer = withRateLimit(respond, rate, stats);
   const servers: UdpServer[] = [];
   const close = async (): Promise<void> => {
     await Promise.all(servers.map((server) => server.close(closeGraceMs)));
@@ -121,7 +121,7 @@ export async function serveUdp(
 }
 
 /** Counts each query, and applies `--dns-rate-limit` before `respond` sees it. */
-export function rateLimited(respond: Respond, rate: RateSettings, stats: Float64Array): UdpHandler {
+export function withRateLimit(respond: Respond, rate: RateSettings, stats: Float64Array): UdpHandler {
   const limiter = rate.perSecond === 0 ? undefined : new ResponseRateLimiter(rate.perSecond, rate.table);
   const truncations = new TruncationBudget();
   return (query, from) => {
@@ -129,15 +129,15 @@ export function rateLimited(respond: Respond, rate: RateSettings, stats: Float64
     // Only the wall clock is the same in all threads.
     if (limiter === undefined || limiter.allow(from, Date.now())) return respond(query, "udp", from);
     stats[STAT.rateLimited] = (stats[STAT.rateLimited] ?? 0) + 1;
-    return truncations.take() ? truncated(query) : undefined;
+    return truncations.take() ? buildTruncatedReply(query) : undefined;
   };
 }
 
 /** Builds an empty truncated reply. It makes the client retry over TCP, where addresses cannot be forged. */
-function truncated(message: Uint8Array): DnsReply {
+function buildTruncatedReply(message: Uint8Array): DnsReply {
   const query = readQuery(message);
   if (query === undefined) return undefined;
   return query.problem === RCODE.NOERROR
-    ? bareReply(query, message, RCODE.NOERROR, FLAG.TC)
-    : bareReply(query, message, query.problem);
+    ? buildEmptyReply(query, message, RCODE.NOERROR, FLAG.TC)
+    : buildEmptyReply(query, message, query.problem);
 }

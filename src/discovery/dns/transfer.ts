@@ -5,15 +5,15 @@
 import { Packet } from "dns2";
 import { assert } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Networks } from "#lib/networks.ts";
-import type { Cluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
-import { type Query, questionLabels, readQuery } from "./query.ts";
-import { bareReply, writeOpt } from "./reply.ts";
+import { type DnsQuery, readQuery, readQuestionLabels } from "./query.ts";
+import { buildEmptyReply, writeOpt } from "./reply.ts";
 import type { Responder } from "./responder.ts";
 import type { Zone } from "./zone.ts";
 
@@ -23,7 +23,7 @@ const TRANSFERS_MAX = 10;
 const IXFR_BYTES_MAX = 2048;
 
 export interface TransferOptions {
-  readonly responder: Pick<Responder, "zoneNamed" | "soa" | "zoneRecords">;
+  readonly responder: Pick<Responder, "findZoneByName" | "getSoa" | "listZoneRecords">;
   /** The networks that may transfer zones. */
   readonly allowed: Networks;
   readonly logger: Logger;
@@ -31,8 +31,8 @@ export interface TransferOptions {
 
 export class ZoneTransfers {
   readonly #options: TransferOptions;
-  readonly #logRefusal = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
-  readonly #logDamage = throttledLog((msg, fields) => this.#options.logger.warn(msg, fields));
+  readonly #logRejection = createThrottledLog((msg, fields) => this.#options.logger.warn(msg, fields));
+  readonly #logDamage = createThrottledLog((msg, fields) => this.#options.logger.warn(msg, fields));
   #running = 0;
   /** The number of successful transfers. */
   completed = 0;
@@ -50,29 +50,29 @@ export class ZoneTransfers {
       return undefined;
     if (query.type !== TYPE.AXFR && query.type !== TYPE.IXFR) return undefined;
 
-    const zone = responder.zoneNamed(questionLabels(message).join("."));
+    const zone = responder.findZoneByName(readQuestionLabels(message).join("."));
     if (!allowed.has(from)) {
       const cure = "allow the client with --dns-secondary or --dns-allow-transfer";
-      this.#logRefusal("refused a zone transfer", { from, zone: zone?.name, cure });
-      return bareReply(query, message, RCODE.REFUSED);
+      this.#logRejection("refused a zone transfer", { from, zone: zone?.name, cure });
+      return buildEmptyReply(query, message, RCODE.REFUSED);
     }
-    if (zone === undefined) return bareReply(query, message, RCODE.NOTAUTH);
+    if (zone === undefined) return buildEmptyReply(query, message, RCODE.NOTAUTH);
     if (query.type === TYPE.IXFR) {
-      const soa = responder.soa(zone);
-      const serial = clientSerial(message);
+      const soa = responder.getSoa(zone);
+      const serial = readClientSerial(message);
       if (serial !== undefined && isCurrent(serial, soa.data[0]?.serial ?? 0))
-        return onlySoa(query, zone, soa);
+        return buildUpToDateReply(query, zone, soa);
     }
-    if (this.#running >= TRANSFERS_MAX) return bareReply(query, message, RCODE.SERVFAIL);
+    if (this.#running >= TRANSFERS_MAX) return buildEmptyReply(query, message, RCODE.SERVFAIL);
     return this.#stream(query, zone, from);
   }
 
-  async *#stream(query: Query, zone: Zone, from: string): AsyncGenerator<Uint8Array> {
+  async *#stream(query: DnsQuery, zone: Zone, from: string): AsyncGenerator<Uint8Array> {
     const { responder, logger } = this.#options;
     this.#running++;
     const startedAt = performance.now();
     try {
-      const soa = responder.soa(zone);
+      const soa = responder.getSoa(zone);
       let writer = startMessage(query, zone.name);
       let records = 0;
       let bytes = 0;
@@ -81,14 +81,14 @@ export class ZoneTransfers {
         bytes += message.length;
         return message;
       };
-      const onDamaged = ({ token }: Cluster, error: unknown): void =>
+      const onDamaged = ({ token }: TokenCluster, error: unknown): void =>
         this.#logDamage("left a token with malformed data out of a zone transfer", {
           zone: zone.name,
           "token-hash": tokenHash(token),
           error,
         });
       // A transfer starts and ends with the SOA record (RFC 5936 §2.2).
-      for (const sets of [[soa], responder.zoneRecords(zone, onDamaged), [soa]]) {
+      for (const sets of [[soa], responder.listZoneRecords(zone, onDamaged), [soa]]) {
         for await (const set of sets) {
           records += set.data.length;
           if (writer.add("answer", set)) continue;
@@ -113,7 +113,7 @@ export class ZoneTransfers {
 }
 
 /** Builds the reply for a client that is up to date (RFC 1995 §2). */
-function onlySoa(query: Query, zone: Zone, soa: RRset): Uint8Array {
+function buildUpToDateReply(query: DnsQuery, zone: Zone, soa: RRset): Uint8Array {
   const writer = startMessage(query, zone.name);
   writer.add("answer", soa);
   return finishMessage(writer, query);
@@ -123,15 +123,15 @@ function onlySoa(query: Query, zone: Zone, soa: RRset): Uint8Array {
  * Starts one message of a transfer.
  * @param zone Set only for the first message, which repeats the question.
  */
-function startMessage(query: Query, zone?: string): MessageWriter {
+function startMessage(query: DnsQuery, zone?: string): MessageWriter {
   const flags = FLAG.QR | FLAG.AA | (query.flags & FLAG.RD);
   const header = { id: query.id, flags, opcode: OPCODE.QUERY, rcode: RCODE.NOERROR };
   const writer = new MessageWriter(header, MESSAGE_BYTES_MAX - OPT_BYTES);
-  if (zone !== undefined) writer.question(zone, query.type);
+  if (zone !== undefined) writer.writeQuestion(zone, query.type);
   return writer;
 }
 
-function finishMessage(writer: MessageWriter, query: Query): Uint8Array {
+function finishMessage(writer: MessageWriter, query: DnsQuery): Uint8Array {
   const message = writer.finish();
   if (!query.edns) return message;
   const withOpt = Buffer.allocUnsafe(message.length + OPT_BYTES);
@@ -141,7 +141,7 @@ function finishMessage(writer: MessageWriter, query: Query): Uint8Array {
 }
 
 /** Returns the serial in an IXFR query's authority section, if there is one (RFC 1995 §3). */
-function clientSerial(message: Uint8Array): number | undefined {
+function readClientSerial(message: Uint8Array): number | undefined {
   if (message.length > IXFR_BYTES_MAX) return undefined;
   return Packet.parse(Buffer.from(message)).authorities[0]?.serial;
 }

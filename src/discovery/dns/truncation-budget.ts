@@ -13,6 +13,6 @@ export class TruncationBudget {
   /** Returns false if the query must be dropped. */
   take(): boolean {
     const now = performance.now();
-    return this.#bucket.tokensAt(now) >= 1 && this.#bucket.take(now);
+    return this.#bucket.getTokens(now) >= 1 && this.#bucket.take(now);
   }
 }

@@ -4,10 +4,10 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "#lib/assert.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { RemoteRegistry } from "./registry-port.ts";
 import { Responder } from "./responder.ts";
-import { respondAlways, STAT, serveUdp, type UdpService } from "./serving.ts";
+import { STAT, serveUdp, type UdpService, withServfailOnError } from "./serving.ts";
 import type { ThreadCommand, ThreadData, ThreadMessage } from "./udp-threads.ts";
 
 /** How often the cache statistics are published. */
@@ -20,7 +20,7 @@ const post = (message: ThreadMessage): void => port.postMessage(message);
 const registry = new RemoteRegistry(port, index);
 const responder = new Responder({ ...settings, discovery: registry });
 // The main thread has already logged registry failures.
-const respond = respondAlways(responder, (error) => {
+const respond = withServfailOnError(responder, (error) => {
   if (!(error instanceof EnvironmentError)) post({ type: "bug", error });
 });
 let service: UdpService | undefined;
@@ -40,7 +40,7 @@ async function close(): Promise<void> {
 
 port.on("message", (command: ThreadCommand) => {
   if (command.type === "close") void close();
-  else registry.take(command);
+  else registry.handleResult(command);
 });
 
 async function listen(): Promise<void> {
@@ -49,7 +49,7 @@ async function listen(): Promise<void> {
     post({ type: "listening" });
   } catch (error) {
     const code = error instanceof EnvironmentError ? error.code : "listen_failed";
-    post({ type: "failed", code, message: messageOf(error) });
+    post({ type: "failed", code, message: getErrorMessage(error) });
   }
 }
 

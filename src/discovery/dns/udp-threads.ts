@@ -8,10 +8,10 @@ import type { Worker } from "node:worker_threads";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
-import { answerCall, type RegistryCall, type RegistryResult } from "./registry-port.ts";
+import { type RegistryCall, type RegistryResult, serveRegistryCall } from "./registry-port.ts";
 import type { ClusterSource, ResponderSettings } from "./responder.ts";
 import { createStats, type UdpService, type UdpSettings, udpLane } from "./serving.ts";
-import { serialOf } from "./zone.ts";
+import { toSoaSerial } from "./zone.ts";
 
 /** Only Linux distributes datagrams among sockets that share a port. */
 export const CAN_SHARE_PORTS = process.platform === "linux";
@@ -48,7 +48,7 @@ export async function startUdpThreads(options: UdpThreadsOptions): Promise<UdpSe
   const { threads, discovery, onError, udp, settings } = options;
   const index = new Uint32Array(new SharedArrayBuffer(Uint32Array.BYTES_PER_ELEMENT));
   const publishIndex = (): void => {
-    Atomics.store(index, 0, serialOf(discovery.index));
+    Atomics.store(index, 0, toSoaSerial(discovery.index));
   };
   publishIndex();
   const unsubscribe = discovery.onChange(publishIndex, { onAdvance: publishIndex });
@@ -87,7 +87,7 @@ function listenOnThread(
   worker.on("message", (message: ThreadMessage) => {
     switch (message.type) {
       case "call":
-        udpLane.run(() => void answerCall(worker, message, discovery, onError));
+        udpLane.run(() => void serveRegistryCall(worker, message, discovery, onError));
         break;
       case "listening":
         listening.resolve();

@@ -8,11 +8,11 @@ import { isBelow, isName } from "./name.ts";
 export interface Zone {
   /** Lower case, no trailing dot. */
   readonly name: string;
-  /** Whether every cluster is published here, below its `dnsLabelOf` (`--dns-zone`). */
+  /** Whether every cluster is published here, below its `getDnsLabel` (`--dns-zone`). */
   readonly holdsTokens: boolean;
   /** Whether clusters may own this domain or its subdomains (`--dns-allow-domain`). */
   readonly holdsDomains: boolean;
-  /** The NS and CAA records, and the addresses of name servers inside the zone. `soaOf` builds the SOA record. */
+  /** The NS and CAA records, and the addresses of name servers inside the zone. `buildSoa` builds the SOA record. */
   readonly records: readonly RRset[];
   /** NS and glue records for our own child zones (RFC 1034 §4.2.1). */
   readonly delegations: readonly RRset[];
@@ -49,22 +49,25 @@ const SERVICE_CHARS = "_etcd-server-ssl._tcp.".length;
 const TOKEN_CHARS = 40;
 
 /** Builds the zones, longest name first. @throws UsageError naming the invalid flag. */
-export function zonesOf(options: ZoneOptions): readonly Zone[] {
+export function buildZones(options: ZoneOptions): readonly Zone[] {
   const tokens = new Set(
     options.zones.map((zone) =>
-      checked("--dns-zone", zone, DOMAIN_LENGTH_MAX - SERVICE_CHARS - TOKEN_CHARS - 1),
+      parseName("--dns-zone", zone, DOMAIN_LENGTH_MAX - SERVICE_CHARS - TOKEN_CHARS - 1),
     ),
   );
   const domains = new Set(
     options.allowedDomains.map((zone) =>
-      checked("--dns-allow-domain", zone, DOMAIN_LENGTH_MAX - SERVICE_CHARS),
+      parseName("--dns-allow-domain", zone, DOMAIN_LENGTH_MAX - SERVICE_CHARS),
     ),
   );
-  const servers = options.nameServers.map((name) => checked("--dns-name-server", name, DOMAIN_LENGTH_MAX));
-  const addresses = options.nameServerAddresses.map(checkedAddress);
+  const servers = options.nameServers.map((name) => parseName("--dns-name-server", name, DOMAIN_LENGTH_MAX));
+  const addresses = options.nameServerAddresses.map(parseNameServerAddress);
   const names = [...new Set([...tokens, ...domains])].toSorted((a, b) => b.length - a.length);
   const apex = new Map(
-    names.map((name) => [name, apexRecords(name, servers.length > 0 ? servers : [`ns.${name}`], addresses)]),
+    names.map((name) => [
+      name,
+      buildApexRecords(name, servers.length > 0 ? servers : [`ns.${name}`], addresses),
+    ]),
   );
   return names.map((name) => {
     const below = names.filter((other) => isBelow(other, name));
@@ -83,8 +86,8 @@ export function zonesOf(options: ZoneOptions): readonly Zone[] {
   });
 }
 
-/** Returns the most specific zone that contains a lower-case name. `zones` must be in the order of `zonesOf`. */
-export function zoneOf(zones: readonly Zone[], name: string): Zone | undefined {
+/** Returns the most specific zone that contains a lower-case name. `zones` must be in the order of `buildZones`. */
+export function findZone(zones: readonly Zone[], name: string): Zone | undefined {
   return zones.find((zone) => isWithin(name, zone.name));
 }
 
@@ -92,7 +95,7 @@ export function zoneOf(zones: readonly Zone[], name: string): Zone | undefined {
  * Builds a zone's SOA record.
  * @param index The registry's last index. It grows with every visible change, even across restarts.
  */
-export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }> {
+export function buildSoa(zone: Zone, index: number): Extract<RRset, { type: "SOA" }> {
   return {
     name: zone.name,
     type: "SOA",
@@ -101,7 +104,7 @@ export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }
       {
         mname: zone.records.find((set) => set.type === "NS")?.data[0] ?? `ns.${zone.name}`,
         rname: `hostmaster.${zone.name}`,
-        serial: serialOf(index),
+        serial: toSoaSerial(index),
         refresh: REFRESH_SECONDS,
         retry: RETRY_SECONDS,
         expire: EXPIRE_SECONDS,
@@ -112,25 +115,25 @@ export function soaOf(zone: Zone, index: number): Extract<RRset, { type: "SOA" }
 }
 
 /** Returns the SOA record for negative answers, whose TTL limits how long they are cached (RFC 2308 §3). */
-export function negativeSoaOf(zone: Zone): RRset {
-  return { ...soaOf(zone, 0), ttl: NEGATIVE_TTL_SECONDS };
+export function buildNegativeSoa(zone: Zone): RRset {
+  return { ...buildSoa(zone, 0), ttl: NEGATIVE_TTL_SECONDS };
 }
 
 /** Serials have 32 bits and may wrap around (RFC 1982). */
-export function serialOf(index: number): number {
+export function toSoaSerial(index: number): number {
   return index % 0x1_0000_0000;
 }
 
-function apexRecords(name: string, servers: readonly string[], addresses: readonly string[]): RRset[] {
+function buildApexRecords(name: string, servers: readonly string[], addresses: readonly string[]): RRset[] {
   const inside = servers.filter((server) => isWithin(server, name));
   return [
     { name, type: "NS", ttl: STABLE_TTL_SECONDS, data: servers },
-    ...inside.flatMap((server) => addressSets(server, STABLE_TTL_SECONDS, addresses)),
+    ...inside.flatMap((server) => buildAddressSets(server, STABLE_TTL_SECONDS, addresses)),
   ];
 }
 
 /** Returns a name's A and AAAA record sets. Addresses must be in dotted decimal or RFC 5952 form. */
-export function addressSets(name: string, ttl: number, addresses: readonly string[]): RRset[] {
+export function buildAddressSets(name: string, ttl: number, addresses: readonly string[]): RRset[] {
   const distinct = [...new Set(addresses)];
   const v4 = distinct.filter((address) => !address.includes(":"));
   const v6 = distinct.filter((address) => address.includes(":"));
@@ -140,7 +143,7 @@ export function addressSets(name: string, ttl: number, addresses: readonly strin
   ];
 }
 
-function checkedAddress(address: string): string {
+function parseNameServerAddress(address: string): string {
   const isUsable = ipaddr.IPv4.isValidFourPartDecimal(address) || ipaddr.IPv6.isValid(address);
   if (isUsable && !address.includes("%")) return ipaddr.process(address).toString();
   throw new UsageError(
@@ -148,7 +151,7 @@ function checkedAddress(address: string): string {
   );
 }
 
-function checked(flag: string, name: string, charsMax: number): string {
+function parseName(flag: string, name: string, charsMax: number): string {
   const lower = name.toLowerCase().replace(/\.$/, "");
   if (!isName(lower)) {
     throw new UsageError(

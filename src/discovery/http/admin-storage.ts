@@ -2,9 +2,9 @@
 import { boolean, integer } from "#lib/flags/flags.ts";
 import { NETWORKS_MAX } from "#wire/discovery/admin-api.ts";
 import { PURGE_FILTERS } from "../rules/admin-parameters.ts";
-import { json, LIST_PARAMETERS, readParameters } from "./admin.ts";
+import { adminJsonResponse, LIST_PARAMETERS, readParameters } from "./admin.ts";
 import type { HttpHandler } from "./context.ts";
-import { parametersOf, queryOf } from "./parameters.ts";
+import { getAllParameters, getQueryParameters } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 
 export const STORAGE_PARAMETERS = { limit: integer("maximum number of networks", 100, 1, NETWORKS_MAX) };
@@ -15,15 +15,19 @@ export const PURGE_PARAMETERS = {
   cursor: LIST_PARAMETERS.cursor,
 };
 
-export function showStorage({ discovery }: HttpServices): HttpHandler {
+export function handleShowStorage({ discovery }: HttpServices): HttpHandler {
   return (c) =>
-    Promise.resolve(json(discovery.describeStorage(readParameters(STORAGE_PARAMETERS, queryOf(c)).limit)));
+    Promise.resolve(
+      adminJsonResponse(
+        discovery.describeStorage(readParameters(STORAGE_PARAMETERS, getQueryParameters(c)).limit),
+      ),
+    );
 }
 
 /** Responds with one step of a purge. The cursor is the registry's cursor, encoded as base64url. */
-export function purgeTokens({ discovery }: HttpServices): HttpHandler {
+export function handlePurgeTokens({ discovery }: HttpServices): HttpHandler {
   return async (c) => {
-    const given = readParameters(PURGE_PARAMETERS, await parametersOf(c));
+    const given = readParameters(PURGE_PARAMETERS, await getAllParameters(c));
     const { networks, next } = await discovery.evictor.purge(
       {
         networks: given.network,
@@ -35,6 +39,6 @@ export function purgeTokens({ discovery }: HttpServices): HttpHandler {
       given.cursor === "" ? undefined : Buffer.from(given.cursor, "base64url").toString(),
       given.confirm ? c.get("caller") : undefined,
     );
-    return json({ networks, next: next && Buffer.from(next).toString("base64url") });
+    return adminJsonResponse({ networks, next: next && Buffer.from(next).toString("base64url") });
   };
 }

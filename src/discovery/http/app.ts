@@ -3,86 +3,95 @@
  * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
  */
 import { Hono } from "hono";
-import { cachedFor } from "#lib/limits/cached-for.ts";
+import { cacheResult } from "#lib/limits/cache-result.ts";
 import { loadLate } from "#lib/load-late.ts";
-import { clientMessageOf } from "../registry/store.ts";
-import { deleteToken, extendToken, listTokens, requireAdminKey, showToken } from "./admin.ts";
-import { purgeTokens, showStorage } from "./admin-storage.ts";
+import { describeForClient } from "../registry/store.ts";
+import {
+  handleDeleteToken,
+  handleExtendToken,
+  handleListTokens,
+  handleShowToken,
+  requireAdminKey,
+} from "./admin.ts";
+import { handlePurgeTokens, handleShowStorage } from "./admin-storage.ts";
 import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpEnv, HttpHandler } from "./context.ts";
-import { plainFailure } from "./error-response.ts";
+import { toPlainErrorResponse } from "./error-response.ts";
 import { keepGetResponse } from "./head.ts";
-import { pathOf } from "./key-path.ts";
-import { createToken } from "./new.ts";
-import { observe } from "./observe.ts";
+import { parseUrlPath } from "./key-path.ts";
+import { handleCreateToken } from "./new.ts";
+import { observeRequests } from "./observe.ts";
 import {
-  about,
-  asset,
-  health,
-  home,
-  metricsPage,
-  openApi,
-  readiness,
-  robots,
-  securityText,
-  version,
+  handleAbout,
+  handleAsset,
+  handleHealth,
+  handleHome,
+  handleMetrics,
+  handleOpenApi,
+  handleReadiness,
+  handleRobotsTxt,
+  handleSecurityTxt,
+  handleVersion,
 } from "./pages.ts";
 import type { HttpServices } from "./services.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
-import { deleteKey, keyFailure, limitReads, putKey, readKey } from "./token.ts";
+import { handleDeleteKey, handleKeyError, handlePutKey, handleReadKey, limitReads } from "./token.ts";
 
 /** The health check writes to the registry, so all requests within this time share one check. */
 const HEALTH_CACHE_MS = 1000;
 
 export function createApp(services: HttpServices): App {
   const { discovery } = services;
-  const healthCheck = cachedFor(HEALTH_CACHE_MS, () =>
-    discovery.checkWritable().then(() => undefined, clientMessageOf),
+  const healthCheck = cacheResult(HEALTH_CACHE_MS, () =>
+    discovery.checkWritable().then(() => undefined, describeForClient),
   );
   const browser = new BrowserPages(services, healthCheck);
   const readOnly = allowOnly("GET, HEAD");
   const createOnly = allowOnly("GET, PUT, POST");
 
-  const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
+  const app = new Hono<HttpEnv>({ getPath: (request) => parseUrlPath(request.url) });
   app.use(keepGetResponse);
-  app.onError((error, c) => plainFailure(services, c, error));
+  app.onError((error, c) => toPlainErrorResponse(services, c, error));
 
-  const create = createToken(services);
-  const asNew = (handle: HttpHandler): HttpHandler => browser.showCreated(observe(services, "new", handle));
+  const create = handleCreateToken(services);
+  const wrapNewRoute = (handle: HttpHandler): HttpHandler =>
+    browser.showCreated(observeRequests(services, "new", handle));
   app
     .on(
       ["GET", "PUT", "POST"],
       "/new",
-      asNew((c) => (c.req.method === "HEAD" ? createOnly(c) : create(c))),
+      wrapNewRoute((c) => (c.req.method === "HEAD" ? createOnly(c) : create(c))),
     )
-    .all(asNew(createOnly));
+    .all(wrapNewRoute(createOnly));
 
   app
-    .get("/health", observe(services, "health", health(healthCheck, discovery)))
-    .all(observe(services, "health", readOnly));
-  app.get("/readyz", readiness(discovery)).all(readOnly);
-  app.get("/metrics", metricsPage(services)).all(readOnly);
-  app.get("/version", version).all(readOnly);
-  app.get("/openapi.json", openApi(services)).all(readOnly);
-  app.get("/about", about(services)).all(readOnly);
+    .get("/health", observeRequests(services, "health", handleHealth(healthCheck, discovery)))
+    .all(observeRequests(services, "health", readOnly));
+  app.get("/readyz", handleReadiness(discovery)).all(readOnly);
+  app.get("/metrics", handleMetrics(services)).all(readOnly);
+  app.get("/version", handleVersion).all(readOnly);
+  app.get("/openapi.json", handleOpenApi(services)).all(readOnly);
+  app.get("/about", handleAbout(services)).all(readOnly);
 
-  app.get("/", home(services, browser)).all(readOnly);
-  app.get("/status", (c) => browser.status(c)).all(readOnly);
-  app.get("/docs/*", (c) => browser.documentation(c)).all(readOnly);
-  app.get("/assets/*", asset).all(readOnly);
-  app.get("/robots.txt", robots).all(readOnly);
-  app.get("/.well-known/security.txt", securityText(services)).all(readOnly);
+  app.get("/", handleHome(services, browser)).all(readOnly);
+  app.get("/status", (c) => browser.serveStatus(c)).all(readOnly);
+  app.get("/docs/*", (c) => browser.serveDocumentation(c)).all(readOnly);
+  app.get("/assets/*", handleAsset).all(readOnly);
+  app.get("/robots.txt", handleRobotsTxt).all(readOnly);
+  app.get("/.well-known/security.txt", handleSecurityTxt(services)).all(readOnly);
 
-  app.route("/admin/tokens", adminApi(services));
-  app.get("/admin/storage", requireAdminKey(services), showStorage(services)).all(readOnly);
-  app.post("/admin/storage/purge", requireAdminKey(services), purgeTokens(services)).all(allowOnly("POST"));
-  app.all("/admin/*", lazyConsole(services));
-  app.route("/", discoveryProtocol(services, browser));
+  app.route("/admin/tokens", createAdminApi(services));
+  app.get("/admin/storage", requireAdminKey(services), handleShowStorage(services)).all(readOnly);
+  app
+    .post("/admin/storage/purge", requireAdminKey(services), handlePurgeTokens(services))
+    .all(allowOnly("POST"));
+  app.all("/admin/*", createLazyConsole(services));
+  app.route("/", createDiscoveryRoutes(services, browser));
   return app;
 }
 
-function lazyConsole(services: HttpServices): HttpHandler {
+function createLazyConsole(services: HttpServices): HttpHandler {
   let loaded: Promise<App> | undefined;
   return async (c) => {
     loaded ??= loadLate(() => import("./console/console.ts")).then((it) => it.createConsole(services));
@@ -90,13 +99,13 @@ function lazyConsole(services: HttpServices): HttpHandler {
   };
 }
 
-function adminApi(services: HttpServices): App {
+function createAdminApi(services: HttpServices): App {
   const adminKey = requireAdminKey(services);
   const app = new Hono<HttpEnv>();
-  app.get("/", adminKey, listTokens(services)).all(allowOnly("GET, HEAD"));
-  app.get("/*", adminKey, showToken(services));
-  app.patch("/*", adminKey, extendToken(services));
-  app.delete("/*", adminKey, deleteToken(services));
+  app.get("/", adminKey, handleListTokens(services)).all(allowOnly("GET, HEAD"));
+  app.get("/*", adminKey, handleShowToken(services));
+  app.patch("/*", adminKey, handleExtendToken(services));
+  app.delete("/*", adminKey, handleDeleteToken(services));
   app.all("/*", allowOnly("GET, PATCH, DELETE, HEAD"));
   return app;
 }
@@ -106,27 +115,28 @@ function adminApi(services: HttpServices): App {
  * `v2/keys/ANY/PATH` for a custom one. Only the registry can tell where a custom token ends, and etcd must be able to
  * parse the error for a mistyped URL. These routes therefore take every remaining path, and key-path.ts parses it.
  */
-function discoveryProtocol(services: HttpServices, browser: BrowserPages): App {
+function createDiscoveryRoutes(services: HttpServices, browser: BrowserPages): App {
   const app = new Hono<HttpEnv>();
-  const asKey = (handle: HttpHandler): HttpHandler => observe(services, "token", handle, keyFailure);
+  const wrapKeyRoute = (handle: HttpHandler): HttpHandler =>
+    observeRequests(services, "token", handle, handleKeyError);
   const otherMethods = allowOnlyOnKeys("GET, PUT, DELETE, HEAD");
   // GET /TOKEN, /TOKEN?signed, /TOKEN?status, /TOKEN?domain, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
-  app.get("/*", asKey(limitReads(services, (c) => readKey(services, browser, c))));
+  app.get("/*", wrapKeyRoute(limitReads(services, (c) => handleReadKey(services, browser, c))));
   // PUT /TOKEN/MEMBER registers a member, and PUT /TOKEN/_config/size creates a custom token.
   app.put(
     "/*",
-    asKey((c) => putKey(services, c)),
+    wrapKeyRoute((c) => handlePutKey(services, c)),
   );
   // POST /TOKEN?signed
   app.post(
     "/*",
-    asKey((c) => (wantsSigned(c) ? serveSigned(services, c) : otherMethods(c))),
+    wrapKeyRoute((c) => (wantsSigned(c) ? serveSigned(services, c) : otherMethods(c))),
   );
   // DELETE /TOKEN, /TOKEN/MEMBER
   app.delete(
     "/*",
-    asKey((c) => deleteKey(services, c)),
+    wrapKeyRoute((c) => handleDeleteKey(services, c)),
   );
-  app.all("/*", asKey(otherMethods));
+  app.all("/*", wrapKeyRoute(otherMethods));
   return app;
 }

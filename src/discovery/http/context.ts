@@ -2,7 +2,7 @@
 
 import type { Http2Bindings, HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
-import { type Lane, laneOf, ownLane } from "#lib/limits/scheduler.ts";
+import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { Caller } from "../rules/requests.ts";
 
 /** Node's request and response objects, for HTTP/1.1 or HTTP/2. */
@@ -32,14 +32,14 @@ export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
 export type HttpMiddleware = MiddlewareHandler<HttpEnv>;
 
 /** Returns Node's request and response, or undefined in tests that call the app without a socket. */
-export function bindingsOf(c: HttpContext): NodeBindings | undefined {
+export function getNodeBindings(c: HttpContext): NodeBindings | undefined {
   // `app.request()` passes no env, despite the type.
   const env = c.env as Partial<NodeBindings> | undefined;
   return env?.incoming !== undefined && env.outgoing !== undefined ? (env as NodeBindings) : undefined;
 }
 
 /** Returns the request's lane. Use it for work that follows an `await` and may take long. */
-export function requestLane(c: HttpContext): Lane {
-  const incoming = bindingsOf(c)?.incoming;
-  return incoming === undefined ? ownLane : laneOf(incoming);
+export function getRequestLane(c: HttpContext): Lane {
+  const incoming = getNodeBindings(c)?.incoming;
+  return incoming === undefined ? ownLane : getLane(incoming);
 }

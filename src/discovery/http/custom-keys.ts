@@ -5,17 +5,17 @@
 
 import { SEND_KEY } from "../access/access.ts";
 import type { HttpContext } from "./context.ts";
-import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
+import { getRequestCredentials, OWNER_KEY_HEADER } from "./credentials.ts";
 import type { KeyName } from "./key-path.ts";
 import { quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
-import { V2Refusal, v2Response } from "./v2-error.ts";
-import { eventBody, sizeNode } from "./v2-node.ts";
+import { V2Rejection, v2Response } from "./v2-error.ts";
+import { formatEventBody, sizeNode } from "./v2-node.ts";
 
 /** Builds the error for an unknown custom token, with the command that creates it. */
-export function unknownCustomTokenRefusal({ key }: KeyName, baseUrl: string): V2Refusal {
+export function createUnknownCustomTokenError({ key }: KeyName, baseUrl: string): V2Rejection {
   const path = key.split("/").map(encodeURIComponent).join("/");
-  return new V2Refusal(
+  return new V2Rejection(
     "keyNotFound",
     `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}/v2/keys${path}/_config/size -d value=3`,
   );
@@ -35,26 +35,26 @@ export async function putSize(
 ): Promise<Response> {
   const { access, discovery, rateLimit } = services;
   if (key.kind === "minted") {
-    throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
+    throw new V2Rejection("readOnly", "the size of a token cannot be changed; get a new token instead");
   }
   if (value === null || !/^\d+$/.test(value) || !Number.isSafeInteger(Number(value))) {
     const given = value === null ? "is missing" : `is ${quote(value)}`;
-    throw new V2Refusal("invalidField", `the size ${given}; expected value=N, the number of members`);
+    throw new V2Rejection("invalidField", `the size ${given}; expected value=N, the number of members`);
   }
-  const credentials = credentialsOf(services, c);
+  const credentials = getRequestCredentials(services, c);
   rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
-  const caller = access.creator(credentials, SEND_KEY);
+  const caller = access.authenticateCreator(credentials, SEND_KEY);
   if (prevExist !== undefined) {
     const exists = (await discovery.find(key.token)).type === "live";
     if (exists !== prevExist)
-      throw new V2Refusal(exists ? "alreadyExists" : "keyNotFound", `${key.key}/_config/size`);
+      throw new V2Rejection(exists ? "alreadyExists" : "keyNotFound", `${key.key}/_config/size`);
   }
-  const owner = access.mintOwnerKey();
+  const owner = access.generateOwnerKey();
   const { cluster, created, index } = await discovery.createCustom(key.token, Number(value), {
     caller,
     label,
     ownerKeyHash: owner?.hash,
   });
   const headers = created && owner !== undefined ? { [OWNER_KEY_HEADER]: owner.key } : undefined;
-  return v2Response(created ? 201 : 200, eventBody("set", sizeNode(key, cluster)), index, headers);
+  return v2Response(created ? 201 : 200, formatEventBody("set", sizeNode(key, cluster)), index, headers);
 }

@@ -1,5 +1,5 @@
 /** Parses request paths: `/TOKEN/…` for minted and signed tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
-import { type Cluster, isMemberId, type MemberId, type Token } from "../rules/cluster.ts";
+import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
 
@@ -21,7 +21,7 @@ export type NodeName =
 
 export interface KeyName {
   readonly token: Token;
-  readonly kind: Cluster["kind"];
+  readonly kind: TokenCluster["kind"];
   /** etcd's key of the token's directory, with its leading slash. */
   readonly key: string;
   readonly node: NodeName;
@@ -35,7 +35,7 @@ function collapseSlashes(path: string): string {
 }
 
 /** Returns the path of an absolute URL, with slashes collapsed and still percent-encoded. */
-export function pathOf(url: string): string {
+export function parseUrlPath(url: string): string {
   const start = url.indexOf("/", 8);
   let end = url.indexOf("?", start);
   if (end === -1) end = url.length;
@@ -47,17 +47,19 @@ export function pathOf(url: string): string {
 /**
  * Returns the keys that a path may refer to, most likely first. A custom path is ambiguous: `discovery/abc` is either a
  * token or the member `abc` of the token `discovery`.
- * @param path A result of `pathOf`.
+ * @param path A result of `parseUrlPath`.
  * @returns undefined if the percent-encoding is invalid.
  */
-export function keyNamesOf(path: string): readonly KeyName[] | undefined {
+export function parseKeyNames(path: string): readonly KeyName[] | undefined {
   const decoded = decodePath(path);
   if (decoded === undefined) return undefined;
   if (CONTROL.test(decoded)) return [];
-  return decoded.startsWith(KEYS_ROOT) ? customNames(decoded.slice(KEYS_ROOT.length)) : mintedNames(decoded);
+  return decoded.startsWith(KEYS_ROOT)
+    ? parseCustomNames(decoded.slice(KEYS_ROOT.length))
+    : parseMintedNames(decoded);
 }
 
-function mintedNames(path: string): readonly KeyName[] {
+function parseMintedNames(path: string): readonly KeyName[] {
   const end = path.indexOf("/", 1);
   const key = end === -1 ? path : path.slice(0, end);
   const token = key.slice(1);
@@ -68,10 +70,10 @@ function mintedNames(path: string): readonly KeyName[] {
   ];
 }
 
-function customNames(path: string): readonly KeyName[] {
+function parseCustomNames(path: string): readonly KeyName[] {
   const segments = path.split("/");
   // No custom token may take the name of a signed token, or look like one of its keys.
-  if (isSignedToken(segments[0] ?? "")) return mintedNames(`/${path}`);
+  if (isSignedToken(segments[0] ?? "")) return parseMintedNames(`/${path}`);
   const name = (count: number): readonly KeyName[] => {
     const token = segments.slice(0, count).join("/");
     // A minted token must have only one URL, because member IDs hash that URL.
@@ -85,7 +87,7 @@ function customNames(path: string): readonly KeyName[] {
 }
 
 /** Explains why a path below `/v2/keys` has an empty or overlong token name. Returns undefined for other paths. */
-export function customNameProblem(path: string): string | undefined {
+export function findCustomNameProblem(path: string): string | undefined {
   const decoded = decodePath(path);
   if (decoded?.startsWith(KEYS_ROOT) !== true) return undefined;
   const segments = decoded.slice(KEYS_ROOT.length).split("/");
@@ -109,7 +111,7 @@ function parseNodeName(rest: string | undefined): NodeName {
  * Returns a token's discovery URL. If a member has registered, this is the URL that it used, because new members must
  * spell it exactly the same.
  */
-export function discoveryUrlOf({ token, kind, members }: Cluster, base: string): string {
+export function getDiscoveryUrl({ token, kind, members }: TokenCluster, base: string): string {
   const used = members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl;
   return (
     used ??

@@ -4,17 +4,17 @@
  */
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import type { Cluster } from "../rules/cluster.ts";
-import { answerFromHistory } from "../rules/poll-answer.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
+import { findPollResult } from "../rules/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
 import { abortResponse } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext } from "./context.ts";
+import { getNodeBindings, type HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
-import { V2Refusal, v2Response } from "./v2-error.ts";
-import { eventBody, memberNode } from "./v2-node.ts";
+import { V2Rejection, v2Response } from "./v2-error.ts";
+import { formatEventBody, memberNode } from "./v2-node.ts";
 
 /** Delays the end of a poll if the registry is unreadable, so that the client does not retry in a busy loop. */
 const UNREADABLE_PAUSE_MS = 2000;
@@ -23,32 +23,33 @@ const UNREADABLE_PAUSE_MS = 2000;
  * Serves a long poll on a live token.
  * @throws V2Rejection for an invalid waitIndex or a key that never changes.
  */
-export async function answerPoll(
+export async function servePoll(
   services: HttpServices,
   c: HttpContext,
   key: KeyName,
   parameters: URLSearchParams,
-  read: { readonly cluster: Cluster; readonly index: number },
+  read: { readonly cluster: TokenCluster; readonly index: number },
 ): Promise<Response> {
   if (key.node.type === "size" || key.node.type === "config") {
-    throw new V2Refusal(
+    throw new V2Rejection(
       "invalidField",
       "cannot wait for the size of a token, which never changes; remove wait=true",
     );
   }
   const id = key.node.type === "member" ? key.node.id : undefined;
-  const waitIndex = waitIndexOf(parameters) || read.index + 1;
+  const waitIndex = parseWaitIndex(parameters) || read.index + 1;
   // Every member polls for its own registration, so half of all polls ask for a past event and need no waiter.
-  const past = answerFromHistory(read.cluster, id, waitIndex);
-  if (past.type === "event") return v2Response(200, bodyOf(key, { ...past, index: read.index }), read.index);
+  const past = findPollResult(read.cluster, id, waitIndex);
+  if (past.type === "event")
+    return v2Response(200, formatPollBody(key, { ...past, index: read.index }), read.index);
 
   const ended = new AbortController();
-  const connection = bindingsOf(c);
+  const connection = getNodeBindings(c);
   const cutOff = (): void => {
     if (connection !== undefined) abortResponse(connection);
   };
-  const address = services.clients.addressOf(c);
-  const waited = outcomeOf(services, {
+  const address = services.clients.getAddress(c);
+  const waited = waitForOutcome(services, {
     token: key.token,
     id,
     waitIndex,
@@ -61,7 +62,7 @@ export async function answerPoll(
   const index = settled?.type === "event" ? settled.index : read.index;
   if (settled !== undefined) {
     if (settled.type === "stale") cutOff();
-    return v2Response(200, bodyOf(key, settled), index);
+    return v2Response(200, formatPollBody(key, settled), index);
   }
 
   // A poll that is still reading an unreachable store must also end at shutdown.
@@ -75,7 +76,7 @@ export async function answerPoll(
   if (forget === undefined) {
     ended.abort();
     // A registered etcd retries after a 5xx, but exits on any other error.
-    throw new V2Refusal("unavailable", services.polls.describeLimit(address), { "Retry-After": "2" });
+    throw new V2Rejection("unavailable", services.polls.describeLimit(address), { "Retry-After": "2" });
   }
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({
@@ -85,7 +86,7 @@ export async function answerPoll(
       if (cancelled) return;
       // The headers are already sent, so only an aborted response makes etcd reread the token.
       if (outcome.type === "stale") cutOff();
-      const text = bodyOf(key, outcome);
+      const text = formatPollBody(key, outcome);
       if (text !== "") controller.enqueue(utf8Encode(text));
       controller.close();
     },
@@ -99,12 +100,15 @@ export async function answerPoll(
 }
 
 /** Returns the event as JSON, or an empty body. If the token was deleted, the client's next request gets the 404. */
-function bodyOf(key: KeyName, outcome: WaitOutcome): string {
-  return outcome.type === "event" ? eventBody("create", memberNode(key, outcome.member)) : "";
+function formatPollBody(key: KeyName, outcome: WaitOutcome): string {
+  return outcome.type === "event" ? formatEventBody("create", memberNode(key, outcome.member)) : "";
 }
 
 /** Waits for an event. A registry failure is treated as a timeout instead of causing a 5xx. */
-async function outcomeOf({ discovery, logger }: HttpServices, request: WaitRequest): Promise<WaitOutcome> {
+async function waitForOutcome(
+  { discovery, logger }: HttpServices,
+  request: WaitRequest,
+): Promise<WaitOutcome> {
   try {
     return await discovery.wait(request);
   } catch (error) {
@@ -115,10 +119,10 @@ async function outcomeOf({ discovery, logger }: HttpServices, request: WaitReque
 }
 
 /** Returns the index of the first wanted event. The default, 0, means the next event. */
-function waitIndexOf(parameters: URLSearchParams): number {
+function parseWaitIndex(parameters: URLSearchParams): number {
   const given = parameters.get("waitIndex") ?? "0";
   if (!/^\d{1,20}$/.test(given)) {
-    throw new V2Refusal("invalidField", `waitIndex is ${quote(given)}; expected a whole number`);
+    throw new V2Rejection("invalidField", `waitIndex is ${quote(given)}; expected a whole number`);
   }
   return Math.min(Number(given), Number.MAX_SAFE_INTEGER);
 }

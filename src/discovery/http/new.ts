@@ -5,17 +5,17 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
-import { wantedBy } from "#wire/web/accept.ts";
-import { keyIn, SEND_KEY } from "../access/access.ts";
-import { typedKey } from "../access/key-file.ts";
-import { idempotencyOf } from "../rules/idempotency.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { parseAuthorizationKey, SEND_KEY } from "../access/access.ts";
+import { parseKeyField } from "../access/key-file.ts";
+import { deriveIdempotency } from "../rules/idempotency.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
-import { warningsOf } from "../rules/warnings.ts";
+import { listTokenWarnings } from "../rules/warnings.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
-import { credentialsOf, OWNER_KEY_HEADER } from "./credentials.ts";
-import { formOf, parametersOf, queryText, quote } from "./parameters.ts";
+import { getRequestCredentials, OWNER_KEY_HEADER } from "./credentials.ts";
+import { getAllParameters, getFormParameters, getQueryString, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
-import { warningHeader } from "./warning-header.ts";
+import { buildWarningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;
 const PORT_MAX = 65_535;
@@ -43,19 +43,19 @@ const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
 const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
 /** Returns the handler of `/new`, which also applies `--rate-limit` and `--new-key`. */
-export function createToken(services: HttpServices): HttpHandler {
+export function handleCreateToken(services: HttpServices): HttpHandler {
   const { access, clients, discovery, rateLimit, urls } = services;
   return async (c) => {
-    const from = clients.addressOf(c);
+    const from = clients.getAddress(c);
     const authorization = c.req.header("authorization");
-    rateLimit.admit(from, access.isStrongCreator(keyIn(authorization)));
+    rateLimit.admit(from, access.isStrongCreator(parseAuthorizationKey(authorization)));
     const isAnonymous = access.newKeys === undefined && authorization === undefined;
-    const caller: Caller = isAnonymous ? { from } : await creatorOf(services, c);
-    const baseUrl = urls.baseOf(c);
-    const request = await requestOf(c, baseUrl);
+    const caller: Caller = isAnonymous ? { from } : await identifyCreator(services, c);
+    const baseUrl = urls.getBaseUrl(c);
+    const request = await parseCreateRequest(c, baseUrl);
     const key = c.req.header(IDEMPOTENCY_HEADER);
-    const idempotency = key === undefined ? undefined : idempotencyOf(key, request, caller.keyName);
-    const owner = access.mintOwnerKey(idempotency?.ownerKey);
+    const idempotency = key === undefined ? undefined : deriveIdempotency(key, request, caller.keyName);
+    const owner = access.generateOwnerKey(idempotency?.ownerKey);
     const wanted = { caller, ownerKeyHash: owner?.hash, ...request };
     const once =
       idempotency &&
@@ -67,13 +67,13 @@ export function createToken(services: HttpServices): HttpHandler {
     // Somebody who guesses the idempotency key of an existing token must not get its owner key, which could delete the
     // token.
     const ownerKey = idempotency?.isGuessable === true ? undefined : ownKey;
-    const warnings = warningsOf(cluster);
+    const warnings = listTokenWarnings(cluster);
     const headers =
       warnings.length === 0 && ownerKey === undefined && once === undefined
         ? HEADERS
         : {
             ...HEADERS,
-            ...warningHeader(warnings),
+            ...buildWarningHeader(warnings),
             ...(ownerKey && { [OWNER_KEY_HEADER]: ownerKey }),
             ...(once && { [REPLAYED_HEADER]: String(!once.created) }),
           };
@@ -85,37 +85,37 @@ export function createToken(services: HttpServices): HttpHandler {
  * Authenticates the client. The form's key field takes precedence over the Authorization header, because a browser may
  * also send the credentials of a reverse proxy.
  */
-async function creatorOf(services: HttpServices, c: HttpContext): Promise<Caller> {
-  const { from, key } = credentialsOf(services, c);
-  const typed = c.req.method === "GET" ? undefined : typedKey((await formOf(c)).get("key"));
+async function identifyCreator(services: HttpServices, c: HttpContext): Promise<Caller> {
+  const { from, key } = getRequestCredentials(services, c);
+  const typed = c.req.method === "GET" ? undefined : parseKeyField((await getFormParameters(c)).get("key"));
   const advice =
-    wantedBy(c.req.header("accept")) === "page"
+    negotiateResponseKind(c.req.header("accept")) === "page"
       ? "enter it here"
       : `${SEND_KEY} or use \`quorate new --access-key-file\``;
-  return services.access.creator({ from, key: typed || key }, advice);
+  return services.access.authenticateCreator({ from, key: typed || key }, advice);
 }
 
-async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest> {
-  const query = queryText(c.req.raw.url);
+async function parseCreateRequest(c: HttpContext, baseUrl: string): Promise<CreateRequest> {
+  const query = getQueryString(c.req.raw.url);
   if (c.req.method === "GET") {
     if (query === "") return { size: DEFAULT_SIZE, baseUrl };
     const plain = ONLY_SIZE.exec(query);
     if (plain !== null) return { size: Number(plain[1]), baseUrl };
   }
-  const parameters = await parametersOf(c);
+  const parameters = await getAllParameters(c);
   const all = (name: Parameter): string[] => parameters.getAll(name);
-  const one = (name: Parameter): string | undefined => single(name, all(name));
+  const one = (name: Parameter): string | undefined => requireSingleValue(name, all(name));
 
   const given = one("domain");
   // The browser form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
-  const domain = given === "" && wantedBy(c.req.header("accept")) === "page" ? undefined : given;
+  const domain = given === "" && negotiateResponseKind(c.req.header("accept")) === "page" ? undefined : given;
   // The browser form sends all members in one field, one per line, even if the field is empty.
   const members = all("member").flatMap((value) => value.split(/\r?\n/));
-  const declared = members.filter((line) => line !== "").map(declarationOf);
+  const declared = members.filter((line) => line !== "").map(parseDeclaration);
   return {
-    size: sizeOf(one("size")),
+    size: parseSize(one("size")),
     label: one("label"),
-    clientPort: clientPortOf(one("client-port")),
+    clientPort: parseClientPort(one("client-port")),
     srvName: one("srv-name"),
     baseUrl,
     domain,
@@ -123,7 +123,7 @@ async function requestOf(c: HttpContext, baseUrl: string): Promise<CreateRequest
   };
 }
 
-function single(name: string, values: readonly string[]): string | undefined {
+function requireSingleValue(name: string, values: readonly string[]): string | undefined {
   if (values.length > 1) {
     throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times`, {
       advice: "give it once",
@@ -132,7 +132,7 @@ function single(name: string, values: readonly string[]): string | undefined {
   return values[0];
 }
 
-function sizeOf(given: string | undefined): number {
+function parseSize(given: string | undefined): number {
   // discovery.etcd.io treats an empty size as the default, and scripts rely on that.
   if (given === undefined || given === "") return DEFAULT_SIZE;
   // An unsafe integer is rejected here, because the range error would quote a rounded value.
@@ -144,7 +144,7 @@ function sizeOf(given: string | undefined): number {
   return Number(given);
 }
 
-function clientPortOf(given: string | undefined): number | undefined {
+function parseClientPort(given: string | undefined): number | undefined {
   if (given === undefined || given === "") return undefined;
   const port = Number(given);
   if (/^\d+$/.test(given) && port >= 1 && port <= PORT_MAX) return port;
@@ -154,7 +154,7 @@ function clientPortOf(given: string | undefined): number | undefined {
 }
 
 /** Parses a declared member, such as `infra0=http://10.0.1.10:2380`. */
-function declarationOf(given: string): Declaration {
+function parseDeclaration(given: string): Declaration {
   const at = given.indexOf("=");
   if (at < 1 || at === given.length - 1) {
     throw new RefusedError("bad_declaration", `member is ${quote(given)}`, {

@@ -2,15 +2,15 @@
 import { tokenHash } from "../rules/token-hash.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
-import { plainFailure } from "./error-response.ts";
-import { keyNamesOf } from "./key-path.ts";
+import { toPlainErrorResponse } from "./error-response.ts";
+import { parseKeyNames } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 
 /**
  * This wraps a handler instead of being a middleware, because each middleware adds several promises to every request.
  * @param fail Turns the errors of `handle` into responses, so that they are counted too.
  */
-export function observe(
+export function observeRequests(
   services: HttpServices,
   endpoint: EndpointLabel,
   handle: HttpHandler,
@@ -18,7 +18,7 @@ export function observe(
     services: HttpServices,
     c: HttpContext,
     error: unknown,
-  ) => Response | Promise<Response> = plainFailure,
+  ) => Response | Promise<Response> = toPlainErrorResponse,
 ): HttpHandler {
   const { metrics, logger, clients, options } = services;
   return async (c) => {
@@ -33,22 +33,22 @@ export function observe(
     const { method, path, url } = c.req;
     const { status } = response;
     const isPoll = endpoint === "token" && url.includes("wait=true");
-    metrics.answered(endpoint, method, status, isPoll ? undefined : startedAt);
+    metrics.countResponse(endpoint, method, status, isPoll ? undefined : startedAt);
     if (options.logLevel !== "debug") return response;
     logger.debug("request", {
       method,
-      ...(endpoint === "token" ? keyFieldsOf(path) : { path }),
+      ...(endpoint === "token" ? getKeyLogFields(path) : { path }),
       status,
       "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
-      "remote-addr": clients.addressOf(c),
+      "remote-addr": clients.getAddress(c),
     });
     return response;
   };
 }
 
 /** Even an invalid path may contain a token, so the path itself is never logged. */
-function keyFieldsOf(path: string): Readonly<Record<string, string>> {
-  const name = keyNamesOf(path)?.at(-1);
+function getKeyLogFields(path: string): Readonly<Record<string, string>> {
+  const name = parseKeyNames(path)?.at(-1);
   return name === undefined
     ? { path: "other" }
     : { "token-hash": tokenHash(name.token), node: name.node.type };

@@ -4,8 +4,8 @@ import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
 import { closeAfterResponse } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext } from "./context.ts";
-import { V2Refusal } from "./v2-error.ts";
+import { getNodeBindings, type HttpContext } from "./context.ts";
+import { V2Rejection } from "./v2-error.ts";
 
 /** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
 const BODY_BYTES_MAX = 65_536;
@@ -14,7 +14,7 @@ const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 const NO_PARAMETERS: URLSearchParams = new URLSearchParams();
 
 /** Returns the query of an absolute URL without the `?`, or an empty string. */
-export function queryText(url: string): string {
+export function getQueryString(url: string): string {
   const start = url.indexOf("?");
   return start === -1 ? "" : url.slice(start + 1);
 }
@@ -24,44 +24,44 @@ export function queryText(url: string): string {
  * proxy.
  * @throws V2Rejection invalidForm.
  */
-export function queryOf(c: HttpContext): URLSearchParams {
-  const text = queryText(c.req.raw.url);
+export function getQueryParameters(c: HttpContext): URLSearchParams {
+  const text = getQueryString(c.req.raw.url);
   return text === "" ? NO_PARAMETERS : parse(text);
 }
 
 /**
  * Returns the parameters in the body.
- * @throws V2Refusal bodyTooLarge, or invalidForm for a compressed, malformed or non-form body.
+ * @throws V2Rejection bodyTooLarge, or invalidForm for a compressed, malformed or non-form body.
  */
-export function formOf(c: HttpContext): Promise<URLSearchParams> {
+export function getFormParameters(c: HttpContext): Promise<URLSearchParams> {
   const form = c.get("form") ?? readForm(c);
   c.set("form", form);
   return form;
 }
 
 /** Returns the parameters of the body and the query. The body takes precedence. */
-export async function parametersOf(c: HttpContext): Promise<URLSearchParams> {
-  const form = await formOf(c);
+export async function getAllParameters(c: HttpContext): Promise<URLSearchParams> {
+  const form = await getFormParameters(c);
   const inBody = new Set(form.keys());
-  return new URLSearchParams([...form, ...[...queryOf(c)].filter(([name]) => !inBody.has(name))]);
+  return new URLSearchParams([...form, ...[...getQueryParameters(c)].filter(([name]) => !inBody.has(name))]);
 }
 
 async function readForm(c: HttpContext): Promise<URLSearchParams> {
   const type = c.req.header("content-type");
-  const text = await bodyText(c);
+  const text = await readBodyText(c);
   if (text === "") return NO_PARAMETERS;
   const encoding = c.req.header("content-encoding");
   if (encoding !== undefined && encoding.toLowerCase() !== "identity") {
-    throw new V2Refusal(
+    throw new V2Rejection(
       "invalidForm",
       `the body is encoded (${quote(encoding)}); send it without Content-Encoding`,
     );
   }
   if (type !== undefined && type.split(";", 1)[0]?.trim().toLowerCase() !== FORM_TYPE) {
-    throw new V2Refusal("invalidForm", `the body is ${quote(type)}; send a form: ${FORM_TYPE}`);
+    throw new V2Rejection("invalidForm", `the body is ${quote(type)}; send a form: ${FORM_TYPE}`);
   }
   if (BROKEN_ESCAPE.test(text)) {
-    throw new V2Refusal("invalidForm", "the body has a % that is not followed by two hex digits");
+    throw new V2Rejection("invalidForm", "the body has a % that is not followed by two hex digits");
   }
   return parse(text);
 }
@@ -69,14 +69,14 @@ async function readForm(c: HttpContext): Promise<URLSearchParams> {
 function parse(text: string): URLSearchParams {
   const parameters = parseForm(text);
   if (parameters !== undefined) return parameters;
-  throw new V2Refusal(
+  throw new V2Rejection(
     "invalidForm",
     `there are too many parameters; send at most ${FIELDS_MAX}, or ${FIELDS_WITH_BAD_ESCAPE_MAX} if one has an invalid % escape`,
   );
 }
 
 /** Reads the body as text, without buffering more than BODY_BYTES_MAX. */
-export async function bodyText(c: HttpContext): Promise<string> {
+export async function readBodyText(c: HttpContext): Promise<string> {
   const declared = c.req.header("content-length");
   if (declared !== undefined) {
     if (declared === "0") return "";
@@ -94,9 +94,9 @@ export async function bodyText(c: HttpContext): Promise<string> {
   return new TextDecoder().decode(Buffer.concat(chunks));
 }
 
-function createTooLargeError(c: HttpContext): V2Refusal {
-  closeAfterResponse(bindingsOf(c));
-  return new V2Refusal("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
+function createTooLargeError(c: HttpContext): V2Rejection {
+  closeAfterResponse(getNodeBindings(c));
+  return new V2Rejection("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
 }
 
 const QUOTED_LENGTH_MAX = 80;
@@ -106,11 +106,11 @@ export function quote(text: string): string {
   return JSON.stringify(truncate(text, QUOTED_LENGTH_MAX));
 }
 
-/** Reads a parameter like Go's `strconv.ParseBool`. Undefined if it is absent. @throws V2Refusal invalidField. */
-export function booleanParameter(parameters: URLSearchParams, name: string): boolean | undefined {
+/** Reads a parameter like Go's `strconv.ParseBool`. Undefined if it is absent. @throws V2Rejection invalidField. */
+export function parseBooleanParameter(parameters: URLSearchParams, name: string): boolean | undefined {
   const given = parameters.get(name);
   if (given === null) return undefined;
   const value = parseGoBool(given);
   if (value !== undefined) return value;
-  throw new V2Refusal("invalidField", `${name} is ${quote(given)}; expected true or false`);
+  throw new V2Rejection("invalidField", `${name} is ${quote(given)}; expected true or false`);
 }

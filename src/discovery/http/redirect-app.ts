@@ -5,10 +5,10 @@
 
 import { Hono } from "hono";
 import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
-import { wantedBy } from "#wire/web/accept.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
 import type { App, HttpEnv } from "./context.ts";
-import { pathOf } from "./key-path.ts";
-import { plainError, v2Error } from "./v2-error.ts";
+import { parseUrlPath } from "./key-path.ts";
+import { plainTextError, v2Error } from "./v2-error.ts";
 
 export interface PendingCertificate {
   readonly isIssued: boolean;
@@ -19,15 +19,18 @@ export interface PendingCertificate {
 /** @param certificate Undefined without ACME. */
 export function createRedirectApp(publicUrl: string, certificate: PendingCertificate | undefined): App {
   // The path stays encoded, because hono's decoder catches an exception for each invalid escape.
-  const app = new Hono<HttpEnv>({ getPath: (request) => pathOf(request.url) });
+  const app = new Hono<HttpEnv>({ getPath: (request) => parseUrlPath(request.url) });
   app.get("/.well-known/acme-challenge/:token", (c) => {
     const response = certificate?.challenges.get(c.req.path.slice(c.req.path.lastIndexOf("/") + 1));
-    return response === undefined ? plainError(404, NO_CHALLENGE) : c.text(response);
+    return response === undefined ? plainTextError(404, NO_CHALLENGE) : c.text(response);
   });
   app.get("*", (c, next) => {
-    if (wantedBy(c.req.header("accept")) !== "page") return next();
+    if (negotiateResponseKind(c.req.header("accept")) !== "page") return next();
     if (certificate?.isIssued === false)
-      return plainError(503, `${publicUrl} has no certificate yet; the operator finds the reason in the log`);
+      return plainTextError(
+        503,
+        `${publicUrl} has no certificate yet; the operator finds the reason in the log`,
+      );
     const { pathname, search } = new URL(c.req.url);
     return c.redirect(`${publicUrl}${pathname}${search}`, 308);
   });

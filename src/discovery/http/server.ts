@@ -15,18 +15,22 @@ import type { Logger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
-import { divideConnectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
+import { divideConnectionLimit, warnIfConnectionLimitLow } from "#wire/server/connection-limit.ts";
+import {
+  getRejectionStatus,
+  type HttpRejection,
+  type HttpRejectionReason,
+} from "#wire/server/http-rejection.ts";
 import { Http2Server } from "#wire/server/http2.ts";
 import { Http2Splitter } from "#wire/server/http2-split.ts";
 import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { OpenConnections } from "#wire/server/open-connections.ts";
-import { type HttpRefusal, type RefusalReason, statusOf } from "#wire/server/refusal.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
 import type { App, NodeBindings } from "./context.ts";
 import { fetchHead } from "./head.ts";
-import { JSON_TYPE, type V2RefusalName, v2Error, v2ErrorBody } from "./v2-error.ts";
+import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./v2-error.ts";
 
 /** The size limit of the request line and headers together. */
 const HEADER_BYTES_MAX = 16 * 1024;
@@ -60,7 +64,10 @@ export interface HttpServerOptions {
   readonly tls: ServerTls | undefined;
   readonly polls: OpenPolls;
   readonly budget?: SlowClientBudget;
-  readonly clients: Pick<ClientAddresses, "directClientOf" | "forwardedFor" | "forwardedForCall">;
+  readonly clients: Pick<
+    ClientAddresses,
+    "getDirectAddress" | "getForwardedAddress" | "getForwardedCallAddress"
+  >;
   /**
    * The maximum number of connections, and of HTTP/2 requests, that one address may have open. 0 disables the limit.
    */
@@ -100,22 +107,22 @@ export class HttpServer {
 
   constructor(options: HttpServerOptions) {
     const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
-    const respond = requestHandler(options);
+    const respond = createRequestHandler(options);
     const requests = new PerClientLimit(options.clientLimit);
-    const slotsOf = (socket: Socket): ClientSlots | undefined => {
-      const client = options.clients.directClientOf(socket);
-      return client === undefined ? undefined : requests.of(client);
+    const getSlots = (socket: Socket): ClientSlots | undefined => {
+      const client = options.clients.getDirectAddress(socket);
+      return client === undefined ? undefined : requests.getSlots(client);
     };
     this.#options = options;
     this.#onRequest = (incoming, outgoing) => void respond(incoming, outgoing);
     this.#connections = new PerClientLimit(options.clientLimit);
     this.#http2 = new Http2Server({
       onRequest: respond,
-      forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
+      forwardedFor: (incoming) => options.clients.getForwardedAddress(incoming),
       onFlood: (socket) => this.#grpc.serve(socket),
       // This matches HTTP/1.1, which has one active request per connection.
       requestsMax: CONNECTIONS_MAX,
-      slotsOf,
+      getSlots,
       headerBytesMax: HEADER_BYTES_MAX,
       headerCountMax: HEADER_COUNT_MAX,
       headersMs: timeouts.headersMs,
@@ -128,8 +135,8 @@ export class HttpServer {
       methods: options.grpcMethods,
       limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
       keepalive: GRPC_KEEPALIVE,
-      slotsOf,
-      forwardedFor: (call) => options.clients.forwardedForCall(call),
+      getSlots,
+      forwardedFor: (call) => options.clients.getForwardedCallAddress(call),
       fallback: this.#onRequest,
       logger,
     });
@@ -172,9 +179,9 @@ export class HttpServer {
       readMs: 0,
       writeMs: 0,
     };
-    warnOfLowConnectionLimit(logger);
+    warnIfConnectionLimitLow(logger);
     const connections = new OpenConnections();
-    const redirect = options.redirectApp && requestHandler({ ...options, app: options.redirectApp });
+    const redirect = options.redirectApp && createRequestHandler({ ...options, app: options.redirectApp });
     for (const { scheme, host, port } of options.listen) {
       const secure = scheme === "https";
       if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
@@ -187,7 +194,7 @@ export class HttpServer {
         connections,
         budget: options.budget,
         admits: (socket) => this.#admit(socket),
-        forwardedFor: (incoming) => options.clients.forwardedFor(incoming),
+        forwardedFor: (incoming) => options.clients.getForwardedAddress(incoming),
         onRequest: this.#onRequest,
         onHttp2: (socket) => this.#split.serve(socket),
         ...(redirect !== undefined &&
@@ -197,7 +204,7 @@ export class HttpServer {
           }),
         hostOptional: true,
         hasSmallBodies: true,
-        buildRejection: (reason) => refusalInJson(reason, options.index()),
+        buildRejection: (reason) => buildJsonRejection(reason, options.index()),
         onRejected: (fields) => logger.debug("TLS handshake failed", fields),
         logger,
       });
@@ -206,9 +213,9 @@ export class HttpServer {
   }
 
   #admit(socket: Socket): boolean {
-    const client = this.#options.clients.directClientOf(socket);
+    const client = this.#options.clients.getDirectAddress(socket);
     if (client === undefined) return true;
-    const slots = this.#connections.of(client);
+    const slots = this.#connections.getSlots(client);
     if (!slots.take()) {
       this.#options.onClientLimit(client, slots.fullLevel ?? "address");
       return false;
@@ -219,7 +226,7 @@ export class HttpServer {
 }
 
 /** Returns a handler that validates and normalises the Host header before it calls the app. */
-function requestHandler(
+function createRequestHandler(
   options: HttpServerOptions,
 ): (incoming: NodeBindings["incoming"], outgoing: NodeBindings["outgoing"]) => Promise<void> {
   const { app, hsts } = options;
@@ -234,9 +241,9 @@ function requestHandler(
   });
   return (incoming, outgoing) => {
     if (!(outgoing instanceof Http2ServerResponse)) {
-      const refusal = hostRefusal(incoming.rawHeaders, incoming.httpVersion);
-      if (refusal !== undefined) {
-        const body = v2ErrorBody("invalidField", refusal, options.index());
+      const hostProblem = checkHostHeader(incoming.rawHeaders, incoming.httpVersion);
+      if (hostProblem !== undefined) {
+        const body = formatV2ErrorBody("invalidField", hostProblem, options.index());
         // Respond after any earlier pipelined requests, then close the connection.
         outgoing.shouldKeepAlive = false;
         outgoing.writeHead(400, {
@@ -263,7 +270,7 @@ function requestHandler(
 }
 
 /** Returns an error message unless the request has exactly one Host header, as HTTP/1.1 requires (RFC 9112 §3.2). */
-function hostRefusal(rawHeaders: readonly string[], httpVersion: string): string | undefined {
+function checkHostHeader(rawHeaders: readonly string[], httpVersion: string): string | undefined {
   let hosts = 0;
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const name = rawHeaders[at];
@@ -276,19 +283,19 @@ function hostRefusal(rawHeaders: readonly string[], httpVersion: string): string
 }
 
 /** Builds etcd's JSON error for a malformed, oversized or slow request. */
-function refusalInJson(reason: RefusalReason, index: number): HttpRefusal {
-  const [name, cause, headers = ""] = REFUSALS[reason];
+function buildJsonRejection(reason: HttpRejectionReason, index: number): HttpRejection {
+  const [name, cause, headers = ""] = REJECTIONS[reason];
   return {
-    status: statusOf(reason),
+    status: getRejectionStatus(reason),
     contentType: JSON_TYPE,
-    body: v2ErrorBody(name, cause, index),
+    body: formatV2ErrorBody(name, cause, index),
     headers: `X-Etcd-Index: ${index}\r\n${headers}`,
   };
 }
 
 const MALFORMED = ["invalidField", "the request is not valid HTTP"] as const;
-const REFUSALS: Readonly<
-  Record<RefusalReason, readonly [name: V2RefusalName, cause: string, headers?: string]>
+const REJECTIONS: Readonly<
+  Record<HttpRejectionReason, readonly [name: V2RejectionName, cause: string, headers?: string]>
 > = {
   malformed: MALFORMED,
   cutShort: MALFORMED,

@@ -5,7 +5,7 @@ import type { ServedZone } from "#wire/discovery/about.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import type { SignInLink } from "../access/sign-in-link.ts";
 import type { FrontEnds } from "../registry/front-ends.ts";
-import type { Cluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 
@@ -40,7 +40,7 @@ export interface ZoneReport {
 /** The part of the DNS server that pages and `?domain` show. */
 interface PublishedNames {
   readonly addresses: readonly HostPort[];
-  recordsOf(cluster: Cluster): readonly RRset[];
+  listRecords(cluster: TokenCluster): readonly RRset[];
   /** Returns the domain for `--discovery-srv`, or undefined if the token has none. */
-  domainOf(cluster: Cluster): string | undefined;
+  getDomain(cluster: TokenCluster): string | undefined;
 }

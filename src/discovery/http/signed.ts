@@ -3,31 +3,31 @@ import { hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { CHALLENGE_HEADER, isLive, type SignedState } from "#wire/signed/messages.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import type { Cluster, Token } from "../rules/cluster.ts";
-import { refuseGone } from "../rules/cluster-rules.ts";
-import { refuse, TokenGoneError } from "../rules/refusal.ts";
+import type { Token, TokenCluster } from "../rules/cluster.ts";
+import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import { getChallenge } from "../rules/signed/check-recipient.ts";
-import { messageIn } from "../rules/signed/stored-messages.ts";
-import { type HttpContext, requestLane } from "./context.ts";
-import { credentialsOf } from "./credentials.ts";
-import { keyNamesOf } from "./key-path.ts";
-import { bodyText, queryOf } from "./parameters.ts";
+import { readStoredMessage } from "../rules/signed/stored-messages.ts";
+import { getRequestLane, type HttpContext } from "./context.ts";
+import { getRequestCredentials } from "./credentials.ts";
+import { parseKeyNames } from "./key-path.ts";
+import { getQueryParameters, readBodyText } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
-import { V2Refusal, v2Response } from "./v2-error.ts";
+import { V2Rejection, v2Response } from "./v2-error.ts";
 
 export function wantsSigned(c: HttpContext): boolean {
-  return c.req.url.includes("signed") && queryOf(c).has("signed");
+  return c.req.url.includes("signed") && getQueryParameters(c).has("signed");
 }
 
 export async function serveSigned(services: HttpServices, c: HttpContext): Promise<Response> {
-  const [key] = keyNamesOf(c.req.path) ?? [];
+  const [key] = parseKeyNames(c.req.path) ?? [];
   if (key?.kind !== "signed" || key.node.type !== "directory")
-    throw new V2Refusal("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
+    throw new V2Rejection("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
   // Clients of signed tokens never wait from an error's index, so an error response need not read the token.
   c.set("readIndex", services.discovery.baseIndex);
-  const serve = c.req.method === "POST" ? post : read;
+  const serve = c.req.method === "POST" ? handlePost : handleRead;
   const { cluster, index } = await serve(services, c, key.token).catch((error: unknown) =>
     rethrow(services, error),
   );
@@ -35,9 +35,11 @@ export async function serveSigned(services: HttpServices, c: HttpContext): Promi
   return v2Response(200, JSON.stringify(state), index, toChallengeHeader(services, cluster));
 }
 
-function toSignedState({ discovery }: HttpServices, cluster: Cluster): SignedState {
+function toSignedState({ discovery }: HttpServices, cluster: TokenCluster): SignedState {
   const { descriptor, registrations = [], report, announcements = [] } = cluster.signed ?? {};
-  const live = announcements.filter((each) => isLive(messageIn("announcement", each), discovery.systemNow()));
+  const live = announcements.filter((each) =>
+    isLive(readStoredMessage("announcement", each), discovery.systemNow()),
+  );
   return {
     descriptor,
     registrations,
@@ -47,31 +49,34 @@ function toSignedState({ discovery }: HttpServices, cluster: Cluster): SignedSta
   };
 }
 
-function toChallengeHeader({ urls }: HttpServices, cluster: Cluster | undefined): Record<string, string> {
+function toChallengeHeader(
+  { urls }: HttpServices,
+  cluster: TokenCluster | undefined,
+): Record<string, string> {
   return { [CHALLENGE_HEADER]: getChallenge(cluster, urls.publicUrl) };
 }
 
-interface Answer {
+interface SignedResult {
   /** Undefined after a deletion. */
-  readonly cluster: Cluster | undefined;
+  readonly cluster: TokenCluster | undefined;
   readonly index: number;
 }
 
-async function read({ discovery }: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
+async function handleRead({ discovery }: HttpServices, c: HttpContext, token: Token): Promise<SignedResult> {
   const found = await discovery.find(token);
-  if (found.type !== "live") return refuseGone(found.tombstone);
-  if (!isSignedCluster(found.cluster)) return refuseGone(undefined);
-  await requestLane(c).nextTurn();
+  if (found.type !== "live") return rejectMissingToken(found.tombstone);
+  if (!isSignedCluster(found.cluster)) return rejectMissingToken(undefined);
+  await getRequestLane(c).nextTurn();
   return found;
 }
 
-async function post(services: HttpServices, c: HttpContext, token: Token): Promise<Answer> {
+async function handlePost(services: HttpServices, c: HttpContext, token: Token): Promise<SignedResult> {
   const { access, discovery, metrics, rateLimit } = services;
-  const credentials = credentialsOf(services, c);
+  const credentials = getRequestCredentials(services, c);
   const { from } = credentials;
   const body =
-    parseJsonObject(await bodyText(c)) ??
-    refuse("value_malformed", "the body is not a JSON object", {
+    parseJsonObject(await readBodyText(c)) ??
+    rejectRequest("value_malformed", "the body is not a JSON object", {
       advice: "expected key, message and signature",
     });
   const verified = verifyMessage(token, body);
@@ -80,7 +85,7 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
   // cannot block a cluster's reports.
   const creator = (): Caller => {
     if (caller === undefined) rateLimit.admit(from, access.isStrongCreator(credentials.key));
-    caller ??= access.creator(credentials, "pass it with --access-key-file");
+    caller ??= access.authenticateCreator(credentials, "pass it with --access-key-file");
     return caller;
   };
   const { result, index } = await discovery.accept(token, {
@@ -90,7 +95,7 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
     publicUrl: services.urls.publicUrl,
   });
   const { after: cluster, plan } = result;
-  if (plan !== undefined) metrics.registered(plan.role, plan.created);
+  if (plan !== undefined) metrics.countRegistration(plan.role, plan.created);
   return { cluster, index };
 }
 
@@ -100,12 +105,12 @@ async function post(services: HttpServices, c: HttpContext, token: Token): Promi
  */
 function rethrow(services: HttpServices, error: unknown): never {
   if (error instanceof TokenGoneError)
-    throw new V2Refusal(
-      error.code === "token_retired" ? "deleted" : "keyNotFound",
-      error.messageWithAdvice("", true),
+    throw new V2Rejection(
+      error.code === "token_deleted" ? "deleted" : "keyNotFound",
+      error.formatWithAdvice("", true),
       toChallengeHeader(services, undefined),
     );
   if (error instanceof RefusedError && (hasCode(error, "domain_taken") || hasCode(error, "member_exists")))
-    throw new V2Refusal("readOnly", error.message);
+    throw new V2Rejection("readOnly", error.message);
   throw error;
 }

@@ -8,32 +8,38 @@ import type {
   TokenStatus,
 } from "#wire/discovery/token-status.ts";
 import {
-  conditionOf,
   findExpiry,
+  getHealthLabel,
+  getMemberCondition,
   type HealthVerdict,
   hasRecentCheck,
-  nameHealth,
-} from "#wire/signed/judge-health.ts";
+} from "#wire/signed/assess-health.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
-import { type Cluster, isSealed, roleOf, stateOf, votersOf } from "../rules/cluster.ts";
+import {
+  getClusterState,
+  getMemberRole,
+  isSealed,
+  listRegisteredVoters,
+  type TokenCluster,
+} from "../rules/cluster.ts";
 import { formatRefusal } from "../rules/refused-registrations.ts";
 import {
-  clusterIdOf,
-  currentVoters,
+  assessTokenHealth,
+  buildInitialClusterValue,
+  countVacancies,
+  findClusterId,
+  getWantedSize,
   hasFoundingEnded,
-  healthOf,
-  initialCluster,
-  isFollowed,
-  vacanciesOf,
-  wantedSizeOf,
+  hasReported,
+  listCurrentVoters,
   withFinalIds,
 } from "../rules/signed/current-members.ts";
-import { descriptorOf, listAnnouncements, reportOf } from "../rules/signed/stored-messages.ts";
-import { warningsOf } from "../rules/warnings.ts";
+import { getStoredDescriptor, getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
+import { listTokenWarnings } from "../rules/warnings.ts";
 import type { HttpContext } from "./context.ts";
 import type { HttpServices } from "./services.ts";
 import { v2Response } from "./v2-error.ts";
-import { warningHeader } from "./warning-header.ts";
+import { buildWarningHeader } from "./warning-header.ts";
 
 export const STATUS_TYPE = "application/vnd.quorate+json";
 
@@ -43,9 +49,9 @@ export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolea
 }
 
 /** @param index The registry index at which `cluster` was read. */
-export function answerStatus(services: HttpServices, cluster: Cluster, index: number): Response {
-  const status = tokenStatus(services, cluster);
-  const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...warningHeader(status.warnings) };
+export function respondWithStatus(services: HttpServices, cluster: TokenCluster, index: number): Response {
+  const status = buildTokenStatus(services, cluster);
+  const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...buildWarningHeader(status.warnings) };
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
@@ -53,49 +59,54 @@ export function answerStatus(services: HttpServices, cluster: Cluster, index: nu
  * Builds a token's status, which the admin API also includes. scripts/reference/openapi/schemas.ts describes the
  * fields.
  */
-export function tokenStatus({ options, discovery, dns }: HttpServices, cluster: Cluster): TokenStatus {
+export function buildTokenStatus(
+  { options, discovery, dns }: HttpServices,
+  cluster: TokenCluster,
+): TokenStatus {
   // A declared member is not waiting until it has registered.
-  const waiting = isSealed(cluster) ? [] : votersOf(cluster).filter((member) => member.from !== "");
-  const health = healthOf(cluster, discovery.systemNow());
+  const waiting = isSealed(cluster)
+    ? []
+    : listRegisteredVoters(cluster).filter((member) => member.from !== "");
+  const health = assessTokenHealth(cluster, discovery.systemNow());
   return {
-    state: stateOf(cluster),
+    state: getClusterState(cluster),
     label: cluster.label,
     summary: summarizeMembers(cluster, discovery.systemNow()),
-    size: wantedSizeOf(cluster),
-    registered: registeredCount(cluster),
-    missing: vacanciesOf(cluster),
-    members: membersOf(cluster, health),
-    waiting: waiting.map((member) => ({ name: member.name, since: isoTime(member.registeredAt) })),
-    warnings: warningsOf(cluster),
+    size: getWantedSize(cluster),
+    registered: countRegistered(cluster),
+    missing: countVacancies(cluster),
+    members: listStatusMembers(cluster, health),
+    waiting: waiting.map((member) => ({ name: member.name, since: toIsoTime(member.registeredAt) })),
+    warnings: listTokenWarnings(cluster),
     refusals: (cluster.refusals ?? []).map((refusal) => ({
-      time: isoTime(refusal.time),
+      time: toIsoTime(refusal.time),
       name: refusal.name,
       address: refusal.address,
       reason: formatRefusal(refusal),
     })),
-    initial_cluster: initialCluster(cluster),
-    domain: dns?.domainOf(cluster) ?? cluster.domain,
+    initial_cluster: buildInitialClusterValue(cluster),
+    domain: dns?.getDomain(cluster) ?? cluster.domain,
     client_port: cluster.clientPort ?? options.dnsClientPort,
-    created_at: isoTime(cluster.createdAt),
-    expires_at: optionalTime(cluster.expiresAt),
-    cluster_id: clusterIdOf(cluster),
-    health: health && nameHealth(health),
-    checked_at: optionalTime(health?.checkedAt),
+    created_at: toIsoTime(cluster.createdAt),
+    expires_at: toOptionalIsoTime(cluster.expiresAt),
+    cluster_id: findClusterId(cluster),
+    health: health && getHealthLabel(health),
+    checked_at: toOptionalIsoTime(health?.checkedAt),
     problems: health?.problems.map(({ text }) => text),
-    last_backup_at: optionalTime(reportOf(cluster)?.lastBackup),
+    last_backup_at: toOptionalIsoTime(getStoredReport(cluster)?.lastBackup),
     announcements:
       cluster.signed && listAnnouncements(cluster, discovery.systemNow()).map(toStatusAnnouncement),
-    signed: cluster.signed && signedOf(cluster),
+    signed: cluster.signed && toStatusSigned(cluster),
   };
 }
 
 /** Counts the voting members of the last report, or else all registrations. */
-export function registeredCount(cluster: Cluster): number {
-  return (isFollowed(cluster) ? currentVoters(cluster) : cluster.members).length;
+export function countRegistered(cluster: TokenCluster): number {
+  return (hasReported(cluster) ? listCurrentVoters(cluster) : cluster.members).length;
 }
 
-function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusMember[] {
-  const report = reportOf(cluster);
+function listStatusMembers(cluster: TokenCluster, health: HealthVerdict | undefined): StatusMember[] {
+  const report = getStoredReport(cluster);
   if (report !== undefined)
     return report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => {
       const checked = report.health?.members.find((each) => each.id === id);
@@ -106,11 +117,11 @@ function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusM
         client_urls: clientUrls,
         rank,
         role: isLearner ? "learner" : "member",
-        condition: health && hasRecentCheck(health) ? conditionOf(report, id) : "unknown",
+        condition: health && hasRecentCheck(health) ? getMemberCondition(report, id) : "unknown",
         version: checked?.version,
         db_bytes: checked?.dbBytes,
         alarms: report.health?.alarms.flatMap(({ member, type }) => (member === id ? [type] : [])),
-        certificate_expires_at: optionalTime(findExpiry(checked?.certificate)),
+        certificate_expires_at: toOptionalIsoTime(findExpiry(checked?.certificate)),
       };
     });
   return withFinalIds(cluster).members.map((member, rank) => ({
@@ -118,8 +129,8 @@ function membersOf(cluster: Cluster, health: HealthVerdict | undefined): StatusM
     name: member.name,
     peer_urls: member.peerUrls,
     rank,
-    role: roleOf(cluster, rank),
-    registered_at: isoTime(member.registeredAt),
+    role: getMemberRole(cluster, rank),
+    registered_at: toIsoTime(member.registeredAt),
     from: member.from || undefined,
   }));
 }
@@ -132,36 +143,36 @@ function toStatusAnnouncement({
   reason,
   time,
 }: Announcement): StatusAnnouncement {
-  return { name, peer_urls: peerUrls, agent_port: agentPort, kind, reason, time: isoTime(time) };
+  return { name, peer_urls: peerUrls, agent_port: agentPort, kind, reason, time: toIsoTime(time) };
 }
 
-function signedOf(cluster: Cluster): StatusSigned {
-  const descriptor = descriptorOf(cluster);
-  const report = reportOf(cluster);
+function toStatusSigned(cluster: TokenCluster): StatusSigned {
+  const descriptor = getStoredDescriptor(cluster);
+  const report = getStoredReport(cluster);
   return {
-    found_until: descriptor?.foundUntil ? isoTime(descriptor.foundUntil) : undefined,
+    found_until: descriptor?.foundUntil ? toIsoTime(descriptor.foundUntil) : undefined,
     generation: report?.generation,
     sequence: report?.sequence,
-    reported_at: optionalTime(cluster.signed?.reportedAt),
+    reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
   };
 }
 
-function isoTime(ms: number): string {
+function toIsoTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
 /** Formats milliseconds since 1970 as RFC 3339. */
-export function optionalTime(ms: number | undefined): string | undefined {
-  return ms === undefined ? undefined : isoTime(ms);
+export function toOptionalIsoTime(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : toIsoTime(ms);
 }
 
 /** Returns a phrase such as `1 of 3 members registered`. @param now Milliseconds since 1970. */
-export function summarizeMembers(cluster: Cluster, now: number): string {
-  const members = currentVoters(cluster).length;
+export function summarizeMembers(cluster: TokenCluster, now: number): string {
+  const members = listCurrentVoters(cluster).length;
   // The word "complete" would contradict a vacancy or a degraded cluster.
-  if (isFollowed(cluster))
-    return `the cluster last reported ${members} of ${plural(wantedSizeOf(cluster), "member")}`;
-  if (healthOf(cluster, 0) !== undefined)
+  if (hasReported(cluster))
+    return `the cluster last reported ${members} of ${plural(getWantedSize(cluster), "member")}`;
+  if (assessTokenHealth(cluster, 0) !== undefined)
     return `${members} of ${plural(cluster.size, "member")} registered, but the cluster has not reported`;
   if (hasFoundingEnded(cluster, now))
     return `the founding window has ended with ${members} of ${plural(cluster.size, "member")} registered`;

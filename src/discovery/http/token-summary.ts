@@ -2,36 +2,42 @@
 
 import { plural } from "#lib/plural.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
-import { nameHealth } from "#wire/signed/judge-health.ts";
-import { type Cluster, hasRegistered, isSealed, stateOf, votersOf } from "../rules/cluster.ts";
-import { openRefusals } from "../rules/refused-registrations.ts";
-import { healthOf, wantedSizeOf } from "../rules/signed/current-members.ts";
+import { getHealthLabel } from "#wire/signed/assess-health.ts";
+import {
+  getClusterState,
+  hasRegistered,
+  isSealed,
+  listRegisteredVoters,
+  type TokenCluster,
+} from "../rules/cluster.ts";
+import { listOpenRefusals } from "../rules/refused-registrations.ts";
+import { assessTokenHealth, getWantedSize } from "../rules/signed/current-members.ts";
 import { tokenHash } from "../rules/token-hash.ts";
-import { optionalTime, registeredCount } from "./status.ts";
+import { countRegistered, toOptionalIsoTime } from "./status.ts";
 
 /** @param now Milliseconds since 1970. */
-export function tokenSummary(cluster: Cluster, now: number): TokenSummary {
-  const health = healthOf(cluster, now);
-  const problem = problemOf(cluster, now);
+export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary {
+  const health = assessTokenHealth(cluster, now);
+  const problem = findTokenProblem(cluster, now);
   return {
     hash: tokenHash(cluster.token),
     token: cluster.token,
     label: cluster.label,
     created_by: cluster.createdBy,
-    state: stateOf(cluster),
-    size: wantedSizeOf(cluster),
-    registered: registeredCount(cluster),
-    reported_at: optionalTime(cluster.signed?.reportedAt),
-    health: health && nameHealth(health),
-    checked_at: optionalTime(health?.checkedAt),
+    state: getClusterState(cluster),
+    size: getWantedSize(cluster),
+    registered: countRegistered(cluster),
+    reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
+    health: health && getHealthLabel(health),
+    checked_at: toOptionalIsoTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
-    expires_at: optionalTime(cluster.expiresAt),
+    expires_at: toOptionalIsoTime(cluster.expiresAt),
     problem: problem?.text,
     advice: problem?.advice,
   };
 }
 
-export interface Problem {
+export interface TokenProblem {
   /** A `fault` is a machine that could not become a member, or an unhealthy cluster. An `unused` token has no members yet. */
   readonly kind: "fault" | "incomplete" | "unused";
   readonly text: string;
@@ -42,11 +48,11 @@ export interface Problem {
  * Returns the most important problem of a token, if it has one.
  * @param now Milliseconds since 1970.
  */
-export function problemOf(cluster: Cluster, now: number): Problem | undefined {
-  const health = healthOf(cluster, now);
+export function findTokenProblem(cluster: TokenCluster, now: number): TokenProblem | undefined {
+  const health = assessTokenHealth(cluster, now);
   const [worst] = health?.problems ?? [];
   if (worst !== undefined && worst.kind !== "vacancy") return { kind: "fault", text: worst.text };
-  const [refusal] = openRefusals(cluster);
+  const [refusal] = listOpenRefusals(cluster);
   if (refusal !== undefined) {
     const { name, address, reason, advice, code } = refusal;
     const isNamed = code === "name_taken";
@@ -61,7 +67,7 @@ export function problemOf(cluster: Cluster, now: number): Problem | undefined {
   if (late > 0)
     return { kind: "fault", text: `${plural(late, "machine")} registered after the cluster was full` };
   if (isSealed(cluster)) return undefined;
-  const registered = votersOf(cluster).filter(hasRegistered).length;
+  const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   return registered === 0
     ? { kind: "unused", text: "no member has registered" }
     : { kind: "incomplete", text: `waiting for ${plural(cluster.size - registered, "more member")}` };

@@ -7,27 +7,33 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
-import { wantedBy } from "#wire/web/accept.ts";
-import type { Cluster } from "../rules/cluster.ts";
-import { refuseGone } from "../rules/cluster-rules.ts";
-import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
-import { refuseSigned } from "../rules/signed/signed-only.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
+import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { CONNECTION_HEADER, parseConnectionName } from "../rules/connection-name.ts";
+import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
 import { onResponseLost } from "./connection-loss.ts";
-import { bindingsOf, type HttpContext, type HttpHandler, requestLane } from "./context.ts";
-import { credentialsOf } from "./credentials.ts";
-import { putSize, unknownCustomTokenRefusal } from "./custom-keys.ts";
-import { plainFailure, refusalOf } from "./error-response.ts";
-import { customNameProblem, type KeyName, keyNamesOf } from "./key-path.ts";
-import { answerPoll } from "./long-poll.ts";
-import { booleanParameter, formOf, queryOf, queryText, quote } from "./parameters.ts";
+import { getNodeBindings, getRequestLane, type HttpContext, type HttpHandler } from "./context.ts";
+import { getRequestCredentials } from "./credentials.ts";
+import { createUnknownCustomTokenError, putSize } from "./custom-keys.ts";
+import { toPlainErrorResponse, toV2Rejection } from "./error-response.ts";
+import { findCustomNameProblem, type KeyName, parseKeyNames } from "./key-path.ts";
+import { servePoll } from "./long-poll.ts";
+import {
+  getFormParameters,
+  getQueryParameters,
+  getQueryString,
+  parseBooleanParameter,
+  quote,
+} from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
-import { answerStatus, wantsStatus } from "./status.ts";
-import { plainError, V2Refusal, v2Error, v2Response } from "./v2-error.ts";
-import { configNode, directoryNode, eventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
-import { warningHeader } from "./warning-header.ts";
+import { respondWithStatus, wantsStatus } from "./status.ts";
+import { plainTextError, V2Rejection, v2Error, v2Response } from "./v2-error.ts";
+import { configNode, directoryNode, formatEventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
+import { buildWarningHeader } from "./warning-header.ts";
 
 /**
  * The maximum number of concurrent reads. Further reads from busy networks get a 503, which etcd retries. After a 429,
@@ -44,9 +50,9 @@ const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const
 const NO_STORE = { "Cache-Control": "no-store" };
 
 /** A requested key, its live cluster and the registry index at which the cluster was read. */
-interface Located {
+interface LocatedKey {
   readonly key: KeyName;
-  readonly cluster: Cluster;
+  readonly cluster: TokenCluster;
   readonly index: number;
 }
 
@@ -57,7 +63,7 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
   const { clients, discovery, metrics } = services;
   const inFlight = new InFlightLimit(READS_IN_FLIGHT_MAX);
   const readWithinLimit = async (c: HttpContext): Promise<Response> => {
-    const { network } = identifyClient(clients.addressOf(c));
+    const { network } = identifyClient(clients.getAddress(c));
     if (!inFlight.take(network)) {
       metrics.shedReads.inc();
       const headers = { "Retry-After": "1" };
@@ -67,7 +73,7 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
       return await read(c);
     } catch (error) {
       // Handle the error here, because that may read the token again, and this read must count against the limit too.
-      return await keyFailure(services, c, error);
+      return await handleKeyError(services, c, error);
     } finally {
       inFlight.release(network);
     }
@@ -76,12 +82,18 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
 }
 
 /** Chooses the form of the response to a GET. `handleKeyError` handles the errors of this and the other handlers. */
-export function readKey(services: HttpServices, browser: BrowserPages, c: HttpContext): Promise<Response> {
+export function handleReadKey(
+  services: HttpServices,
+  browser: BrowserPages,
+  c: HttpContext,
+): Promise<Response> {
   if (wantsSigned(c)) return serveSigned(services, c);
-  const parameters = queryOf(c);
+  const parameters = getQueryParameters(c);
   if (c.req.url.includes("domain") && parameters.has("domain")) return getDomain(services, c);
   const isForBrowser =
-    wantedBy(c.req.header("accept")) !== "data" && !parameters.has("wait") && !wantsStatus(c, parameters);
+    negotiateResponseKind(c.req.header("accept")) !== "data" &&
+    !parameters.has("wait") &&
+    !wantsStatus(c, parameters);
   return isForBrowser ? getKeyAsPage(services, browser, c) : getKey(services, c, parameters);
 }
 
@@ -94,26 +106,26 @@ async function getKeyAsPage(
   try {
     const lookup = await lookUp(services, c);
     if (lookup.found.type !== "live" || lookup.key?.node.type === "directory")
-      return wantedBy(c.req.header("accept")) === "events" && c.req.method === "GET"
-        ? browser.events(c, lookup)
-        : await browser.cluster(c, lookup);
+      return negotiateResponseKind(c.req.header("accept")) === "events" && c.req.method === "GET"
+        ? browser.serveEvents(c, lookup)
+        : await browser.serveCluster(c, lookup);
   } catch (error) {
-    return browser.refusal(c, refusalOf(services, c, error));
+    return browser.serveError(c, toV2Rejection(services, c, error));
   }
-  return getKey(services, c, queryOf(c));
+  return getKey(services, c, getQueryParameters(c));
 }
 
 /** Answers `?domain` in plain text, also for errors and browsers. */
 async function getDomain(services: HttpServices, c: HttpContext): Promise<Response> {
   try {
     const { key, cluster } = requireLive(await lookUp(services, c));
-    if (key.node.type !== "directory") return plainError(404, "add ?domain to the discovery URL itself");
+    if (key.node.type !== "directory") return plainTextError(404, "add ?domain to the discovery URL itself");
     if (services.dns === undefined)
-      return plainError(404, "this service does not serve DNS; start it with --listen-dns");
-    const domain = services.dns.domainOf(cluster);
-    return domain === undefined ? plainError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
+      return plainTextError(404, "this service does not serve DNS; start it with --listen-dns");
+    const domain = services.dns.getDomain(cluster);
+    return domain === undefined ? plainTextError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
   } catch (error) {
-    return plainFailure(services, c, refusalOf(services, c, error));
+    return toPlainErrorResponse(services, c, toV2Rejection(services, c, error));
   }
 }
 
@@ -123,54 +135,57 @@ async function getKey(
   c: HttpContext,
   parameters: URLSearchParams,
 ): Promise<Response> {
-  const names = namesOf(services, c);
+  const names = parseRequestKeys(services, c);
   const isStatus = wantsStatus(c, parameters);
-  if (!isStatus || parameters.has("wait")) refuseSigned(names[0]?.token ?? "");
+  if (!isStatus || parameters.has("wait")) checkNotSigned(names[0]?.token ?? "");
   const { key, cluster, index } = requireLive(await lookUp(services, c, names));
-  if (booleanParameter(parameters, "wait") && c.req.method === "GET") {
-    if (key.node.type === "none") throw new V2Refusal("keyNotFound", fullKey(key));
+  if (parseBooleanParameter(parameters, "wait") && c.req.method === "GET") {
+    if (key.node.type === "none") throw new V2Rejection("keyNotFound", formatFullKey(key));
     // The cached token may lack a member that registered at another front end, so fail now if this one is not ready. A
     // load balancer can retry a 503, but not a poll that is already open.
     const awaited = key.node;
     if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
       services.discovery.checkReady();
-    return answerPoll(services, c, key, parameters, { cluster, index });
+    return servePoll(services, c, key, parameters, { cluster, index });
   }
   const isDirectory = key.node.type === "directory";
   if (isDirectory && (isStatus || cluster.members.length > SHORT_LIST_MEMBERS))
-    await requestLane(c).nextTurn();
-  if (isDirectory && isStatus) return answerStatus(services, cluster, index);
-  refuseSigned(key.token);
+    await getRequestLane(c).nextTurn();
+  if (isDirectory && isStatus) return respondWithStatus(services, cluster, index);
+  checkNotSigned(key.token);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
-  const node = nodeOf(key, cluster, booleanParameter(parameters, "sorted"));
-  return v2Response(200, eventBody("get", node), index, isDirectory ? { Vary: "Accept" } : undefined);
+  const node = buildNode(key, cluster, parseBooleanParameter(parameters, "sorted"));
+  return v2Response(200, formatEventBody("get", node), index, isDirectory ? { Vary: "Accept" } : undefined);
 }
 
-function nodeOf(key: KeyName, cluster: Cluster, sorted = false): V2Node {
+function buildNode(key: KeyName, cluster: TokenCluster, sorted = false): V2Node {
   const { node } = key;
   if (node.type === "directory") return directoryNode(key, cluster, sorted);
   if (node.type === "size") return sizeNode(key, cluster);
   if (node.type === "config") return configNode(key, cluster);
   const member = node.type === "member" ? cluster.members.find(({ id }) => id === node.id) : undefined;
-  if (member === undefined) throw new V2Refusal("keyNotFound", fullKey(key));
+  if (member === undefined) throw new V2Rejection("keyNotFound", formatFullKey(key));
   return memberNode(key, member);
 }
 
 // ---- PUT
 
 /** Registers a member, or creates a custom token. */
-export async function putKey(services: HttpServices, c: HttpContext): Promise<Response> {
-  const key = namesOf(services, c).at(-1);
-  if (key === undefined) return refuseGone(undefined);
-  refuseSigned(key.token);
-  const query = queryOf(c);
-  const form = await formOf(c);
+export async function handlePutKey(services: HttpServices, c: HttpContext): Promise<Response> {
+  const key = parseRequestKeys(services, c).at(-1);
+  if (key === undefined) return rejectMissingToken(undefined);
+  checkNotSigned(key.token);
+  const query = getQueryParameters(c);
+  const form = await getFormParameters(c);
   const parameter = (name: string): string | null => form.get(name) ?? query.get(name);
   const unsupported = UNSUPPORTED.find((name) => parameter(name) !== null);
   if (unsupported !== undefined) {
-    throw new V2Refusal("invalidField", `${unsupported} is not supported here: registrations are permanent`);
+    throw new V2Rejection(
+      "invalidField",
+      `${unsupported} is not supported here: registrations are permanent`,
+    );
   }
-  const prevExist = booleanParameter(form, "prevExist") ?? booleanParameter(query, "prevExist");
+  const prevExist = parseBooleanParameter(form, "prevExist") ?? parseBooleanParameter(query, "prevExist");
   const value = parameter("value");
 
   switch (key.node.type) {
@@ -180,9 +195,9 @@ export async function putKey(services: HttpServices, c: HttpContext): Promise<Re
       return register(services, c, { ...key, node: key.node }, value ?? "", prevExist);
     case "directory":
     case "config":
-      throw new V2Refusal("readOnly", `${key.key} is a directory; register below it: PUT …/MEMBERID`);
+      throw new V2Rejection("readOnly", `${key.key} is a directory; register below it: PUT …/MEMBERID`);
     case "none":
-      throw new V2Refusal(
+      throw new V2Rejection(
         "invalidField",
         `${quote(key.node.name)} is not a valid member ID: expected 1 to 16 lower-case hex digits`,
       );
@@ -204,9 +219,9 @@ async function register(
   const { id } = key.node;
   if (prevExist === true) {
     const found = await discovery.find(key.token);
-    if (found.type !== "live") refuseGone(found.tombstone);
+    if (found.type !== "live") rejectMissingToken(found.tombstone);
     if (!found.cluster.members.some((member) => member.id === id))
-      throw new V2Refusal("keyNotFound", fullKey(key));
+      throw new V2Rejection("keyNotFound", formatFullKey(key));
   }
   const { path } = c.req;
   const registration = await discovery.register({
@@ -214,28 +229,37 @@ async function register(
     protocol: "v2",
     id,
     value,
-    from: services.clients.addressOf(c),
-    connection: connectionNameOf(c.req.header(CONNECTION_HEADER)),
-    discoveryUrls: services.urls.candidates(c, path.slice(0, path.lastIndexOf("/")), discoveryUrlQuery(c)),
+    from: services.clients.getAddress(c),
+    connection: parseConnectionName(c.req.header(CONNECTION_HEADER)),
+    discoveryUrls: services.urls.listCandidates(
+      c,
+      path.slice(0, path.lastIndexOf("/")),
+      getDiscoveryUrlQuery(c),
+    ),
     publicUrl: services.urls.publicUrl,
   });
-  metrics.registered(registration.role, registration.created);
+  metrics.countRegistration(registration.role, registration.created);
   // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
   await nextTurn();
-  const connection = bindingsOf(c);
+  const connection = getNodeBindings(c);
   if (connection !== undefined) {
     onResponseLost(connection, () => {
       metrics.lostResponses.inc();
-      discovery.responseLost(key.token, id, registration.member.createdIndex);
+      discovery.recordLostResponse(key.token, id, registration.member.createdIndex);
     });
   }
   const node = memberNode(key, registration.member);
-  return v2Response(201, eventBody("create", node), registration.index, warningHeader(registration.warnings));
+  return v2Response(
+    201,
+    formatEventBody("create", node),
+    registration.index,
+    buildWarningHeader(registration.warnings),
+  );
 }
 
 /** Recovers the query of the member's discovery URL, which etcd repeats next to its own parameters. */
-function discoveryUrlQuery(c: HttpContext): string {
-  const rest = queryText(c.req.raw.url)
+function getDiscoveryUrlQuery(c: HttpContext): string {
+  const rest = getQueryString(c.req.raw.url)
     .split("&")
     .filter((part) => part !== "" && !part.startsWith("prevExist="));
   return rest.length === 0 ? "" : `?${rest.join("&")}`;
@@ -244,63 +268,68 @@ function discoveryUrlQuery(c: HttpContext): string {
 // ---- DELETE
 
 /** Deletes a token, or a member of an incomplete one. */
-export async function deleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
+export async function handleDeleteKey(services: HttpServices, c: HttpContext): Promise<Response> {
   const { key, cluster } = requireLive(await lookUp(services, c));
   const { node } = key;
-  const caller = services.access.owner(credentialsOf(services, c), cluster);
+  const caller = services.access.authenticateOwner(getRequestCredentials(services, c), cluster);
   if (node.type === "directory") {
-    const retired = await services.discovery.retire(key.token, caller);
+    const deletion = await services.discovery.deleteToken(key.token, caller);
     // etcd omits the children of a deleted directory.
-    return deleted(directoryNode(key, { ...retired.cluster, members: [] }, false), retired.index);
+    return respondDeleted(directoryNode(key, { ...deletion.cluster, members: [] }, false), deletion.index);
   }
-  refuseSigned(key.token);
+  checkNotSigned(key.token);
   if (node.type === "member") {
-    const removed = await services.discovery.remove(key.token, node.id, caller);
-    return deleted(memberNode(key, removed.member), removed.index);
+    const removed = await services.discovery.deleteMember(key.token, node.id, caller);
+    return respondDeleted(memberNode(key, removed.member), removed.index);
   }
   // This throws "Key not found" unless the key is `_config` or its size.
-  nodeOf(key, cluster);
-  throw new V2Refusal("readOnly", "the size of a token cannot be changed; get a new token instead");
+  buildNode(key, cluster);
+  throw new V2Rejection("readOnly", "the size of a token cannot be changed; get a new token instead");
 }
 
-function deleted(before: V2Node, atIndex: number): Response {
+function respondDeleted(before: V2Node, atIndex: number): Response {
   const { key, dir, createdIndex } = before;
   const node = { key, ...(dir === true ? { dir } : {}), modifiedIndex: atIndex, createdIndex };
-  return v2Response(200, eventBody("delete", node, before), atIndex);
+  return v2Response(200, formatEventBody("delete", node, before), atIndex);
 }
 
 // ---- errors
 
 /** Turns any error into etcd's JSON. */
-export async function keyFailure(services: HttpServices, c: HttpContext, error: unknown): Promise<Response> {
+export async function handleKeyError(
+  services: HttpServices,
+  c: HttpContext,
+  error: unknown,
+): Promise<Response> {
   // Every error response carries its token's index. If the token cannot be read, the lowest index is still safe.
-  if ((error instanceof RefusedError || error instanceof V2Refusal) && c.get("readIndex") === undefined)
+  if ((error instanceof RefusedError || error instanceof V2Rejection) && c.get("readIndex") === undefined)
     await lookUp(services, c).catch(() => undefined);
-  const { reason, message, headers } = customTokenAdvice(services, c, error) ?? refusalOf(services, c, error);
+  const { reason, message, headers } =
+    toCustomTokenError(services, c, error) ?? toV2Rejection(services, c, error);
   return v2Error(reason, message, c.get("readIndex") ?? services.discovery.baseIndex, headers);
 }
 
 /** Replaces the advice to call `/new` when the unknown token is a custom one, which `/new` cannot create. */
-function customTokenAdvice(services: HttpServices, c: HttpContext, error: unknown): V2Refusal | undefined {
+function toCustomTokenError(services: HttpServices, c: HttpContext, error: unknown): V2Rejection | undefined {
   if (!(error instanceof RefusedError) || error.code !== "token_unknown" || c.req.method === "POST")
     return undefined;
-  const key = namesOf(services, c).at(c.req.method === "PUT" ? -1 : 0);
-  return key?.kind === "custom" ? unknownCustomTokenRefusal(key, services.urls.baseOf(c)) : undefined;
+  const key = parseRequestKeys(services, c).at(c.req.method === "PUT" ? -1 : 0);
+  return key?.kind === "custom" ? createUnknownCustomTokenError(key, services.urls.getBaseUrl(c)) : undefined;
 }
 
 // ---- looking up tokens
 
-function namesOf(services: HttpServices, c: HttpContext): readonly KeyName[] {
+function parseRequestKeys(services: HttpServices, c: HttpContext): readonly KeyName[] {
   const { path } = c.req;
-  const names = keyNamesOf(path);
-  if (names === undefined) throw new V2Refusal("invalidField", "the path has a % that cannot be decoded");
+  const names = parseKeyNames(path);
+  if (names === undefined) throw new V2Rejection("invalidField", "the path has a % that cannot be decoded");
   if (names[0]?.kind === "custom" && !services.options.allowCustomTokens)
-    throw new V2Refusal(
+    throw new V2Rejection(
       "keyNotFound",
       "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
     );
-  const problem = names.length === 0 ? customNameProblem(path) : undefined;
-  if (problem !== undefined) throw new V2Refusal("invalidField", problem);
+  const problem = names.length === 0 ? findCustomNameProblem(path) : undefined;
+  if (problem !== undefined) throw new V2Rejection("invalidField", problem);
   return names;
 }
 
@@ -311,7 +340,7 @@ async function lookUp(
   names?: readonly KeyName[],
 ): Promise<KeyLookup> {
   let best: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.baseIndex } };
-  for (const key of names ?? namesOf(services, c)) {
+  for (const key of names ?? parseRequestKeys(services, c)) {
     const found = await services.discovery.find(key.token);
     if (found.type === "live" || best.found.type === "unknown") best = { key, found };
     if (found.type === "live") break;
@@ -324,14 +353,14 @@ async function lookUp(
  * Returns the live token of a lookup.
  * @throws RefusedError token_unknown, token_expired or token_deleted.
  */
-function requireLive({ key, found }: KeyLookup): Located {
-  if (found.type !== "live") return refuseGone(found.tombstone);
-  if (key === undefined) return refuseGone(undefined);
+function requireLive({ key, found }: KeyLookup): LocatedKey {
+  if (found.type !== "live") return rejectMissingToken(found.tombstone);
+  if (key === undefined) return rejectMissingToken(undefined);
   return { key, cluster: found.cluster, index: found.index };
 }
 
 /** Returns the full key, which etcd reports as the cause of "Key not found". */
-function fullKey(key: KeyName): string {
+function formatFullKey(key: KeyName): string {
   const { node } = key;
   if (node.type === "member") return `${key.key}/${node.id}`;
   return node.type === "none" ? `${key.key}/${node.name.slice(0, 80)}` : key.key;

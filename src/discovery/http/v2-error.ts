@@ -4,9 +4,9 @@
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { REFUSAL_STATUSES } from "../service/refusal-statuses.ts";
+import { REJECTION_STATUSES } from "../service/rejection-statuses.ts";
 
-export const V2_ERRORS = {
+export const DISCOVERY_V2_ERRORS = {
   keyNotFound: { status: 404, errorCode: 100, message: "Key not found" },
   deleted: { status: 410, errorCode: 100, message: "Key not found" },
   alreadyExists: { status: 412, errorCode: 105, message: "Key already exists" },
@@ -27,16 +27,16 @@ export const V2_ERRORS = {
   unavailable: { status: 503, errorCode: 300, message: "Raft Internal Error" },
 };
 
-export type V2RefusalName = keyof typeof V2_ERRORS;
+export type V2RejectionName = keyof typeof DISCOVERY_V2_ERRORS;
 
 /** Maps an error code to a v2 error. Codes that are not in the table come from parsing parameters. */
-export function errorNameOf(code: ErrorCode): V2RefusalName {
-  return REFUSAL_STATUSES[code]?.[0] ?? "invalidField";
+export function toV2ErrorName(code: ErrorCode): V2RejectionName {
+  return REJECTION_STATUSES[code]?.[0] ?? "invalidField";
 }
 
 /** Returns the HTTP status. */
-export function statusOf(name: V2RefusalName): number {
-  return V2_ERRORS[name].status;
+export function getV2ErrorStatus(name: V2RejectionName): number {
+  return DISCOVERY_V2_ERRORS[name].status;
 }
 
 export const JSON_TYPE = "application/json";
@@ -45,8 +45,8 @@ export const JSON_TYPE = "application/json";
  * Formats etcd's JSON error.
  * @param index The client may wait from the next index.
  */
-export function v2ErrorBody(name: V2RefusalName, cause: string, index: number): string {
-  const { errorCode, message } = V2_ERRORS[name];
+export function formatV2ErrorBody(name: V2RejectionName, cause: string, index: number): string {
+  const { errorCode, message } = DISCOVERY_V2_ERRORS[name];
   return JSON.stringify({ errorCode, message, cause, index });
 }
 
@@ -55,12 +55,12 @@ export function v2ErrorBody(name: V2RefusalName, cause: string, index: number): 
  * @param extra More headers, such as Allow or Retry-After.
  */
 export function v2Error(
-  name: V2RefusalName,
+  name: V2RejectionName,
   cause: string,
   index: number,
   extra: Readonly<Record<string, string>> = {},
 ): Response {
-  return v2Response(statusOf(name), v2ErrorBody(name, cause, index), index, extra);
+  return v2Response(getV2ErrorStatus(name), formatV2ErrorBody(name, cause, index), index, extra);
 }
 
 /** Builds a response with the headers of etcd's v2 API. */
@@ -82,7 +82,7 @@ export function v2Response(
 }
 
 /** Builds a plain-text error, for `/new` and the other paths that etcd does not request. */
-export function plainError(
+export function plainTextError(
   status: number,
   message: string,
   extra: Readonly<Record<string, string>> = {},
@@ -99,13 +99,13 @@ export function plainError(
 }
 
 /** An error thrown by token routes. error-response.ts turns it into a response. */
-export class V2Refusal extends Error {
-  readonly reason: V2RefusalName;
+export class V2Rejection extends Error {
+  readonly reason: V2RejectionName;
   readonly headers: Readonly<Record<string, string>>;
 
-  constructor(reason: V2RefusalName, cause: string, headers: Readonly<Record<string, string>> = {}) {
+  constructor(reason: V2RejectionName, cause: string, headers: Readonly<Record<string, string>> = {}) {
     super(cause);
-    this.name = "V2Refusal";
+    this.name = "V2Rejection";
     this.reason = reason;
     this.headers = headers;
   }

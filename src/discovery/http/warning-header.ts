@@ -4,7 +4,7 @@
 const WARNING_LENGTH_MAX = 2000;
 
 /** Returns no header if there are no warnings. Characters outside printable ASCII are escaped as `\uXXXX`. */
-export function warningHeader(warnings: readonly string[]): Readonly<Record<string, string>> {
+export function buildWarningHeader(warnings: readonly string[]): Readonly<Record<string, string>> {
   if (warnings.length === 0) return {};
   const text = warnings
     .join("; ")

@@ -1,13 +1,13 @@
 /** The subscribers to a registry's changes. An exception in one of them does not affect the others. */
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Cluster, Token } from "../rules/cluster.ts";
+import type { Token, TokenCluster } from "../rules/cluster.ts";
 
 /** A durable change. `before` is undefined for a new cluster, and `after` for a deleted or expired one. */
 export interface ClusterChange {
   readonly token: Token;
-  readonly before: Cluster | undefined;
-  readonly after: Cluster | undefined;
+  readonly before: TokenCluster | undefined;
+  readonly after: TokenCluster | undefined;
 }
 
 /** @param index The token's index after the change. A read may already have returned a higher one. */
@@ -40,17 +40,17 @@ export class ChangeListeners {
     return () => this.#subscribers.delete(subscriber);
   }
 
-  changed(change: ClusterChange, index: number): void {
+  notifyChange(change: ClusterChange, index: number): void {
     this.#notify(({ onChange }) => onChange(change, index));
   }
 
-  advanced(): void {
+  notifyAdvance(): void {
     this.#notify(({ onAdvance }) => onAdvance?.());
   }
 
-  reset(): void {
+  notifyReset(): void {
     this.#notify(({ onReset }) => onReset?.());
-    this.advanced();
+    this.notifyAdvance();
   }
 
   #notify(call: (subscriber: Subscriber) => void): void {

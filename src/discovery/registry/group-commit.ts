@@ -10,17 +10,17 @@ import { assert } from "#lib/assert.ts";
 import { InvariantError } from "#lib/errors.ts";
 import type { Token } from "../rules/cluster.ts";
 import type { SqliteStore } from "./sqlite/sqlite.ts";
-import { type Change, RejectedChangeError } from "./store.ts";
+import { RejectedChangeError, type StoreChange } from "./store.ts";
 
 /** Callbacks that run at the end of a batch, before its promises settle. */
 export interface BatchCallbacks {
-  readonly committed: (changes: readonly Change[]) => void;
+  readonly committed: (changes: readonly StoreChange[]) => void;
   /** These changes were not stored, and their tokens have no staged changes left. */
-  readonly failed: (changes: readonly Change[], error: unknown) => void;
+  readonly failed: (changes: readonly StoreChange[], error: unknown) => void;
 }
 
 interface StagedChange extends PromiseWithResolvers<void> {
-  readonly change: Change;
+  readonly change: StoreChange;
 }
 
 export class GroupCommit {
@@ -54,7 +54,7 @@ export class GroupCommit {
    * @param lastIndex The index of the change's last event, or `nextIndex - 1` if it has no events.
    * @throws EnvironmentError if the batch could not be stored.
    */
-  stage(change: Change, lastIndex: number): Promise<void> {
+  stage(change: StoreChange, lastIndex: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     // Not every change has a caller that waits for it. The `failed` callback reports every failure.
     promise.catch(() => {});

@@ -2,10 +2,10 @@
  * Counts the stored clusters by their health. A cluster becomes silent through the passage of time, without any write,
  * so the counts are kept by the time at which they change.
  */
-import { type HealthVerdict, isFault, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { type HealthVerdict, isFault, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
-import { isCluster, type TokenState } from "../rules/cluster-rules.ts";
-import { healthOf } from "../rules/signed/current-members.ts";
+import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
+import { assessTokenHealth } from "../rules/signed/current-members.ts";
 import { listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 export type HealthCounts = Record<HealthVerdict["state"], number>;
@@ -15,11 +15,11 @@ export class HealthTally {
   readonly #byTime = { healthy: new Map<number, number>(), degraded: new Map<number, number>() };
   #total = 0;
 
-  count(state: TokenState, sign: 1 | -1): void {
+  count(state: StoredTokenState, sign: 1 | -1): void {
     if (!isCluster(state)) return;
     const faults = listAnnouncements(state, 0).filter(isFault);
     const faultsEnd = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
-    const verdict = healthOf(state, faultsEnd);
+    const verdict = assessTokenHealth(state, faultsEnd);
     if (verdict === undefined) return;
     this.#total += sign;
     this.#add("degraded", faultsEnd, sign);
@@ -36,14 +36,14 @@ export class HealthTally {
   }
 
   /** @param now Milliseconds since 1970. */
-  at(now: number): HealthCounts {
-    const fresh = (counts: ReadonlyMap<number, number>): number =>
+  getCountsAt(now: number): HealthCounts {
+    const countCurrent = (counts: ReadonlyMap<number, number>): number =>
       Math.max(
         0,
         [...counts].reduce((sum, [until, count]) => (now < until ? sum + count : sum), 0),
       );
-    const healthy = fresh(this.#byTime.healthy);
-    const degraded = fresh(this.#byTime.degraded);
+    const healthy = countCurrent(this.#byTime.healthy);
+    const degraded = countCurrent(this.#byTime.degraded);
     return { healthy, degraded, silent: Math.max(0, this.#total - healthy - degraded) };
   }
 }

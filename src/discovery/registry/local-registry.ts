@@ -5,16 +5,16 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
-import { type Cluster, lastIndexOfNew, type Token, type Tombstone } from "../rules/cluster.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { getLastCreationIndex, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import {
   isCluster,
   type RegistrationPlan,
-  refuseTakenDomain,
-  type TokenState,
+  rejectTakenDomain,
+  type StoredTokenState,
 } from "../rules/cluster-rules.ts";
-import { refuseUsedKey } from "../rules/idempotency.ts";
-import { refuseCursor } from "../rules/refusal.ts";
+import { rejectUsedKey } from "../rules/idempotency.ts";
+import { rejectCursor } from "../rules/rejection.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { GroupCommit } from "./group-commit.ts";
@@ -27,9 +27,9 @@ import type {
   TokenRead,
   Updated,
 } from "./registry.ts";
-import { snapshotOf } from "./snapshot.ts";
+import { readSnapshot } from "./snapshot.ts";
 import type { SqliteStore } from "./sqlite/sqlite.ts";
-import type { Change, StoreStats } from "./store.ts";
+import type { StoreChange, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
 import type { Usage } from "./usage.ts";
 
@@ -45,16 +45,16 @@ export class LocalRegistry implements Registry {
   /** The registry takes ownership of the store and closes it. */
   constructor(store: SqliteStore, parent: Logger) {
     const logger = parent.named("discovery/registry");
-    const logFailedBatch = throttledLog((msg, fields) => logger.error(msg, fields));
+    const logFailedBatch = createThrottledLog((msg, fields) => logger.error(msg, fields));
     this.listeners = new ChangeListeners(logger);
-    this.usage = store.usage();
+    this.usage = store.getUsage();
     this.#store = store;
     this.#tokens = new TokenCache((token) => store.load(token));
     this.#commits = new GroupCommit(store, {
       committed: (changes) => {
         // The whole batch must be visible before any listener runs, because a listener may read any token.
         for (const { token, after, tombstone } of changes) this.#tokens.commit(token, after ?? tombstone);
-        for (const change of changes) this.listeners.changed(change, this.index);
+        for (const change of changes) this.listeners.notifyChange(change, this.index);
       },
       failed: (changes, error) => {
         logFailedBatch("a batch of changes could not be stored", { changes: changes.length, error });
@@ -75,26 +75,26 @@ export class LocalRegistry implements Registry {
     return new Promise((resolve) => resolve({ state: this.#tokens.get(token).durable, index: this.index }));
   }
 
-  insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
+  insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster> {
     const cluster = build(this.#commits.nextIndex);
     const { token, domain, idempotencyHash } = cluster;
     if (domain === undefined && idempotencyHash === undefined) return this.#stageNew(cluster);
-    const stage = (): Promise<Cluster> => this.#stageNew(build(this.#commits.nextIndex));
+    const stage = (): Promise<TokenCluster> => this.#stageNew(build(this.#commits.nextIndex));
     const claim = domain === undefined ? stage : () => this.#claim(domain, token, stage);
     if (idempotencyHash === undefined) return claim();
-    return this.#exclusively(idempotencyHash, async () =>
-      (await this.tokenOfIdempotencyHash(idempotencyHash)) === undefined ? claim() : refuseUsedKey(),
+    return this.#runExclusively(idempotencyHash, async () =>
+      (await this.findTokenByIdempotencyHash(idempotencyHash)) === undefined ? claim() : rejectUsedKey(),
     );
   }
 
   /** Runs `work` while no other token has the domain or can get it. @throws RefusedError domain_taken. */
   #claim<T>(domain: string, token: Token, work: () => Promise<T>): Promise<T> {
-    return this.#exclusively(domain, async () =>
-      ((await this.ownerOf(domain)) ?? token) === token ? work() : refuseTakenDomain(domain),
+    return this.#runExclusively(domain, async () =>
+      ((await this.findDomainOwner(domain)) ?? token) === token ? work() : rejectTakenDomain(domain),
     );
   }
 
-  async #exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
+  async #runExclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
     while (this.#claims.has(name)) await this.#claims.get(name);
     const ended = Promise.withResolvers<void>();
     this.#claims.set(name, ended.promise);
@@ -107,10 +107,10 @@ export class LocalRegistry implements Registry {
   }
 
   /** A minted token needs no cache entry, because no client knows it before it is acknowledged. */
-  async #stageNew(cluster: Cluster): Promise<Cluster> {
+  async #stageNew(cluster: TokenCluster): Promise<TokenCluster> {
     await this.#commits.stage(
       { token: cluster.token, before: undefined, after: cluster },
-      lastIndexOfNew(cluster),
+      getLastCreationIndex(cluster),
     );
     return cluster;
   }
@@ -122,8 +122,8 @@ export class LocalRegistry implements Registry {
     let result: T;
     try {
       const decision = decide(entry.newest, nextIndex);
-      const domain = domainIn(decision.states?.at(-1));
-      if (domain !== undefined && domain !== claimed && domain !== domainIn(entry.newest))
+      const domain = getDomain(decision.states?.at(-1));
+      if (domain !== undefined && domain !== claimed && domain !== getDomain(entry.newest))
         return await this.#claim(domain, token, () => this.update(token, decide, domain));
       for (const state of decision.states ?? [])
         this.#stage(entry, state, nextIndex - 1 + (decision.events ?? 0));
@@ -139,10 +139,10 @@ export class LocalRegistry implements Registry {
     return this.update(token, decide);
   }
 
-  #stage(entry: TokenEntry, state: Cluster | Tombstone, lastIndex: number): void {
+  #stage(entry: TokenEntry, state: TokenCluster | Tombstone, lastIndex: number): void {
     const { token, newest } = entry;
     const before = isCluster(newest) ? newest : undefined;
-    const change: Change = isCluster(state)
+    const change: StoreChange = isCluster(state)
       ? { token, before, after: state }
       : {
           token,
@@ -153,27 +153,27 @@ export class LocalRegistry implements Registry {
     this.#tokens.stage(entry, state, this.#commits.stage(change, lastIndex));
   }
 
-  tokenOfLabel(label: string): Promise<Token | undefined> {
-    return this.#store.tokenOfLabel(label);
+  findTokenByLabel(label: string): Promise<Token | undefined> {
+    return this.#store.findTokenByLabel(label);
   }
 
-  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined> {
-    return this.#store.tokenOfIdempotencyHash(hash);
+  findTokenByIdempotencyHash(hash: string): Promise<Token | undefined> {
+    return this.#store.findTokenByIdempotencyHash(hash);
   }
 
-  async ownerOf(domain: string): Promise<Token | undefined> {
+  async findDomainOwner(domain: string): Promise<Token | undefined> {
     return (await this.#store.loadByDomain(domain))?.token;
   }
 
-  domainBelow(domain: string): Promise<boolean> {
-    return this.#store.domainBelow(domain);
+  hasDomainBelow(domain: string): Promise<boolean> {
+    return this.#store.hasDomainBelow(domain);
   }
 
-  all(): AsyncIterable<Cluster> {
-    return snapshotOf({ walk: () => this.#walk(), onChange: (listener) => this.listeners.add(listener) });
+  all(): AsyncIterable<TokenCluster> {
+    return readSnapshot({ walk: () => this.#walk(), onChange: (listener) => this.listeners.add(listener) });
   }
 
-  async *#walk(): AsyncIterable<Cluster> {
+  async *#walk(): AsyncIterable<TokenCluster> {
     for (let after: number | undefined = 0; after !== undefined; ) {
       const { clusters, until } = await this.#store.search(after, {});
       yield* clusters;
@@ -183,19 +183,19 @@ export class LocalRegistry implements Registry {
     }
   }
 
-  async page(query: TokenQuery): Promise<ClusterPage> {
+  async readPage(query: TokenQuery): Promise<ClusterPage> {
     const { cursor = "0" } = query;
-    if (!/^\d{1,15}$/.test(cursor)) refuseCursor();
+    if (!/^\d{1,15}$/.test(cursor)) rejectCursor();
     const { clusters, until } = await this.#store.search(Number(cursor), query);
     return { clusters, next: until?.toString() };
   }
 
-  cursorAfter({ createdIndex }: Cluster): string {
+  getCursorAfter({ createdIndex }: TokenCluster): string {
     return String(createdIndex);
   }
 
   async scan(cursor = "0"): Promise<StatePage> {
-    if (!/^\d{1,15}$/.test(cursor)) refuseCursor();
+    if (!/^\d{1,15}$/.test(cursor)) rejectCursor();
     const { rows, until } = await this.#store.scan(Number(cursor));
     const forget: StatePage["forget"] = async (tombstones) => {
       // A token with a staged change is being created again, and its cache entry must stay.
@@ -208,20 +208,20 @@ export class LocalRegistry implements Registry {
     return { states: [...rows.keys()], next: until?.toString(), forget };
   }
 
-  housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
+  runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
     return work(this.#store);
   }
 
-  savedTime(): Promise<number | undefined> {
-    return this.#store.savedTime();
+  readSavedTime(): Promise<number | undefined> {
+    return this.#store.readSavedTime();
   }
 
   saveTime(time: number, systemTime?: number): Promise<number | undefined> {
     return this.#store.saveTime(time, systemTime);
   }
 
-  activity(): Promise<ReadonlyMap<string, string>> {
-    return this.#store.activity();
+  readActivity(): Promise<ReadonlyMap<string, string>> {
+    return this.#store.readActivity();
   }
 
   changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
@@ -250,6 +250,6 @@ export class LocalRegistry implements Registry {
   }
 }
 
-function domainIn(state: TokenState): string | undefined {
+function getDomain(state: StoredTokenState): string | undefined {
   return isCluster(state) ? state.domain : undefined;
 }

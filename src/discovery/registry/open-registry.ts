@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
-import { storeLocation } from "../config/store-flags.ts";
+import { describeStore } from "../config/store-flags.ts";
 import { describeFrontEnd, FrontEnds } from "./front-ends.ts";
 import { LocalRegistry } from "./local-registry.ts";
 import type { Registry } from "./registry.ts";
@@ -45,7 +45,7 @@ export async function openRegistry(options: ServeOptions, logger: Logger): Promi
     frontEnds,
     logger,
   });
-  return { registry, location: storeLocation(etcd), metrics: registry.metrics, frontEnds };
+  return { registry, location: describeStore(etcd), metrics: registry.metrics, frontEnds };
 }
 
 /**

@@ -7,7 +7,7 @@ import type { EtcdStoreOptions } from "../config/store-flags.ts";
 import { LAST_BACKUP } from "../rules/activity.ts";
 import { connectStore } from "./etcd/connect-store.ts";
 import { Layout } from "./etcd/layout.ts";
-import { backupSocketOf } from "./sqlite/backup-socket.ts";
+import { getBackupSocketPath } from "./sqlite/backup-socket.ts";
 import { tryConnect } from "./sqlite/sqlite-backup.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -18,7 +18,7 @@ const TIMEOUT_MS = 30_000;
  */
 export async function recordBackup(registry: string | EtcdStoreOptions, time: number): Promise<void> {
   if (typeof registry !== "string") return recordInEtcd(registry, time);
-  const service = await tryConnect(backupSocketOf(registry));
+  const service = await tryConnect(getBackupSocketPath(registry));
   if (service === undefined) return recordInFile(registry, time);
   service.setTimeout(TIMEOUT_MS, () => service.destroy(new Error("the service does not respond")));
   try {

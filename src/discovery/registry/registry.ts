@@ -3,22 +3,22 @@
  * SQLite, and etcd/ for several front ends. Every method that reaches the store can throw an EnvironmentError.
  */
 
-import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
-import type { RegistrationPlan, TokenState } from "../rules/cluster-rules.ts";
+import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";
+import type { RegistrationPlan, StoredTokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { StoreStats } from "./store.ts";
 import type { Usage } from "./usage.ts";
 
 export interface ClusterPage {
-  readonly clusters: readonly Cluster[];
+  readonly clusters: readonly TokenCluster[];
   /** Undefined at the end of the registry. An empty page does not mark the end. */
   readonly next: string | undefined;
 }
 
 /** A few stored clusters and tombstones, including expired ones. */
 export interface StatePage {
-  readonly states: readonly (Cluster | Tombstone)[];
+  readonly states: readonly (TokenCluster | Tombstone)[];
   /** Undefined at the end of the registry. An empty page does not mark the end. */
   readonly next: string | undefined;
   /** Drops tombstones of this page before they are due, and returns those that were still stored. */
@@ -26,7 +26,7 @@ export interface StatePage {
 }
 
 export interface TokenRead {
-  readonly state: TokenState;
+  readonly state: StoredTokenState;
   /** `state` includes the token's events up to this index, and every later event gets a higher one. */
   readonly index: number;
 }
@@ -37,7 +37,7 @@ export type Freshness = "current" | "watched";
 export interface Decision<T> {
   readonly result: T;
   /** The states that the token passes through. Without any, nothing is stored. */
-  readonly states?: readonly (Cluster | Tombstone)[];
+  readonly states?: readonly (TokenCluster | Tombstone)[];
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
 }
@@ -46,7 +46,7 @@ export interface Decision<T> {
  * Decides on a change to a token's stored state, or throws a rejection. It runs again after a conflict, and only its
  * last run counts.
  */
-export type Decide<T> = (state: TokenState, nextIndex: number) => Decision<T>;
+export type Decide<T> = (state: StoredTokenState, nextIndex: number) => Decision<T>;
 
 export interface Updated<T> {
   readonly result: T;
@@ -57,7 +57,7 @@ export interface Updated<T> {
 /** The times are in milliseconds since 1970. */
 export interface ExpiredTokens {
   /** Returns up to `limit` clusters with `expiresAt <= now`, oldest first. Only an empty result marks the end. */
-  expired(now: number, limit: number): Promise<readonly Cluster[]>;
+  listExpired(now: number, limit: number): Promise<readonly TokenCluster[]>;
   /** Drops up to `limit` tombstones with `forgetAt <= now` and returns their number. */
   forget(now: number, limit: number): Promise<number>;
 }
@@ -72,7 +72,7 @@ export interface Registry {
   /** Reads a token. A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
   /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken, idempotency_key_used. */
-  insert(build: (nextIndex: number) => Cluster): Promise<Cluster>;
+  insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster>;
   /**
    * Applies a decision to a token. It resolves or rejects only once the state that the decision saw is durable. Updates
    * of one token keep their order.
@@ -88,37 +88,37 @@ export interface Registry {
     stopping: AbortSignal,
   ): Promise<Updated<RegistrationPlan>>;
   /** Returns the stored token whose `computeHashedLabel` is `label`. It may have expired or been deleted. */
-  tokenOfLabel(label: string): Promise<Token | undefined>;
+  findTokenByLabel(label: string): Promise<Token | undefined>;
   /** Returns the token that has this `idempotencyHash`, until its tombstone is dropped. It sees every acknowledged change. */
-  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined>;
+  findTokenByIdempotencyHash(hash: string): Promise<Token | undefined>;
   /** Returns the token that owns exactly this domain (lower case, no trailing dot). */
-  ownerOf(domain: string): Promise<Token | undefined>;
+  findDomainOwner(domain: string): Promise<Token | undefined>;
   /** Returns whether a cluster owns a subdomain of `domain`. */
-  domainBelow(domain: string): Promise<boolean>;
+  hasDomainBelow(domain: string): Promise<boolean>;
   /** Yields the stored clusters as they were at one moment, including expired ones. */
-  all(): AsyncIterable<Cluster>;
+  all(): AsyncIterable<TokenCluster>;
   /**
    * Reads the next few clusters in the store's own order, including expired ones. It may omit those that do not match.
    * @throws RefusedError bad_cursor.
    */
-  page(query: TokenQuery): Promise<ClusterPage>;
-  cursorAfter(cluster: Cluster): string;
+  readPage(query: TokenQuery): Promise<ClusterPage>;
+  getCursorAfter(cluster: TokenCluster): string;
   /**
    * Reads everything that counts against the storage limit, a page at a time.
    * @throws RefusedError bad_cursor.
    */
   scan(cursor: string | undefined): Promise<StatePage>;
   /** Runs `work`, unless another front end is doing so. */
-  housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
+  runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */
-  savedTime(): Promise<number | undefined>;
+  readSavedTime(): Promise<number | undefined>;
   /**
    * Stores the trusted time for the next start, and the system's time. Both are in milliseconds since 1970.
    * @returns the system's time of the previous call, by any front end.
    */
   saveTime(time: number, systemTime?: number): Promise<number | undefined>;
   /** Returns the records of service/activity-recorder.ts by name, as JSON. */
-  activity(): Promise<ReadonlyMap<string, string>>;
+  readActivity(): Promise<ReadonlyMap<string, string>>;
   /** Replaces one of those records atomically, unless it stays the same. `change` may run again. */
   changeActivity(name: string, change: (text: string | undefined) => object): Promise<void>;
   stats(): Promise<StoreStats>;

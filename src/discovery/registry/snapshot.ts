@@ -2,12 +2,12 @@
  * Reads a consistent snapshot of all clusters without blocking writes. If a cluster changes before its page is read,
  * its old value is saved. Memory use grows with the concurrent changes, not with the size of the registry.
  */
-import type { Cluster, Token } from "../rules/cluster.ts";
+import type { Token, TokenCluster } from "../rules/cluster.ts";
 import type { ClusterChange } from "./change-listeners.ts";
 
 export interface ChangingClusters {
   /** Yields each cluster in its state at that moment, by `createdIndex`. */
-  walk(): AsyncIterable<Cluster>;
+  walk(): AsyncIterable<TokenCluster>;
   onChange(listener: (change: ClusterChange) => void): () => void;
 }
 
@@ -15,9 +15,9 @@ export interface ChangingClusters {
  * Yields the clusters as they were at the first `next()`. They come in the order of `createdIndex`, followed by those
  * that were deleted in the meantime.
  */
-export async function* snapshotOf(clusters: ChangingClusters): AsyncGenerator<Cluster> {
+export async function* readSnapshot(clusters: ChangingClusters): AsyncGenerator<TokenCluster> {
   /** The old values of changed clusters. Undefined marks a cluster created after the snapshot started. */
-  const saved = new Map<Token, Cluster | undefined>();
+  const saved = new Map<Token, TokenCluster | undefined>();
   let passedIndex = 0;
   const unsubscribe = clusters.onChange(({ before, after }) => {
     const changed = before ?? after;
@@ -31,7 +31,7 @@ export async function* snapshotOf(clusters: ChangingClusters): AsyncGenerator<Cl
       passedIndex = current.createdIndex;
       if (cluster !== undefined) yield cluster;
     }
-    for (const retired of saved.values()) if (retired !== undefined) yield retired;
+    for (const deleted of saved.values()) if (deleted !== undefined) yield deleted;
   } finally {
     unsubscribe();
   }

@@ -1,22 +1,22 @@
 /** The changes, errors and figures of a registry's storage. */
 
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { type AdviceOptions, EnvironmentError, formatProblem, messageOf } from "#lib/errors.ts";
-import type { Cluster, Token, Tombstone } from "../rules/cluster.ts";
+import { type AdviceOptions, EnvironmentError, formatProblem, getErrorMessage } from "#lib/errors.ts";
+import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";
 
 /** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
-export type Change = { readonly token: Token } & (
-  | { readonly before: Cluster | undefined; readonly after: Cluster; readonly tombstone?: never }
-  | { readonly before: Cluster; readonly after: undefined; readonly tombstone: Tombstone }
+export type StoreChange = { readonly token: Token } & (
+  | { readonly before: TokenCluster | undefined; readonly after: TokenCluster; readonly tombstone?: never }
+  | { readonly before: TokenCluster; readonly after: undefined; readonly tombstone: Tombstone }
 );
 
 /** The store works, but it cannot hold one change. The rules should have rejected that change, so this is a bug. */
 export class RejectedChangeError extends Error {
   override readonly name = "RejectedChangeError";
-  readonly change: Change;
+  readonly change: StoreChange;
 
-  constructor(change: Change, cause: unknown) {
-    super(`the store rejected a change: ${messageOf(cause)}`, { cause });
+  constructor(change: StoreChange, cause: unknown) {
+    super(`the store rejected a change: ${getErrorMessage(cause)}`, { cause });
     this.change = change;
   }
 }
@@ -43,7 +43,7 @@ export function isOutage(error: unknown): boolean {
 }
 
 /** Describes a failure of the service to a client, without file paths or details of a bug. */
-export function clientMessageOf(error: unknown): string {
+export function describeForClient(error: unknown): string {
   if (error instanceof StoreError) return `the discovery service cannot use its registry: ${error.reason}`;
   return error instanceof EnvironmentError ? error.message : "internal error";
 }

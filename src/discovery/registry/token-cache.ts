@@ -2,7 +2,7 @@
 import { LRUCache } from "lru-cache";
 import { assert } from "#lib/assert.ts";
 import type { Token } from "../rules/cluster.ts";
-import { isCluster, type TokenState } from "../rules/cluster-rules.ts";
+import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 
 /** Beyond either limit, the least recently used cluster is evicted. A single cluster can take megabytes. */
 const CACHED_CLUSTERS_MAX = 100_000;
@@ -11,18 +11,18 @@ const CACHED_BYTES_MAX = 128 * 1024 * 1024;
 /** A cached token. `newest` differs from `durable` while a change is staged. */
 export interface TokenEntry {
   readonly token: Token;
-  readonly durable: TokenState;
-  readonly newest: TokenState;
+  readonly durable: StoredTokenState;
+  readonly newest: StoredTokenState;
 }
 
 interface MutableEntry extends TokenEntry {
-  durable: TokenState;
-  newest: TokenState;
+  durable: StoredTokenState;
+  newest: StoredTokenState;
   stored?: Promise<void>;
 }
 
 export class TokenCache {
-  readonly #load: (token: Token) => TokenState;
+  readonly #load: (token: Token) => StoredTokenState;
   readonly #cache = new LRUCache<Token, MutableEntry>({
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ durable }) => estimateBytes(durable),
@@ -30,7 +30,7 @@ export class TokenCache {
   /** Entries with staged changes. */
   readonly #staged = new Map<Token, MutableEntry>();
 
-  constructor(load: (token: Token) => TokenState) {
+  constructor(load: (token: Token) => StoredTokenState) {
     this.#load = load;
   }
 
@@ -55,7 +55,7 @@ export class TokenCache {
   }
 
   /** Records a staged change. The next decision builds on `newest`. */
-  stage(entry: TokenEntry, newest: TokenState, stored: Promise<void>): void {
+  stage(entry: TokenEntry, newest: StoredTokenState, stored: Promise<void>): void {
     const resident = this.#staged.get(entry.token) ?? this.#cache.get(entry.token);
     assert(resident === undefined || resident === entry, () => "one token has two entries in memory");
     const mutable: MutableEntry = entry;
@@ -65,7 +65,7 @@ export class TokenCache {
   }
 
   /** Makes a token's oldest staged change visible to reads, once it is durable. */
-  commit(token: Token, durable: TokenState): void {
+  commit(token: Token, durable: StoredTokenState): void {
     const entry = this.#staged.get(token);
     // A newly minted token has no entry.
     if (entry === undefined) return;
@@ -91,7 +91,7 @@ export class TokenCache {
 }
 
 /** Estimates the heap that a cached state takes. */
-export function estimateBytes(state: TokenState): number {
+export function estimateBytes(state: StoredTokenState): number {
   if (!isCluster(state)) return 256;
   const refused = state.refusals?.reduce(
     (sum, { name, reason, advice = "" }) => sum + 100 + 3 * (name.length + reason.length + advice.length),

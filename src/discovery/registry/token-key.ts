@@ -4,21 +4,21 @@
  */
 
 import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
-import { hashedLabelOf } from "../rules/dns-label.ts";
+import { computeHashedLabel } from "../rules/dns-label.ts";
 
 /**
  * Returns a token's key in the index. A custom token is its own key. The same holds for a minted token that was stored
  * before labels were hashed, so if the hashed key is missing, callers must also try the token itself.
  */
-export function keyOfToken(token: string): string {
-  const label = hashedLabelOf(token);
-  return label === undefined ? token : keyOfLabel(label);
+export function tokenToKey(token: string): string {
+  const label = computeHashedLabel(token);
+  return label === undefined ? token : labelToKey(label);
 }
 
 /**
  * Returns the key for a hashed label. It ends with a slash, which no token does, so a client cannot create or request a
  * token that equals another token's key.
  */
-export function keyOfLabel(label: string): string {
+export function labelToKey(label: string): string {
   return `${label.slice(HASHED_LABEL_PREFIX.length)}/`;
 }

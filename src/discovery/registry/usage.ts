@@ -1,8 +1,8 @@
 /** The space that each client and network uses in a registry. service/storage-limit.ts decides with these numbers. */
 import { type Client, type ClientLevel, identifyClient } from "#lib/limits/client.ts";
 import { ClientTally } from "#lib/limits/client-tally.ts";
-import type { TokenState } from "../rules/cluster-rules.ts";
-import { eachCharge } from "../rules/storage/stored-size.ts";
+import type { StoredTokenState } from "../rules/cluster-rules.ts";
+import { forEachCharge } from "../rules/storage/stored-size.ts";
 import { HealthTally } from "./health-tally.ts";
 
 /** A store's own measurement, in bytes. */
@@ -54,7 +54,7 @@ export abstract class Usage {
   }
 
   /** Calls `visit` once for each network that is charged for anything. */
-  eachNetwork(visit: (network: string, bytes: number) => void): void {
+  forEachNetwork(visit: (network: string, bytes: number) => void): void {
     const maps = [this.held, ...this.history].map(({ networks }) => networks);
     for (const map of maps)
       for (const network of map.keys()) {
@@ -65,12 +65,12 @@ export abstract class Usage {
   }
 
   /** Records that this front end writes a new version for a client. */
-  wrote(_address: string, _bytes: number): void {}
+  recordWrite(_address: string, _bytes: number): void {}
 
-  protected count(state: TokenState, sign: 1 | -1): void {
+  protected count(state: StoredTokenState, sign: 1 | -1): void {
     this.health.count(state, sign);
     if (state === undefined) return;
-    eachCharge(state, this.keepsHistory, (address, bytes, isPinned) => {
+    forEachCharge(state, this.keepsHistory, (address, bytes, isPinned) => {
       const client = identifyClient(address);
       this.held.add(client, sign * bytes);
       if (isPinned) this.pinned.add(client, sign * bytes);

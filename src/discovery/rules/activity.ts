@@ -39,7 +39,7 @@ export interface Uptime {
   readonly outages: readonly Interval[];
 }
 
-export interface Activity extends Uptime {
+export interface ServiceActivity extends Uptime {
   readonly lastBackupAt?: number | undefined;
   readonly hours: readonly Hour[];
   /** The time of the reading, in milliseconds since 1970. */
@@ -53,7 +53,7 @@ export const PERIODS = {
 export type Period = keyof typeof PERIODS;
 
 /** An hour of a day, or a day of a month, in UTC. */
-export interface Bucket {
+export interface ActivityBucket {
   readonly from: number;
   /** Absent if nothing was recorded, because the service was down or did not exist yet. */
   readonly counts?: Counts;
@@ -118,13 +118,13 @@ export function parseUptime(text = ""): Uptime | undefined {
 }
 
 /** Returns the histogram class of a duration. Durations up to a second are in class 0. */
-export function durationClassOf(ms: number): number {
+export function toDurationClass(ms: number): number {
   const exact = Math.log(Math.max(1, ms / 1000)) / Math.log(DURATION_RATIO);
   return Math.min(DURATION_CLASS_MAX, Math.round(exact));
 }
 
 /** Returns the median of the counted durations, or undefined if there are none. */
-export function medianMsOf(counts: Counts = {}): number | undefined {
+export function computeMedianMs(counts: Counts = {}): number | undefined {
   const classes = Array.from({ length: DURATION_CLASS_MAX + 1 }, (_, at) => counts[at] ?? 0);
   let remaining = classes.reduce((sum, count) => sum + count) / 2;
   if (remaining === 0) return undefined;
@@ -136,10 +136,13 @@ export function medianMsOf(counts: Counts = {}): number | undefined {
 }
 
 /** Returns the buckets of a period, oldest first. The last one is still in progress. */
-export function* bucketsOf({ hours, since, outages, now }: Activity, period: Period): Steps<Bucket[]> {
+export function* computeBuckets(
+  { hours, since, outages, now }: ServiceActivity,
+  period: Period,
+): Steps<ActivityBucket[]> {
   const { buckets, bucketMs } = PERIODS[period];
   const sorted = hours.toSorted((a, b) => a.hour - b.hour);
-  const all: Bucket[] = [];
+  const all: ActivityBucket[] = [];
   for (let from = (Math.floor(now / bucketMs) - buckets + 1) * bucketMs; from <= now; from += bucketMs) {
     const to = from + bucketMs;
     const earlier = sorted.filter(({ hour }) => hour * HOUR_MS < to);
@@ -159,7 +162,7 @@ export function* bucketsOf({ hours, since, outages, now }: Activity, period: Per
 export const LAST_BACKUP = "backup";
 
 /** Returns the time of the last backup, or undefined for a missing or damaged record. */
-export function parseBackupTime(text = ""): number | undefined {
+export function parseBackupRecord(text = ""): number | undefined {
   const time = parseJsonObject(text)?.["time"];
   return isAmount(time) ? time : undefined;
 }

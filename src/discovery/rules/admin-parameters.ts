@@ -4,13 +4,17 @@ import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
 import { parseNetworks } from "./storage/purge.ts";
 
 export const TOKEN_FILTERS = {
-  label: optional(text("only tokens with this label", "", "LABEL")),
-  "created-by": optional(text("only tokens created with the key of this name", "", "NAME")),
-  domain: optional(text("only the token that owns this domain", "", "DOMAIN")),
-  state: optional(choice("only tokens in this state", ["waiting", "complete"], "waiting")),
+  label: withoutDefault(text("only tokens with this label", "", "LABEL")),
+  "created-by": withoutDefault(text("only tokens created with the key of this name", "", "NAME")),
+  domain: withoutDefault(text("only the token that owns this domain", "", "DOMAIN")),
+  state: withoutDefault(choice("only tokens in this state", ["waiting", "complete"], "waiting")),
   refused: boolean("only tokens that rejected a member, which has not registered since"),
-  "older-than": optional(duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX)),
-  "newer-than": optional(duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX)),
+  "older-than": withoutDefault(
+    duration("only tokens created at least this long ago", "0s", 0, LIFETIME_MS_MAX),
+  ),
+  "newer-than": withoutDefault(
+    duration("only tokens created less than this long ago", "0s", 0, LIFETIME_MS_MAX),
+  ),
 };
 
 /** These flags have no environment variables, because a stray variable must not change what a purge deletes. */
@@ -33,16 +37,16 @@ export const PURGE_FILTERS = {
 /** The CLI and the console resolve these filters to a list of networks. */
 export const NETWORK_FILTERS = {
   "larger-than": withoutVariable(
-    optional(integer("only networks that hold more than this many KiB", 0, 0, 1_000_000_000)),
+    withoutDefault(integer("only networks that hold more than this many KiB", 0, 0, 1_000_000_000)),
   ),
   "min-rejections": withoutVariable(
-    optional(integer("only networks with at least this many rejections", 1, 1, 1_000_000_000)),
+    withoutDefault(integer("only networks with at least this many rejections", 1, 1, 1_000_000_000)),
   ),
 };
 
 export const EXTENSION = duration("time to add to the token's lifetime", "7d", 1000, LIFETIME_MS_MAX);
 
 /** Removes a flag's default, so that an absent flag is undefined. */
-export function optional<T>(flag: Flag<T>): Flag<T | undefined> {
+export function withoutDefault<T>(flag: Flag<T>): Flag<T | undefined> {
   return { ...flag, fallback: undefined, shown: "" };
 }

@@ -1,24 +1,24 @@
 /** Decides whether a cluster may own a domain. Pure. */
-import { isHashedLabel, isWithin, normalDomain } from "./domain-name.ts";
-import { refuse } from "./refusal.ts";
+import { isHashedLabel, isWithin, normalizeDomain } from "./domain-name.ts";
+import { rejectRequest } from "./rejection.ts";
 
 /**
  * Checks a domain, and returns it in normalised form.
  * @throws RefusedError bad_domain, domain_not_allowed.
  */
 export function checkDomain(allowedDomains: readonly string[], text: string): string {
-  const domain = normalDomain(text);
+  const domain = normalizeDomain(text);
   if (domain === undefined)
-    return refuse(
+    return rejectRequest(
       "bad_domain",
       `${JSON.stringify(text)} is not a domain: expected a name such as "example.com"`,
     );
   // In a zone that holds both tokens and domains, such a domain would add records to another cluster's name.
   if (domain.split(".").some(isHashedLabel))
-    refuse("bad_domain", `${domain} has the form of a token's own DNS name: choose another domain`);
+    rejectRequest("bad_domain", `${domain} has the form of a token's own DNS name: choose another domain`);
   if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;
   const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
-  return refuse("domain_not_allowed", `the domain ${domain} is not allowed (allowed: ${allowed})`, {
+  return rejectRequest("domain_not_allowed", `the domain ${domain} is not allowed (allowed: ${allowed})`, {
     advice: "the operator can allow it with --dns-allow-domain",
   });
 }

@@ -8,32 +8,32 @@ import { plural } from "#lib/plural.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { checkDomain } from "./check-domain.ts";
 import {
-  type Cluster,
+  getMemberRole,
   hasRegistered,
   isSealed,
-  type Member,
+  listRegisteredVoters,
   type MemberId,
   type MemberRole,
-  roleOf,
   type Token,
+  type TokenCluster,
+  type TokenMember,
   type Tombstone,
-  votersOf,
 } from "./cluster.ts";
 import {
-  describeMember,
+  checkConflicts,
+  checkSameProtocol,
+  describeMemberByName,
+  isSameMachine,
   type NewMember,
-  refuseConflicts,
-  refuseOtherProtocol,
-  sameMachine,
 } from "./conflicts.ts";
-import { declareMembers } from "./declare-members.ts";
+import { buildDeclaredMembers } from "./declare-members.ts";
 import { checkLabel, checkSrvName } from "./label.ts";
-import { idIn, memberIdOf } from "./member-id.ts";
+import { computeDiscoveryMemberId, getIdForProtocol } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
-import { isLocalOnly, textsOf } from "./peer-url.ts";
-import { refuse, TokenGoneError } from "./refusal.ts";
+import { isLocalOnly, toUrlTexts } from "./peer-url.ts";
+import { rejectRequest, TokenGoneError } from "./rejection.ts";
 import type { CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
-import { descriptorOf } from "./signed/stored-messages.ts";
+import { getStoredDescriptor } from "./signed/stored-messages.ts";
 
 /**
  * The maximum number of registrations that a token records beyond its size. Further registrations fail with
@@ -75,9 +75,9 @@ export interface SignedMoment extends Moment {
 }
 
 /** The effect of a request on its token. */
-export interface Outcome {
+export interface RuleOutcome {
   /** The token afterwards. It is the input object itself if nothing needs to be stored. */
-  readonly state: Cluster | Tombstone;
+  readonly state: TokenCluster | Tombstone;
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
   /** Whether the token's creator was charged for this change in advance (storage/stored-size.ts). */
@@ -97,12 +97,17 @@ export interface Outcome {
  * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, bad_srv_name, or a conflict
  *   between two declared members.
  */
-export function createCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): Cluster {
+export function createCluster(
+  rules: Rules,
+  token: Token,
+  request: CreateRequest,
+  moment: Moment,
+): TokenCluster {
   checkSize(rules, request.size);
   const domain = request.domain === undefined ? undefined : checkDomain(rules.allowedDomains, request.domain);
   const { declared = [], idempotencyHash, parametersHash } = request;
   const srvName = request.srvName && checkSrvName(request.srvName);
-  const cluster: Cluster = {
+  const cluster: TokenCluster = {
     token,
     kind: "minted",
     size: request.size,
@@ -125,7 +130,7 @@ export function createCluster(rules: Rules, token: Token, request: CreateRequest
     ...(idempotencyHash && { idempotencyHash, parametersHash }),
   };
   if (declared.length === 0) return cluster;
-  const members = declareMembers(cluster, declared, `${request.baseUrl.replace(/\/+$/, "")}/${token}`);
+  const members = buildDeclaredMembers(cluster, declared, `${request.baseUrl.replace(/\/+$/, "")}/${token}`);
   const sealedIndex = members.length === request.size ? members.at(-1)?.createdIndex : undefined;
   return { ...cluster, members, sealedIndex };
 }
@@ -139,14 +144,14 @@ export function createCustomCluster(
   rules: Rules,
   token: Token,
   size: number,
-  existing: Cluster | undefined,
+  existing: TokenCluster | undefined,
   moment: Moment,
   ownership?: Ownership,
-): Cluster {
+): TokenCluster {
   if (existing === undefined)
     return { ...createCluster(rules, token, { ...ownership, size, baseUrl: "" }, moment), kind: "custom" };
   if (existing.size === size) return existing;
-  return refuse(
+  return rejectRequest(
     "size_fixed",
     `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}`,
     { advice: "use another token" },
@@ -156,14 +161,14 @@ export function createCustomCluster(
 /** @throws RefusedError size_out_of_range. */
 export function checkSize({ maxSize }: Rules, size: number): void {
   if (Number.isInteger(size) && size >= 1 && size <= maxSize) return;
-  refuse(
+  rejectRequest(
     "size_out_of_range",
     `a cluster cannot have size ${size}: expected a whole number from 1 to ${maxSize}`,
   );
 }
 
-export function refuseTakenDomain(domain: string): never {
-  return refuse(
+export function rejectTakenDomain(domain: string): never {
+  return rejectRequest(
     "domain_taken",
     `another cluster owns the domain ${domain}: choose another domain, or ask the operator whether that token is still in use: \`quorate token list --domain ${domain}\``,
   );
@@ -177,8 +182,8 @@ export interface RegistrationPlan {
   /** Whether the member registers for the first time. A declared member exists before that. */
   readonly isFirstContact: boolean;
   /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
-  readonly cluster: Cluster;
-  readonly member: Member;
+  readonly cluster: TokenCluster;
+  readonly member: TokenMember;
   /** The member's position in `cluster.members`, from 0. */
   readonly rank: number;
   readonly role: MemberRole;
@@ -188,22 +193,26 @@ export interface RegistrationPlan {
  * Registers a member. Uses one index if the member is new.
  * @throws RefusedError value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
  */
-export function registerMember(cluster: Cluster, request: RegisterRequest, moment: Moment): RegistrationPlan {
+export function registerMember(
+  cluster: TokenCluster,
+  request: RegisterRequest,
+  moment: Moment,
+): RegistrationPlan {
   const parsed = parseMemberValue(request.value);
   const rank = cluster.members.findIndex(
-    (member) => idIn(request.protocol, cluster.token, member) === request.id,
+    (member) => getIdForProtocol(request.protocol, cluster.token, member) === request.id,
   );
   const existing = cluster.members[rank];
   // A v2 member has another id in v3, so the search above can miss the member that is stored under this id.
   const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
-  if (holder !== undefined) refuseTakenId(request.id, holder);
+  if (holder !== undefined) rejectTakenId(request.id, holder);
   return existing === undefined
     ? addMember(cluster, request, parsed, moment)
-    : repeatMember(cluster, request, parsed, existing, rank);
+    : repeatRegistration(cluster, request, parsed, existing, rank);
 }
 
 function addMember(
-  cluster: Cluster,
+  cluster: TokenCluster,
   request: RegisterRequest,
   parsed: MemberValue,
   { now, nextIndex }: Moment,
@@ -213,29 +222,29 @@ function addMember(
     () => `index ${nextIndex} is not above the cluster's last index: the registry's index decreased`,
   );
   const rank = cluster.members.length;
-  const role = roleOf(cluster, rank);
+  const role = getMemberRole(cluster, rank);
   if (rank >= cluster.size + EXTRAS_MAX)
-    refuse(
+    rejectRequest(
       "too_many_members",
       `${rank} members have registered for this cluster of ${cluster.size}, which is the limit`,
       { advice: "get a new token for a new cluster" },
     );
   const length = cluster.members.reduce((sum, { value }) => sum + value.length, request.value.length);
   if (length > VALUES_LENGTH_MAX)
-    refuse(
+    rejectRequest(
       "too_many_members",
       `the values of all members would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
-  const peerUrls = textsOf(parsed.peerUrls);
+  const peerUrls = toUrlTexts(parsed.peerUrls);
   const discoveryUrl = matchDiscoveryUrl(request, peerUrls, cluster);
   if (role === "member") {
     const newMember: NewMember = { ...parsed, protocol: request.protocol, from: request.from, discoveryUrl };
-    refuseConflicts(newMember, votersOf(cluster));
+    checkConflicts(newMember, listRegisteredVoters(cluster));
   }
   // The page shows a recorded URL and later members must match it, so a Host header must not override --public-url.
   const isTrusted =
     request.publicUrl === undefined || discoveryUrl?.startsWith(`${request.publicUrl}/`) === true;
-  const member: Member = {
+  const member: TokenMember = {
     id: request.id,
     protocol: request.protocol,
     value: request.value,
@@ -248,7 +257,7 @@ function addMember(
     answered: true,
     connection: request.connection,
   };
-  const after: Cluster = {
+  const after: TokenCluster = {
     ...cluster,
     members: [...cluster.members, member],
     sealedIndex: rank + 1 === cluster.size ? nextIndex : cluster.sealedIndex,
@@ -260,29 +269,30 @@ function addMember(
 function matchDiscoveryUrl(
   { protocol, id, discoveryUrls }: RegisterRequest,
   peerUrls: readonly string[],
-  cluster: Cluster,
+  cluster: TokenCluster,
 ): string | undefined {
   if (protocol === "v3") return undefined;
-  const matches = (url?: string): boolean => url !== undefined && memberIdOf(peerUrls, url) === id;
+  const matches = (url?: string): boolean =>
+    url !== undefined && computeDiscoveryMemberId(peerUrls, url) === id;
   return (
     discoveryUrls.find(matches) ??
-    [...new Set(votersOf(cluster).map(({ discoveryUrl }) => discoveryUrl))].find(matches)
+    [...new Set(listRegisteredVoters(cluster).map(({ discoveryUrl }) => discoveryUrl))].find(matches)
   );
 }
 
-function repeatMember(
-  cluster: Cluster,
+function repeatRegistration(
+  cluster: TokenCluster,
   request: RegisterRequest,
   parsed: MemberValue,
-  existing: Member,
+  existing: TokenMember,
   rank: number,
 ): RegistrationPlan {
-  const role = roleOf(cluster, rank);
-  if (existing.value !== request.value) refuseTakenId(request.id, existing);
-  if (role === "member") refuseOtherProtocol(request, votersOf(cluster));
-  const elsewhere = existing.from !== "" && !sameMachine(existing.from, request.from);
+  const role = getMemberRole(cluster, rank);
+  if (existing.value !== request.value) rejectTakenId(request.id, existing);
+  if (role === "member") checkSameProtocol(request, listRegisteredVoters(cluster));
+  const elsewhere = existing.from !== "" && !isSameMachine(existing.from, request.from);
   if (elsewhere && role === "member" && parsed.peerUrls.every(isLocalOnly))
-    refuse(
+    rejectRequest(
       "defaulted_url",
       `the machines ${existing.from} and ${request.from} both advertise ${existing.peerUrls[0]}, so etcd treats them as one member`,
       { advice: "set --initial-advertise-peer-urls and --name on each" },
@@ -293,9 +303,9 @@ function repeatMember(
     // response was lost.
     const isRetry = request.connection !== undefined && request.connection === existing.connection;
     if (isSealed(cluster) && role === "member" && !isRetry)
-      refuse(
+      rejectRequest(
         "member_exists",
-        `${describeMember(existing)} has already joined this complete cluster from ${existing.from}`,
+        `${describeMemberByName(existing)} has already joined this complete cluster from ${existing.from}`,
         {
           advice:
             "if it lost its data, remove it with `etcdctl member remove`, then add it again with --initial-cluster-state existing",
@@ -304,7 +314,7 @@ function repeatMember(
     return { ...plan, cluster, member: existing };
   }
   // The response counts as delivered until `markResponseLost` says otherwise.
-  const member: Member = {
+  const member: TokenMember = {
     ...existing,
     ...(!hasRegistered(existing) && request.protocol === "v3"
       ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
@@ -316,15 +326,15 @@ function repeatMember(
   return { ...plan, cluster: replaceMember(cluster, existing, member), member };
 }
 
-function refuseTakenId(id: MemberId, holder: Member): never {
-  return refuse(
+function rejectTakenId(id: MemberId, holder: TokenMember): never {
+  return rejectRequest(
     "member_exists",
-    `the id ${id} belongs to ${describeMember(holder)} with the value ${JSON.stringify(holder.value)}`,
+    `the id ${id} belongs to ${describeMemberByName(holder)} with the value ${JSON.stringify(holder.value)}`,
     { advice: "etcd computes ids from the peer URLs, so check --initial-advertise-peer-urls" },
   );
 }
 
-function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster {
+function replaceMember(cluster: TokenCluster, before: TokenMember, after: TokenMember): TokenCluster {
   return { ...cluster, members: cluster.members.map((old) => (old === before ? after : old)) };
 }
 
@@ -334,15 +344,23 @@ function replaceMember(cluster: Cluster, before: Member, after: Member): Cluster
  * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
  * @returns undefined if nothing changes.
  */
-export function markResponseLost(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
-  const member = votersOf(cluster).find(
+export function markResponseLost(
+  cluster: TokenCluster,
+  id: MemberId,
+  createdIndex: number,
+): TokenCluster | undefined {
+  const member = listRegisteredVoters(cluster).find(
     (candidate) => candidate.id === id && candidate.createdIndex === createdIndex && candidate.answered,
   );
   return member && replaceMember(cluster, member, { ...member, answered: false });
 }
 
 /** The inverse of `markResponseLost`. */
-export function markResponseSent(cluster: Cluster, id: MemberId, createdIndex: number): Cluster | undefined {
+export function markResponseSent(
+  cluster: TokenCluster,
+  id: MemberId,
+  createdIndex: number,
+): TokenCluster | undefined {
   const member = cluster.members.find((each) => each.id === id && each.createdIndex === createdIndex);
   return member?.answered === false
     ? replaceMember(cluster, member, { ...member, answered: true })
@@ -355,35 +373,35 @@ export function markResponseSent(cluster: Cluster, id: MemberId, createdIndex: n
  * A token has expired at exactly its `expiresAt`.
  * @param now Milliseconds since 1970.
  */
-export function isExpired(cluster: Cluster, now: number): boolean {
+export function isExpired(cluster: TokenCluster, now: number): boolean {
   return cluster.expiresAt !== undefined && now >= cluster.expiresAt;
 }
 
 /** The stored state of a token. Undefined means that the token is unknown. */
-export type TokenState = Cluster | Tombstone | undefined;
+export type StoredTokenState = TokenCluster | Tombstone | undefined;
 
 /** False for a tombstone, and for a token that does not exist. */
-export function isCluster(stored: TokenState): stored is Cluster {
+export function isCluster(stored: StoredTokenState): stored is TokenCluster {
   return stored !== undefined && "members" in stored;
 }
 
 /** Applies expiry to a stored state: an expired cluster becomes a tombstone, and an expired tombstone disappears. */
-export function stateAt(rules: Rules, stored: TokenState, now: number): TokenState {
-  const state = isCluster(stored) && isExpired(stored, now) ? tombstoneOf(rules, stored, now) : stored;
+export function applyExpiry(rules: Rules, stored: StoredTokenState, now: number): StoredTokenState {
+  const state = isCluster(stored) && isExpired(stored, now) ? toTombstoneAt(rules, stored, now) : stored;
   return state !== undefined && !isCluster(state) && now >= state.forgetAt ? undefined : state;
 }
 
 /** Returns the tombstone of a cluster that has expired or is deleted now. */
-export function tombstoneOf(rules: Rules, cluster: Cluster, now: number): Tombstone {
+export function toTombstoneAt(rules: Rules, cluster: TokenCluster, now: number): Tombstone {
   const { expiresAt } = cluster;
-  if (expiresAt === undefined || now < expiresAt) return deletionOf(rules, cluster, now);
-  return { ...deletionOf(rules, { ...cluster, signed: undefined }, expiresAt), reason: "expired" };
+  if (expiresAt === undefined || now < expiresAt) return toDeletionTombstone(rules, cluster, now);
+  return { ...toDeletionTombstone(rules, { ...cluster, signed: undefined }, expiresAt), reason: "expired" };
 }
 
 /** Returns the tombstone of a token that is deleted now. */
-export function deletionOf(
+export function toDeletionTombstone(
   rules: Rules,
-  cluster: Pick<Cluster, "token" | "signed" | "createdBy" | "createdFrom" | "idempotencyHash">,
+  cluster: Pick<TokenCluster, "token" | "signed" | "createdBy" | "createdFrom" | "idempotencyHash">,
   now: number,
 ): Tombstone {
   const deletion = {
@@ -398,7 +416,7 @@ export function deletionOf(
   if (cluster.signed === undefined) return deletion;
   // Anybody may have read the token's messages, so keep the tombstone for as long as a replayed message could create
   // the token again.
-  const { time = 0, foundUntil = 0 } = descriptorOf(cluster) ?? {};
+  const { time = 0, foundUntil = 0 } = getStoredDescriptor(cluster) ?? {};
   const validUntil = Math.max(now + 2 * CLOCK_SKEW_MAX_MS, Math.min(foundUntil, now + WINDOW_KEPT_MS_MAX));
   return { ...deletion, at: Math.max(now, time), forgetAt: Math.max(deletion.forgetAt, validUntil + 1) };
 }
@@ -407,7 +425,7 @@ export function deletionOf(
  * Rejects a request for a token that is unknown, expired or deleted.
  * @throws TokenGoneError token_expired, token_deleted or token_unknown.
  */
-export function refuseGone(tombstone: Tombstone | undefined): never {
+export function rejectMissingToken(tombstone: Tombstone | undefined): never {
   if (tombstone === undefined)
     throw new TokenGoneError(
       "token_unknown",
@@ -421,5 +439,5 @@ export function refuseGone(tombstone: Tombstone | undefined): never {
     );
   throw tombstone.reason === "expired"
     ? new TokenGoneError("token_expired", `this token expired at ${when}`)
-    : new TokenGoneError("token_retired", `this token was deleted at ${when}`);
+    : new TokenGoneError("token_deleted", `this token was deleted at ${when}`);
 }

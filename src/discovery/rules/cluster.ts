@@ -26,7 +26,7 @@ export type Scheme = "http" | "https";
  */
 export type Protocol = "v2" | "v3";
 
-export interface Member {
+export interface TokenMember {
   readonly id: MemberId;
   /** A declared member has `v2` and a v2 ID until it registers. */
   readonly protocol: Protocol;
@@ -53,7 +53,7 @@ export interface Member {
 }
 
 /** Returns false for a declared member that has not contacted the service yet. */
-export function hasRegistered({ from, answered }: Pick<Member, "from" | "answered">): boolean {
+export function hasRegistered({ from, answered }: Pick<TokenMember, "from" | "answered">): boolean {
   return from !== "" || answered;
 }
 
@@ -96,7 +96,7 @@ export interface SignedMessages extends SignedState {
   readonly announcingUntil?: number;
 }
 
-export interface Cluster {
+export interface TokenCluster {
   readonly token: Token;
   readonly kind: "minted" | "signed" | "custom";
   /** The number of voting members, at least 1. Later registrations become proxies. */
@@ -128,7 +128,7 @@ export interface Cluster {
   /** The last refused registrations, oldest first. */
   readonly refusals?: readonly RefusedRegistration[] | undefined;
   /** Sorted by `createdIndex`. A member's position is its rank. */
-  readonly members: readonly Member[];
+  readonly members: readonly TokenMember[];
   readonly removed: readonly RemovedMember[];
   /** The index of the registration or report that completed ("sealed") the cluster. Undefined while it is incomplete. */
   readonly sealedIndex: number | undefined;
@@ -136,33 +136,33 @@ export interface Cluster {
   readonly signed?: SignedMessages | undefined;
 }
 
-export type SignedCluster = Cluster & { readonly signed: SignedMessages };
+export type SignedTokenCluster = TokenCluster & { readonly signed: SignedMessages };
 
 export type MemberRole = "member" | "proxy";
 
 /** Returns whether the member at a position in `members` is a voter or a proxy. */
-export function roleOf(cluster: Pick<Cluster, "size">, rank: number): MemberRole {
+export function getMemberRole(cluster: Pick<TokenCluster, "size">, rank: number): MemberRole {
   return rank < cluster.size ? "member" : "proxy";
 }
 
 /** Returns the members recorded so far, without the proxies. */
-export function votersOf(cluster: Cluster): readonly Member[] {
+export function listRegisteredVoters(cluster: TokenCluster): readonly TokenMember[] {
   return cluster.members.slice(0, cluster.size);
 }
 
 /** Returns the last index that the creation of a cluster has used, including its declared members. */
-export function lastIndexOfNew(cluster: Cluster): number {
+export function getLastCreationIndex(cluster: TokenCluster): number {
   return cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;
 }
 
 /** Whether the cluster is complete, so that its voting members can no longer change by registration. */
-export function isSealed(cluster: Cluster): boolean {
+export function isSealed(cluster: TokenCluster): boolean {
   return cluster.sealedIndex !== undefined;
 }
 
 export type ClusterState = "waiting" | "complete";
 
-export function stateOf(cluster: Cluster): ClusterState {
+export function getClusterState(cluster: TokenCluster): ClusterState {
   return isSealed(cluster) ? "complete" : "waiting";
 }
 

@@ -4,9 +4,9 @@
  *
  * The error messages do not name the rejected member, because logs, lists and pages show its name next to them.
  */
-import { hasRegistered, type Member, type Protocol } from "./cluster.ts";
-import { canonicalUrl, isLocalOnly, isLoopbackAddress, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
-import { refuse } from "./refusal.ts";
+import { hasRegistered, type Protocol, type TokenMember } from "./cluster.ts";
+import { isLocalOnly, isLoopbackAddress, type PeerUrl, parseKnownUrls, toCanonicalUrl } from "./peer-url.ts";
+import { rejectRequest } from "./rejection.ts";
 
 const PROTOCOL_NAMES: Readonly<Record<Protocol, string>> = {
   v2: "a discovery URL (v2)",
@@ -25,15 +25,15 @@ export interface NewMember {
 }
 
 /** @throws RefusedError protocol_mismatch, name_taken, url_taken, loopback_url or discovery_url_mismatch. */
-export function refuseConflicts(newMember: NewMember, members: readonly Member[]): void {
+export function checkConflicts(newMember: NewMember, members: readonly TokenMember[]): void {
   // This check comes first, because name and URL conflicts would only mislead a member on the wrong protocol.
-  refuseOtherProtocol(newMember, members);
+  checkSameProtocol(newMember, members);
   for (const member of members) {
-    refuseName(newMember, member);
-    const urls = knownPeerUrls(member.peerUrls);
-    refuseUrls(newMember, member, urls);
-    refuseLoopback(newMember, member, urls);
-    refuseSpelling(newMember, member);
+    checkNameIsFree(newMember, member);
+    const urls = parseKnownUrls(member.peerUrls);
+    checkUrlsAreFree(newMember, member, urls);
+    checkLoopback(newMember, member, urls);
+    checkUrlSpelling(newMember, member);
   }
 }
 
@@ -42,41 +42,41 @@ export function refuseConflicts(newMember: NewMember, members: readonly Member[]
  * member may use either protocol for its first registration.
  * @throws RefusedError protocol_mismatch.
  */
-export function refuseOtherProtocol(
+export function checkSameProtocol(
   newMember: Pick<NewMember, "protocol">,
-  members: readonly Member[],
+  members: readonly TokenMember[],
 ): void {
   const other = members.find((member) => member.protocol !== newMember.protocol && hasRegistered(member));
   if (other === undefined) return;
-  refuse(
+  rejectRequest(
     "protocol_mismatch",
-    `${describeMember(other)} used ${PROTOCOL_NAMES[other.protocol]}, not ${PROTOCOL_NAMES[newMember.protocol]}`,
+    `${describeMemberByName(other)} used ${PROTOCOL_NAMES[other.protocol]}, not ${PROTOCOL_NAMES[newMember.protocol]}`,
     { advice: "start all members the same way" },
   );
 }
 
 /** Compares normalised client addresses. All loopback addresses are one machine. */
-export function sameMachine(a: string, b: string): boolean {
+export function isSameMachine(a: string, b: string): boolean {
   return a === b || (isLoopbackAddress(a) && isLoopbackAddress(b));
 }
 
 /** Example: `member "infra0"`. */
-export function describeMember({ name }: Member): string {
+export function describeMemberByName({ name }: TokenMember): string {
   return `member ${JSON.stringify(name)}`;
 }
 
-function refuseName(newMember: NewMember, member: Member): void {
+function checkNameIsFree(newMember: NewMember, member: TokenMember): void {
   if (newMember.name !== member.name) return;
-  refuse("name_taken", `the name ${JSON.stringify(member.name)} is taken by ${member.peerUrls[0]}`, {
+  rejectRequest("name_taken", `the name ${JSON.stringify(member.name)} is taken by ${member.peerUrls[0]}`, {
     advice: "give each member a unique --name",
   });
 }
 
-function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
-  const taken = new Set(theirs.map(canonicalUrl));
-  const clash = newMember.peerUrls.find((url) => taken.has(canonicalUrl(url)));
+function checkUrlsAreFree(newMember: NewMember, member: TokenMember, theirs: readonly PeerUrl[]): void {
+  const taken = new Set(theirs.map(toCanonicalUrl));
+  const clash = newMember.peerUrls.find((url) => taken.has(toCanonicalUrl(url)));
   if (clash === undefined) return;
-  refuse("url_taken", `the peer URL ${clash.text} is taken by ${describeMember(member)}`, {
+  rejectRequest("url_taken", `the peer URL ${clash.text} is taken by ${describeMemberByName(member)}`, {
     advice: "give each member unique --initial-advertise-peer-urls",
   });
 }
@@ -85,19 +85,19 @@ function refuseUrls(newMember: NewMember, member: Member, theirs: readonly PeerU
  * A loopback peer URL works only if all members share a machine. They evidently do not if another member registers from
  * a different address, or advertises an external address. A host name proves nothing, since it may resolve to loopback.
  */
-function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly PeerUrl[]): void {
+function checkLoopback(newMember: NewMember, member: TokenMember, theirs: readonly PeerUrl[]): void {
   const ours = newMember.peerUrls.find(isLocalOnly);
   const other = theirs.find(isLocalOnly);
   if (ours === undefined && other === undefined) return;
   const known = newMember.from !== "" && member.from !== "";
-  const apart = known && !sameMachine(newMember.from, member.from);
+  const apart = known && !isSameMachine(newMember.from, member.from);
   const reachable = ours === undefined ? newMember.peerUrls.find(isRealAddress) : theirs.find(isRealAddress);
   if (!apart && (reachable === undefined || (ours !== undefined && other !== undefined))) return;
   if (ours !== undefined) {
     const reason = reachable === undefined ? "is on another machine" : `advertises ${reachable.text}`;
-    refuse(
+    rejectRequest(
       "loopback_url",
-      `the peer URL ${ours.text} works only on one machine, but ${describeMember(member)} ${reason}`,
+      `the peer URL ${ours.text} works only on one machine, but ${describeMemberByName(member)} ${reason}`,
       { advice: "set --initial-advertise-peer-urls to an address that the others can reach" },
     );
   }
@@ -105,9 +105,9 @@ function refuseLoopback(newMember: NewMember, member: Member, theirs: readonly P
     newMember.from === ""
       ? "declare it with an address that the others can reach"
       : `${member.protocol === "v3" ? "get a new token, and start that member" : `delete that member (id ${member.id}), and start it`} with --initial-advertise-peer-urls that the others can reach`;
-  refuse(
+  rejectRequest(
     "loopback_url",
-    `${describeMember(member)} advertises ${other?.text}, which only its own machine can reach`,
+    `${describeMemberByName(member)} advertises ${other?.text}, which only its own machine can reach`,
     { advice: remedy },
   );
 }
@@ -117,12 +117,12 @@ function isRealAddress(url: PeerUrl): boolean {
 }
 
 /** IDs hash the discovery URL, so two spellings create two clusters that reject each other. */
-function refuseSpelling(newMember: NewMember, member: Member): void {
+function checkUrlSpelling(newMember: NewMember, member: TokenMember): void {
   if (newMember.discoveryUrl === undefined || member.discoveryUrl === undefined) return;
   if (newMember.discoveryUrl === member.discoveryUrl) return;
-  refuse(
+  rejectRequest(
     "discovery_url_mismatch",
-    `${describeMember(member)} uses the discovery URL ${member.discoveryUrl}, not ${newMember.discoveryUrl}`,
+    `${describeMemberByName(member)} uses the discovery URL ${member.discoveryUrl}, not ${newMember.discoveryUrl}`,
     { advice: "use exactly the same URL on every member, because etcd derives member IDs from it" },
   );
 }

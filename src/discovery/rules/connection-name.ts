@@ -9,6 +9,6 @@ export const CONNECTION_HEADER = "x-quorate-connection";
 const NAME_LENGTH_MAX = 128;
 
 /** Returns the name in the header, or undefined if the header is missing or too long. */
-export function connectionNameOf(header = ""): string | undefined {
+export function parseConnectionName(header = ""): string | undefined {
   return header === "" || header.length > NAME_LENGTH_MAX ? undefined : header;
 }

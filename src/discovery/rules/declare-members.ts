@@ -1,36 +1,36 @@
 /** The members that a client declares when it creates a token, before they have registered. Pure. */
 import { RefusedError } from "#lib/errors.ts";
-import type { Cluster, Member } from "./cluster.ts";
-import { refuseConflicts } from "./conflicts.ts";
+import type { TokenCluster, TokenMember } from "./cluster.ts";
+import { checkConflicts } from "./conflicts.ts";
 import { isHostLabel } from "./domain-name.ts";
-import { memberIdOf } from "./member-id.ts";
+import { computeDiscoveryMemberId } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
-import { refuse } from "./refusal.ts";
+import { rejectRequest } from "./rejection.ts";
 import type { Declaration } from "./requests.ts";
 
 /** Builds the members declared at creation, with the IDs that etcd will compute when they start. */
-export function declareMembers(
-  cluster: Cluster,
+export function buildDeclaredMembers(
+  cluster: TokenCluster,
   declared: readonly Declaration[],
   discoveryUrl: string,
-): readonly Member[] {
+): readonly TokenMember[] {
   if (declared.length > cluster.size)
-    refuse(
+    rejectRequest(
       "bad_declaration",
       `${declared.length} members were declared for a cluster of ${cluster.size}: declare at most ${cluster.size}`,
     );
-  const members: Member[] = [];
+  const members: TokenMember[] = [];
   for (const { name, peerUrl } of declared) {
     const value = `${name}=${peerUrl}`;
     const parsed = readDeclaration(value);
     if (cluster.domain !== undefined && !isHostLabel(name.toLowerCase()))
-      refuse(
+      rejectRequest(
         "bad_declaration",
         `the declared name ${JSON.stringify(name)} cannot be a host name below ${cluster.domain}: use letters, digits and hyphens`,
       );
-    refuseConflicts({ ...parsed, protocol: "v2", from: "", discoveryUrl }, members);
+    checkConflicts({ ...parsed, protocol: "v2", from: "", discoveryUrl }, members);
     members.push({
-      id: memberIdOf([peerUrl], discoveryUrl),
+      id: computeDiscoveryMemberId([peerUrl], discoveryUrl),
       protocol: "v2",
       value,
       name,
@@ -52,13 +52,13 @@ function readDeclaration(value: string): MemberValue {
     if (parsed.peerUrls.length === 1) return parsed;
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error;
-    return refuse(
+    return rejectRequest(
       "bad_declaration",
       `the declared member ${JSON.stringify(value)} cannot be used: ${error.problem}`,
       { advice: error.advice },
     );
   }
-  return refuse(
+  return rejectRequest(
     "bad_declaration",
     `the declared member ${JSON.stringify(value)} has more than one peer URL`,
     { advice: "declare only one" },

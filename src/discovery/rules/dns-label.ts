@@ -5,8 +5,8 @@
  */
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { toHashedLabel } from "#wire/signed/token-domain.ts";
-import type { Cluster } from "./cluster.ts";
-import { customLabelOf, isMintedToken } from "./domain-name.ts";
+import type { TokenCluster } from "./cluster.ts";
+import { getCustomLabel, isMintedToken } from "./domain-name.ts";
 
 /**
  * Labels are cached, because one change needs its token's label up to nine times. The cache is cleared when it reaches
@@ -16,7 +16,7 @@ const RECENT_MAX = 1000;
 const recent = new Map<string, string>();
 
 /** Returns the hash of a minted or signed token, which is the same at every service. A custom token has none. */
-export function hashedLabelOf(token: string): string | undefined {
+export function computeHashedLabel(token: string): string | undefined {
   let label = recent.get(token);
   if (label !== undefined || !(isMintedToken(token) || SIGNED_TOKEN.test(token))) return label;
   if (recent.size === RECENT_MAX) recent.clear();
@@ -26,9 +26,9 @@ export function hashedLabelOf(token: string): string | undefined {
 }
 
 /** Returns the label under which a cluster is published, if it has one. */
-export function dnsLabelOf({
+export function getDnsLabel({
   token,
   isTokenLabel,
-}: Pick<Cluster, "token" | "isTokenLabel">): string | undefined {
-  return isTokenLabel === true ? token : (hashedLabelOf(token) ?? customLabelOf(token));
+}: Pick<TokenCluster, "token" | "isTokenLabel">): string | undefined {
+  return isTokenLabel === true ? token : (computeHashedLabel(token) ?? getCustomLabel(token));
 }

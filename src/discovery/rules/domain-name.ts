@@ -17,15 +17,15 @@ export function isHostLabel(label: string): boolean {
 }
 
 /** Returns a name in lower case without its trailing dot, or undefined if it is invalid. Underscores are allowed. */
-export function normalName(text: string): string | undefined {
+export function normalizeDnsName(text: string): string | undefined {
   const name = text.toLowerCase().replace(/\.$/, "");
   const isValid = name.length <= DOMAIN_LENGTH_MAX && name.split(".").every((label) => LABEL.test(label));
   return isValid ? name : undefined;
 }
 
-/** Like `normalName`, but rejects a mistyped IP address: no top-level domain is all digits (RFC 3696 §2). */
-export function normalHostName(text: string): string | undefined {
-  const name = normalName(text);
+/** Like `normalizeDnsName`, but rejects a mistyped IP address: no top-level domain is all digits (RFC 3696 §2). */
+export function normalizeHostName(text: string): string | undefined {
+  const name = normalizeDnsName(text);
   return name === undefined || /(?:^|\.)\d+$/.test(name) ? undefined : name;
 }
 
@@ -35,8 +35,8 @@ export function isMintedToken(text: string): text is Token {
 }
 
 /** Normalises a domain that a cluster wants to own. Returns undefined if it is invalid or has only one label. */
-export function normalDomain(text: string): string | undefined {
-  const domain = normalHostName(text);
+export function normalizeDomain(text: string): string | undefined {
+  const domain = normalizeHostName(text);
   return domain?.includes(".") === true && !domain.includes("_") ? domain : undefined;
 }
 
@@ -45,7 +45,7 @@ export function isWithin(domain: string, parent: string): boolean {
   return domain === parent || domain.endsWith(`.${parent}`);
 }
 
-/** Returns whether a lower-case label has the form that `hashedLabelOf` reserves. No token has this form. */
+/** Returns whether a lower-case label has the form that `computeHashedLabel` reserves. No token has this form. */
 export function isHashedLabel(label: string): boolean {
   return HASHED_LABEL.test(label);
 }
@@ -55,14 +55,14 @@ export function isHashedLabel(label: string): boolean {
  * name that can be guessed. The token has no label if LABEL contains upper case or looks generated, because it could
  * then take another token's name.
  */
-export function customLabelOf(token: Token): string | undefined {
+export function getCustomLabel(token: Token): string | undefined {
   const label = token.startsWith(CUSTOM_FOLDER) ? token.slice(CUSTOM_FOLDER.length) : "";
   const isReserved = isMintedToken(label) || isHashedLabel(label);
   return isHostLabel(label) && label === label.toLowerCase() && !isReserved ? label : undefined;
 }
 
 /** For a lower-case label that is not a hash, returns the only token that can have this label. */
-export function tokenOfPlainLabel(label: string): Token | undefined {
+export function plainLabelToToken(label: string): Token | undefined {
   if (isMintedToken(label)) return label;
   return isHostLabel(label) ? ((CUSTOM_FOLDER + label) as Token) : undefined;
 }

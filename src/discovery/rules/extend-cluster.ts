@@ -1,7 +1,7 @@
 /** The rule for postponing a token's expiry. Pure. */
 import { formatDuration } from "#lib/flags/flags.ts";
-import type { Cluster } from "./cluster.ts";
-import { refuse } from "./refusal.ts";
+import type { TokenCluster } from "./cluster.ts";
+import { rejectRequest } from "./rejection.ts";
 
 /** Ten years. A longer lifetime is assumed to be a mistake. */
 export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
@@ -11,19 +11,23 @@ export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
  * @throws RefusedError bad_extension.
  */
 export function extendCluster(
-  cluster: Cluster,
+  cluster: TokenCluster,
   byMs: number,
   now: number,
-): Cluster & { readonly expiresAt: number } {
+): TokenCluster & { readonly expiresAt: number } {
   if (cluster.expiresAt === undefined)
-    refuse(
+    rejectRequest(
       "bad_extension",
       `this token ${cluster.domain === undefined ? "follows a running cluster" : `owns the domain ${cluster.domain}`} and never expires, so it needs no extension`,
     );
   const expiresAt = cluster.expiresAt + Math.round(byMs);
   if (expiresAt - now > LIFETIME_MS_MAX)
-    refuse("bad_extension", `another ${formatDuration(byMs)} would keep this token for more than ten years`, {
-      advice: "choose a shorter time",
-    });
+    rejectRequest(
+      "bad_extension",
+      `another ${formatDuration(byMs)} would keep this token for more than ten years`,
+      {
+        advice: "choose a shorter time",
+      },
+    );
   return { ...cluster, expiresAt };
 }

@@ -6,14 +6,14 @@
 import { hash } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#wire/discovery/idempotency-key.ts";
-import type { Cluster } from "./cluster.ts";
-import { isCluster, type TokenState } from "./cluster-rules.ts";
+import type { TokenCluster } from "./cluster.ts";
+import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
 import { isGuessable } from "./guessable-key.ts";
-import { refuse } from "./refusal.ts";
+import { rejectRequest } from "./rejection.ts";
 import type { CreateRequest } from "./requests.ts";
 
 export interface Idempotency {
-  readonly hashes: Pick<Cluster, "idempotencyHash" | "parametersHash">;
+  readonly hashes: Pick<TokenCluster, "idempotencyHash" | "parametersHash">;
   /** A repeated request must return the same owner key, which is never stored. */
   readonly ownerKey: string;
   /**
@@ -30,7 +30,7 @@ export interface Idempotency {
  * @param keyName The name of the client's `--new-key`. Each name has its own idempotency keys.
  * @throws RefusedError bad_parameter, whose message does not quote the key.
  */
-export function idempotencyOf(header: string, request: CreateRequest, keyName = ""): Idempotency {
+export function deriveIdempotency(header: string, request: CreateRequest, keyName = ""): Idempotency {
   const key = header.replace(/^"(.*)"$/, "$1");
   if (!IDEMPOTENCY_KEY.test(key))
     throw new RefusedError("bad_parameter", `the Idempotency-Key has ${key.length} characters`, {
@@ -55,19 +55,19 @@ export function idempotencyOf(header: string, request: CreateRequest, keyName = 
  * @param state The state of the token that the key created.
  * @throws RefusedError idempotency_key_spent, idempotency_key_used.
  */
-export function repeatedCluster(state: TokenState, { parametersHash }: CreateRequest): Cluster {
+export function getRepeatedCluster(state: StoredTokenState, { parametersHash }: CreateRequest): TokenCluster {
   if (!isCluster(state)) {
     const end = state?.reason === "deleted" ? "was deleted" : "expired";
     const when = state === undefined ? "" : ` at ${new Date(state.at).toISOString()}`;
-    refuse("idempotency_key_spent", `the token of this Idempotency-Key ${end}${when}`, {
+    rejectRequest("idempotency_key_spent", `the token of this Idempotency-Key ${end}${when}`, {
       advice: "a running cluster needs no new token, and a new cluster needs a new key",
     });
   }
-  return state.parametersHash === parametersHash ? state : refuseUsedKey();
+  return state.parametersHash === parametersHash ? state : rejectUsedKey();
 }
 
-export function refuseUsedKey(): never {
-  return refuse(
+export function rejectUsedKey(): never {
+  return rejectRequest(
     "idempotency_key_used",
     "this Idempotency-Key already created a token with other parameters",
     { advice: "repeat those parameters, or use a new key for a new cluster" },

@@ -1,6 +1,6 @@
 /** The syntax of token labels and key names, which appear unquoted in tables, and of SRV names. Pure. */
 import { truncate } from "#lib/truncate.ts";
-import { refuse } from "./refusal.ts";
+import { rejectRequest } from "./rejection.ts";
 
 export const LABEL_SYNTAX = "up to 63 letters, digits and . _ / -, starting with a letter or digit";
 
@@ -13,7 +13,7 @@ export function isLabel(text: string): boolean {
 export function checkLabel(given: string | undefined): string | undefined {
   if (given === undefined || given === "") return undefined;
   if (isLabel(given)) return given;
-  return refuse("bad_label", `label is ${JSON.stringify(truncate(given, 80))}`, {
+  return rejectRequest("bad_label", `label is ${JSON.stringify(truncate(given, 80))}`, {
     advice: `expected ${LABEL_SYNTAX}`,
   });
 }
@@ -25,7 +25,7 @@ export function checkLabel(given: string | undefined): string | undefined {
  */
 export function checkSrvName(given: string): string {
   if (/^(?!ssl$)[a-z0-9][\w-]{0,45}$/i.test(given)) return given.toLowerCase();
-  return refuse("bad_srv_name", `srv-name is ${JSON.stringify(truncate(given, 80))}`, {
+  return rejectRequest("bad_srv_name", `srv-name is ${JSON.stringify(truncate(given, 80))}`, {
     advice: `expected up to 46 letters, digits, _ and -, and not "ssl"`,
   });
 }

@@ -2,8 +2,8 @@
  * Parses a member's value, `NAME=URL[,NAME=URL…]`. Each etcd member joins all values and parses the result (etcd
  * `pkg/types/urlsmap.go`), so one malformed value would stop the whole cluster. Pure.
  */
-import { canonicalUrl, type PeerUrl, parsePeerUrl } from "./peer-url.ts";
-import { refuse } from "./refusal.ts";
+import { type PeerUrl, parsePeerUrl, toCanonicalUrl } from "./peer-url.ts";
+import { rejectRequest } from "./rejection.ts";
 
 /** The longest accepted value, in characters. It fits MEMBER_URLS_MAX long host names. */
 export const VALUE_LENGTH_MAX = 8192;
@@ -22,25 +22,27 @@ const EXPECTED = 'expected NAME=URL[,NAME=URL…], such as "infra0=http://10.0.1
 
 /** @throws RefusedError value_malformed. */
 export function parseMemberValue(value: string): MemberValue {
-  if (value === "") return malformed(`the member's value is empty: ${EXPECTED}`);
+  if (value === "") return rejectMalformed(`the member's value is empty: ${EXPECTED}`);
   if (value.length > VALUE_LENGTH_MAX)
-    return malformed(`the member's value is ${value.length} characters long, more than ${VALUE_LENGTH_MAX}`);
+    return rejectMalformed(
+      `the member's value is ${value.length} characters long, more than ${VALUE_LENGTH_MAX}`,
+    );
   const pairs = value.split(",").map(splitPair);
   if (pairs.length > MEMBER_URLS_MAX)
-    return malformed(`the member's value has ${pairs.length} peer URLs, more than ${MEMBER_URLS_MAX}`);
+    return rejectMalformed(`the member's value has ${pairs.length} peer URLs, more than ${MEMBER_URLS_MAX}`);
   const name = checkName(pairs[0]?.name ?? "");
   const seen = new Map<string, string>();
   const peerUrls: PeerUrl[] = [];
   for (const pair of pairs) {
     if (pair.name !== name)
-      return malformed(
+      return rejectMalformed(
         `the member's value has two names, ${JSON.stringify(name)} and ${JSON.stringify(pair.name)}: a member can register only itself`,
       );
     const url = parsePeerUrl(pair.url);
-    const canonical = canonicalUrl(url);
+    const canonical = toCanonicalUrl(url);
     const duplicate = seen.get(canonical);
     if (duplicate !== undefined)
-      return malformed(
+      return rejectMalformed(
         `the member's value has the same peer URL twice, ${duplicate} and ${pair.url}: etcd refuses a cluster with duplicate URLs`,
       );
     seen.set(canonical, pair.url);
@@ -51,23 +53,28 @@ export function parseMemberValue(value: string): MemberValue {
 
 function splitPair(pair: string): { readonly name: string; readonly url: string } {
   const at = pair.indexOf("=");
-  if (at === -1) return malformed(`${JSON.stringify(pair)} in the member's value has no "=": ${EXPECTED}`);
+  if (at === -1)
+    return rejectMalformed(`${JSON.stringify(pair)} in the member's value has no "=": ${EXPECTED}`);
   return { name: pair.slice(0, at), url: pair.slice(at + 1) };
 }
 
 function checkName(name: string): string {
-  if (name === "") return malformed(`the member's value has no name before the "=": ${EXPECTED}`);
+  if (name === "") return rejectMalformed(`the member's value has no name before the "=": ${EXPECTED}`);
   if (name.length > NAME_LENGTH_MAX)
-    return malformed(`the member's name is ${name.length} characters long, more than ${NAME_LENGTH_MAX}`);
+    return rejectMalformed(
+      `the member's name is ${name.length} characters long, more than ${NAME_LENGTH_MAX}`,
+    );
   // etcd accepts any name, but a line break could forge lines in logs and environment files.
   if (/\p{C}/u.test(name))
-    return malformed(`the member's name ${JSON.stringify(name)} contains control or invisible characters`);
+    return rejectMalformed(
+      `the member's name ${JSON.stringify(name)} contains control or invisible characters`,
+    );
   // U+FFFD replaces undecodable bytes, so the node would not find its own name in the member list.
   if (name.includes("\uFFFD"))
-    return malformed(`the member's name ${JSON.stringify(name)} is not valid UTF-8`);
+    return rejectMalformed(`the member's name ${JSON.stringify(name)} is not valid UTF-8`);
   return name;
 }
 
-function malformed(message: string): never {
-  return refuse("value_malformed", message);
+function rejectMalformed(message: string): never {
+  return rejectRequest("value_malformed", message);
 }

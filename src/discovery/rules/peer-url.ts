@@ -5,8 +5,8 @@
 import ipaddr from "ipaddr.js";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { Scheme } from "./cluster.ts";
-import { normalHostName } from "./domain-name.ts";
-import { refuse } from "./refusal.ts";
+import { normalizeHostName } from "./domain-name.ts";
+import { rejectRequest } from "./rejection.ts";
 
 /** The scope of a host's address. It is unknown (`name`) for host names other than `localhost`. */
 export type Reach = "name" | "loopback" | "unspecified" | "link-local" | "private" | "public" | "other";
@@ -24,7 +24,7 @@ export interface PeerUrl {
 const SHAPE = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/i;
 const AUTHORITY = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::([^:]*))?$/;
 const PORT_MAX = 65_535;
-const REACH_OF_RANGE: Readonly<Record<string, Reach>> = {
+const REACH_BY_RANGE: Readonly<Record<string, Reach>> = {
   loopback: "loopback",
   unspecified: "unspecified",
   linkLocal: "link-local",
@@ -36,63 +36,66 @@ const REACH_OF_RANGE: Readonly<Record<string, Reach>> = {
 
 /** @throws RefusedError value_malformed. */
 export function parsePeerUrl(text: string, kind: "peer" | "client" = "peer"): PeerUrl {
-  const malformed = (problem: string): never =>
-    refuse("value_malformed", `${kind} URL ${JSON.stringify(text)} ${problem}`);
+  const rejectMalformed = (problem: string): never =>
+    rejectRequest("value_malformed", `${kind} URL ${JSON.stringify(text)} ${problem}`);
   const shape = SHAPE.exec(text);
   if (shape === null)
-    return malformed(
+    return rejectMalformed(
       'is not a URL: expected http:// or https://, a host, and a port, such as "http://10.0.1.10:2380"',
     );
   const scheme = (shape[1] ?? "").toLowerCase();
   const rest = shape[2] ?? "";
   if (scheme !== "http" && scheme !== "https")
-    return malformed(`has the scheme "${scheme}": expected http or https`);
+    return rejectMalformed(`has the scheme "${scheme}": expected http or https`);
   if (rest.includes("@"))
-    return malformed("contains a user name: expected only host and port after the scheme");
+    return rejectMalformed("contains a user name: expected only host and port after the scheme");
   if (/[/?#]/.test(rest))
-    return malformed(
+    return rejectMalformed(
       "has a path, query or fragment after its port: expected only host and port after the scheme",
     );
   const authority = AUTHORITY.exec(rest);
-  if (authority === null) return malformed("has an invalid host or port: an IPv6 address needs [brackets]");
+  if (authority === null)
+    return rejectMalformed("has an invalid host or port: an IPv6 address needs [brackets]");
   const [, bracketed, plain, portText] = authority;
   if ((bracketed ?? plain ?? "") === "")
-    return malformed("has no host: etcd needs an address or name that the other members can reach");
-  if (portText === undefined || portText === "") return malformed("has no port: etcd's default is 2380");
+    return rejectMalformed("has no host: etcd needs an address or name that the other members can reach");
+  if (portText === undefined || portText === "")
+    return rejectMalformed("has no port: etcd's default is 2380");
   const port = /^\d{1,5}$/.test(portText) ? Number(portText) : 0;
-  if (port < 1 || port > PORT_MAX) return malformed(`has the port "${portText}": expected 1 to ${PORT_MAX}`);
+  if (port < 1 || port > PORT_MAX)
+    return rejectMalformed(`has the port "${portText}": expected 1 to ${PORT_MAX}`);
   const host = bracketed === undefined ? readPlainHost(plain ?? "") : readIpv6(bracketed);
   if (host === undefined)
-    return malformed(`has the host "${bracketed ?? plain}", which is neither a name nor an address`);
+    return rejectMalformed(`has the host "${bracketed ?? plain}", which is neither a name nor an address`);
   if (host.range === "multicast" || host.range === "broadcast")
-    return malformed(`has the ${host.range} address ${host.host}: no member can listen there`);
-  return { text, scheme, host: host.host, port, reach: reachOf(host) };
+    return rejectMalformed(`has the ${host.range} address ${host.host}: no member can listen there`);
+  return { text, scheme, host: host.host, port, reach: classifyReach(host) };
 }
 
 /** Cached, because every new member is compared with all existing members. */
 const parsedUrls = new WeakMap<readonly string[], readonly PeerUrl[]>();
 
 /** Returns the parsed URLs of a registered member. The member's own `peerUrls` array is the cache key. */
-export function knownPeerUrls(texts: readonly string[]): readonly PeerUrl[] {
+export function parseKnownUrls(texts: readonly string[]): readonly PeerUrl[] {
   const urls = parsedUrls.get(texts) ?? texts.map((text) => parsePeerUrl(text));
   parsedUrls.set(texts, urls);
   return urls;
 }
 
 /** The inverse of `parseKnownUrls`. It also fills that function's cache, so that these URLs are not parsed again. */
-export function textsOf(urls: readonly PeerUrl[]): readonly string[] {
+export function toUrlTexts(urls: readonly PeerUrl[]): readonly string[] {
   const texts = urls.map(({ text }) => text);
   parsedUrls.set(texts, urls);
   return texts;
 }
 
 /** Returns a form that is equal for all spellings of the same URL. */
-export function canonicalUrl(url: PeerUrl): string {
-  return `${url.scheme}://${authorityOf(url)}`;
+export function toCanonicalUrl(url: PeerUrl): string {
+  return `${url.scheme}://${formatAuthority(url)}`;
 }
 
 /** Returns the canonical `host:port`. */
-export function authorityOf(url: PeerUrl): string {
+export function formatAuthority(url: PeerUrl): string {
   return joinHostPort(url.host, url.port);
 }
 
@@ -119,7 +122,7 @@ function readPlainHost(text: string): Host | undefined {
     // Go rejects "010.0.0.1", because parsers disagree on whether it is octal.
     return address.toString() === text ? { host: text, range: address.range() } : undefined;
   }
-  const host = normalHostName(text);
+  const host = normalizeHostName(text);
   return host === undefined ? undefined : { host, range: undefined };
 }
 
@@ -132,7 +135,7 @@ function readIpv6(text: string): Host | undefined {
   return { host: parsed.toString() + (zone === undefined ? "" : `%${zone}`), range: parsed.range() };
 }
 
-function reachOf({ host, range }: Host): Reach {
-  if (range !== undefined) return REACH_OF_RANGE[range] ?? "other";
+function classifyReach({ host, range }: Host): Reach {
+  if (range !== undefined) return REACH_BY_RANGE[range] ?? "other";
   return host === "localhost" || host.endsWith(".localhost") ? "loopback" : "name";
 }

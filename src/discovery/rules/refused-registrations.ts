@@ -1,7 +1,12 @@
 /** The rules for the refused registrations that a token keeps. Pure. */
 import { formatProblem, type RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
-import { type Cluster, hasRegistered, type RefusedRegistration, votersOf } from "./cluster.ts";
+import {
+  hasRegistered,
+  listRegisteredVoters,
+  type RefusedRegistration,
+  type TokenCluster,
+} from "./cluster.ts";
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 import type { RegisterRequest } from "./requests.ts";
 
@@ -18,18 +23,18 @@ type Refusals = readonly RefusedRegistration[];
  * Builds the record of a refusal. It shortens the name and the reason, and replaces their control characters.
  * @param time Milliseconds since 1970.
  */
-export function refusedRegistration(
+export function toRefusedRegistration(
   { value, from }: RegisterRequest,
   { code, problem, advice, message }: RefusedError,
   time: number,
 ): RefusedRegistration {
   return {
     time,
-    name: sanitized(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
+    name: sanitize(value.slice(0, Math.max(0, value.indexOf("="))), NAME_LENGTH_MAX),
     address: from,
-    reason: sanitized(problem, REASON_LENGTH_MAX),
+    reason: sanitize(problem, REASON_LENGTH_MAX),
     ...(advice !== undefined &&
-      message.length <= REASON_LENGTH_MAX && { advice: sanitized(advice, REASON_LENGTH_MAX) }),
+      message.length <= REASON_LENGTH_MAX && { advice: sanitize(advice, REASON_LENGTH_MAX) }),
     code,
   };
 }
@@ -53,10 +58,10 @@ export function withRefusal(list: Refusals, refusal: RefusedRegistration): Refus
 }
 
 /** Returns each member's latest refusal, newest first, unless it has since registered or the cluster has completed. */
-export function openRefusals(cluster: Cluster): Refusals {
+export function listOpenRefusals(cluster: TokenCluster): Refusals {
   const { refusals, members, size } = cluster;
   if (refusals === undefined) return [];
-  const voters = votersOf(cluster).filter(hasRegistered);
+  const voters = listRegisteredVoters(cluster).filter(hasRegistered);
   const completedAt =
     voters.length === size ? Math.max(...voters.map(({ registeredAt }) => registeredAt)) : 0;
   return refusals
@@ -71,6 +76,6 @@ function isSameMember(a: RefusedRegistration, b: RefusedRegistration): boolean {
 }
 
 /** Replaces control characters, because rejected input has not been validated, and tools print it to terminals. */
-function sanitized(text: string, lengthMax: number): string {
+function sanitize(text: string, lengthMax: number): string {
   return truncate(text, lengthMax).replaceAll(/\p{C}/gu, "\uFFFD");
 }

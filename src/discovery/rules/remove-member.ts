@@ -1,8 +1,8 @@
 /** The rule for deleting a registration. Pure. */
-import { type Cluster, isSealed, type Member, type MemberId } from "./cluster.ts";
+import { isSealed, type MemberId, type TokenCluster, type TokenMember } from "./cluster.ts";
 import type { Moment } from "./cluster-rules.ts";
-import { describeMember } from "./conflicts.ts";
-import { refuse } from "./refusal.ts";
+import { describeMemberByName } from "./conflicts.ts";
+import { rejectRequest } from "./rejection.ts";
 
 /** The maximum number of member deletions that a token records. Further deletions fail with too_many_removals. */
 export const REMOVALS_MAX = 1000;
@@ -12,35 +12,39 @@ export const REMOVALS_MAX = 1000;
  * @throws RefusedError member_unknown, sealed, waited_for, too_many_removals.
  */
 export function removeMember(
-  cluster: Cluster,
+  cluster: TokenCluster,
   id: MemberId,
   { nextIndex }: Moment,
   from?: string,
-): { readonly cluster: Cluster; readonly member: Member } {
+): { readonly cluster: TokenCluster; readonly member: TokenMember } {
   const member = cluster.members.find((candidate) => candidate.id === id);
   if (member === undefined)
-    return refuse(
+    return rejectRequest(
       "member_unknown",
       `this cluster has no member ${id}: it has ${cluster.members.length} registered`,
     );
   if (isSealed(cluster))
-    refuse(
+    rejectRequest(
       "sealed",
-      `cannot delete ${describeMember(member)} because the cluster is complete (${cluster.size} of ${cluster.size})`,
+      `cannot delete ${describeMemberByName(member)} because the cluster is complete (${cluster.size} of ${cluster.size})`,
       { advice: "use `etcdctl member remove`" },
     );
   // A waiting v2 client can be forced to reread the token. A v3 client would keep counting the deleted member.
   const waiting = cluster.members.find(({ protocol }) => protocol === "v3");
   if (waiting !== undefined)
-    refuse(
+    rejectRequest(
       "waited_for",
-      `${describeMember(member)} cannot be deleted: ${describeMember(waiting)} uses v3 discovery, which ignores deletions`,
+      `${describeMemberByName(member)} cannot be deleted: ${describeMemberByName(waiting)} uses v3 discovery, which ignores deletions`,
       { advice: "delete the token and restart all members with a new one" },
     );
   if (cluster.removed.length >= REMOVALS_MAX)
-    refuse("too_many_removals", `${REMOVALS_MAX} members were deleted from this token, which is the limit`, {
-      advice: "get a new token",
-    });
+    rejectRequest(
+      "too_many_removals",
+      `${REMOVALS_MAX} members were deleted from this token, which is the limit`,
+      {
+        advice: "get a new token",
+      },
+    );
   const removed = { id, createdIndex: member.createdIndex, removedIndex: nextIndex, from };
   return {
     member,

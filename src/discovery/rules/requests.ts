@@ -1,6 +1,6 @@
 /** Requests to the discovery service, independent of the protocol that carried them. Pure. */
-import type { Envelope, Message } from "#wire/signed/messages.ts";
-import type { Cluster, ClusterState, MemberId, Protocol, Token } from "./cluster.ts";
+import type { Envelope, SignedMessage } from "#wire/signed/messages.ts";
+import type { ClusterState, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
 
 /** A member named at creation, before any node runs: `infra0=http://10.0.1.10:2380`. */
 export interface Declaration {
@@ -16,15 +16,15 @@ export interface Caller {
    * Throws unless the client may change this cluster. It runs inside the decision, because a custom token can be
    * created again by a different owner.
    */
-  readonly authorize?: (cluster: Cluster) => void;
+  readonly authorize?: (cluster: TokenCluster) => void;
 }
 
 /** Who creates a new token, minted or custom, and how it is labelled. */
-export interface Ownership extends Pick<Cluster, "label" | "ownerKeyHash"> {
+export interface Ownership extends Pick<TokenCluster, "label" | "ownerKeyHash"> {
   readonly caller?: Caller;
 }
 
-export interface CreateRequest extends Ownership, Pick<Cluster, "idempotencyHash" | "parametersHash"> {
+export interface CreateRequest extends Ownership, Pick<TokenCluster, "idempotencyHash" | "parametersHash"> {
   /** The number of voting members. */
   readonly size: number;
   readonly domain?: string | undefined;
@@ -76,7 +76,7 @@ export interface TokenQuery {
 
 /** A result of `verifyMessage`, and its sender. */
 export interface SignedRequest {
-  readonly message: Message;
+  readonly message: SignedMessage;
   readonly envelope: Envelope;
   /** The value of `--public-url`. */
   readonly publicUrl?: string | undefined;

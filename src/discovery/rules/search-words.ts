@@ -1,5 +1,5 @@
 /** The console's search, in which every word must occur in a token's hash or fields. */
-import type { Cluster } from "./cluster.ts";
+import type { TokenCluster } from "./cluster.ts";
 import { tokenHash } from "./token-hash.ts";
 
 const FIELD = /^(?:label|key|domain|from):./;
@@ -17,7 +17,7 @@ export function parseSearch(search: string): readonly string[] {
  * @param words A result of `parseSearch`.
  */
 export function hasWords(
-  { token, label, createdBy, domain, createdFrom }: Cluster,
+  { token, label, createdBy, domain, createdFrom }: TokenCluster,
   words: readonly string[],
 ): boolean {
   if (words.length === 0) return true;

@@ -14,7 +14,7 @@ const CUSTOM_FOLDER = "_etcd/registry/";
 const ANY_SIGNED_TOKEN = "0".repeat(48);
 
 /** Returns the token for a value of `--discovery-token`, which must have no redundant slashes. */
-export function tokenOfV3Name(name: string): Token {
+export function v3NameToToken(name: string): Token {
   // A join URL counts as a signed token, so that no error repeats the secret and no custom token can take its place.
   const signed = hasJoinSecret(name) ? ANY_SIGNED_TOKEN : name.replace(/^https?:.*\//, "");
   if (isSignedToken(signed)) return signed;
@@ -22,10 +22,10 @@ export function tokenOfV3Name(name: string): Token {
 }
 
 /** Returns the value of `--discovery-token`, or undefined for a custom token that v3 clients cannot address. */
-export function v3NameOf(token: Token): string | undefined {
+export function tokenToV3Name(token: Token): string | undefined {
   const text: string = token;
   if (isMintedToken(text)) return text;
   const name = text.startsWith(CUSTOM_FOLDER) ? text.slice(CUSTOM_FOLDER.length) : "";
   // A custom name that looks like a minted or signed token would be ambiguous.
-  return name === "" || tokenOfV3Name(name) !== token ? undefined : name;
+  return name === "" || v3NameToToken(name) !== token ? undefined : name;
 }

@@ -4,60 +4,63 @@
  */
 
 import { plural } from "#lib/plural.ts";
-import { type Cluster, isSealed, type Member, votersOf } from "./cluster.ts";
-import { customLabelOf, isHostLabel } from "./domain-name.ts";
-import { authorityOf, isLocalOnly, knownPeerUrls, type PeerUrl } from "./peer-url.ts";
-import { currentVoters, isFollowed, wantedSizeOf } from "./signed/current-members.ts";
+import { isSealed, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
+import { getCustomLabel, isHostLabel } from "./domain-name.ts";
+import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
+import { getWantedSize, hasReported, listCurrentVoters } from "./signed/current-members.ts";
 import { listProtection } from "./signed/list-protection.ts";
-import { reportOf } from "./signed/stored-messages.ts";
+import { getStoredReport } from "./signed/stored-messages.ts";
 
 /** etcd's documentation advises at most seven members: every write waits for a majority of them. */
 const SIZE_ADVISED_MAX = 7;
 
 /** Cached, because a cluster is immutable, and every page, status and repeated registration needs its warnings. */
-const cache = new WeakMap<Cluster, readonly string[]>();
+const cache = new WeakMap<TokenCluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
-export function warningsOf(cluster: Cluster): readonly string[] {
-  if (cluster.members.length === 0 && cluster.kind === "minted") return sizeWarnings(cluster.size);
+export function listTokenWarnings(cluster: TokenCluster): readonly string[] {
+  if (cluster.members.length === 0 && cluster.kind === "minted") return findSizeWarnings(cluster.size);
   const warnings = cache.get(cluster) ?? findWarnings(cluster);
   cache.set(cluster, warnings);
   return warnings;
 }
 
-function findWarnings(cluster: Cluster): readonly string[] {
-  const voters = (isFollowed(cluster) ? currentVoters(cluster) : votersOf(cluster)).map(withUrls);
-  const fault = reportOf(cluster)?.health?.healingFault;
+function findWarnings(cluster: TokenCluster): readonly string[] {
+  const voters = (hasReported(cluster) ? listCurrentVoters(cluster) : listRegisteredVoters(cluster)).map(
+    withUrls,
+  );
+  const fault = getStoredReport(cluster)?.health?.healingFault;
   return [
     ...(fault === undefined ? [] : [`a new machine could not replace a member: ${fault}`]),
-    ...sizeWarnings(wantedSizeOf(cluster)),
-    ...nameWarnings(cluster, voters),
-    ...schemeWarnings(cluster, voters),
-    ...addressWarnings(voters),
-    ...discoveryUrlWarnings(voters),
+    ...findSizeWarnings(getWantedSize(cluster)),
+    ...findNameWarnings(cluster, voters),
+    ...findSchemeWarnings(cluster, voters),
+    ...findAddressWarnings(voters),
+    ...findDiscoveryUrlWarnings(voters),
   ];
 }
 
 interface Voter {
   /** A reported member has no protocol. */
-  readonly member: Pick<Member, "name" | "peerUrls"> & Partial<Pick<Member, "protocol" | "discoveryUrl">>;
+  readonly member: Pick<TokenMember, "name" | "peerUrls"> &
+    Partial<Pick<TokenMember, "protocol" | "discoveryUrl">>;
   readonly urls: readonly PeerUrl[];
 }
 
 function withUrls(member: Voter["member"]): Voter {
-  return { member, urls: knownPeerUrls(member.peerUrls) };
+  return { member, urls: parseKnownUrls(member.peerUrls) };
 }
 
-function quoted(voters: readonly Voter[]): string {
+function quoteNames(voters: readonly Voter[]): string {
   return voters.map(({ member }) => JSON.stringify(member.name)).join(", ");
 }
 
 /** Returns `"a" advertises` or `"a", "b" advertise`. */
-function advertise(voters: readonly Voter[]): string {
-  return `${quoted(voters)} advertise${voters.length === 1 ? "s" : ""}`;
+function describeAdvertisers(voters: readonly Voter[]): string {
+  return `${quoteNames(voters)} advertise${voters.length === 1 ? "s" : ""}`;
 }
 
-function sizeWarnings(size: number): string[] {
+function findSizeWarnings(size: number): string[] {
   const failures = Math.floor((size - 1) / 2);
   if (size === 1) return ["a cluster of 1 has no fault tolerance; use 3 or 5 members in production"];
   if (size % 2 === 0) {
@@ -75,9 +78,9 @@ function sizeWarnings(size: number): string[] {
 export const NO_DNS_NAME =
   "this token has no name in the DNS: to get one, use /new or name the token discovery/LABEL with a lower-case host label";
 
-function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
+function findNameWarnings(cluster: TokenCluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  if (cluster.kind === "custom" && customLabelOf(cluster.token) === undefined) warnings.push(NO_DNS_NAME);
+  if (cluster.kind === "custom" && getCustomLabel(cluster.token) === undefined) warnings.push(NO_DNS_NAME);
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;
@@ -102,37 +105,37 @@ function nameWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
     if (unnamed.length > 0)
       warnings.push(
         unnamed.length === 1
-          ? `${quoted(unnamed)} cannot be a host name below ${cluster.domain}: its address record uses its member ID`
-          : `${quoted(unnamed)} cannot be host names below ${cluster.domain}: their address records use their member IDs`,
+          ? `${quoteNames(unnamed)} cannot be a host name below ${cluster.domain}: its address record uses its member ID`
+          : `${quoteNames(unnamed)} cannot be host names below ${cluster.domain}: their address records use their member IDs`,
       );
   }
   return warnings;
 }
 
-function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
+function findSchemeWarnings(cluster: TokenCluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  const using = (scheme: string): Voter[] =>
+  const filterByScheme = (scheme: string): Voter[] =>
     voters.filter(({ urls }) => urls.some((url) => url.scheme === scheme));
-  const http = using("http");
-  const https = using("https");
+  const http = filterByScheme("http");
+  const https = filterByScheme("https");
   if (http.length > 0 && https.length > 0)
     warnings.push(
-      `peer URLs mix http (${quoted(http)}) and https (${quoted(https)}): use one scheme on all members, because SRV records list only one`,
+      `peer URLs mix http (${quoteNames(http)}) and https (${quoteNames(https)}): use one scheme on all members, because SRV records list only one`,
     );
   const addresses = https.filter(({ urls }) =>
     urls.some((url) => url.scheme === "https" && url.reach !== "name" && url.host !== "localhost"),
   );
   // The service never sees the certificates, so this is only a reminder. It is shown only while the cluster is forming,
   // because a healthy cluster could otherwise never get rid of it. Derived certificates always contain the addresses.
-  const isForming = !isSealed(cluster) && !isFollowed(cluster);
+  const isForming = !isSealed(cluster) && !hasReported(cluster);
   if (addresses.length > 0 && isForming && !listProtection(cluster, "peer").has("derived"))
     warnings.push(
-      `${advertise(addresses)} IP addresses with https: each peer certificate needs its IP address as a subject alternative name`,
+      `${describeAdvertisers(addresses)} IP addresses with https: each peer certificate needs its IP address as a subject alternative name`,
     );
   const open = http.filter(({ urls }) => urls.some((url) => url.scheme === "http" && url.reach === "public"));
   if (open.length > 0)
     warnings.push(
-      `${advertise(open)} public addresses without TLS: peer traffic can be read and changed in transit; use https`,
+      `${describeAdvertisers(open)} public addresses without TLS: peer traffic can be read and changed in transit; use https`,
     );
   return warnings;
 }
@@ -142,28 +145,30 @@ function schemeWarnings(cluster: Cluster, voters: readonly Voter[]): string[] {
  */
 export const ONE_MACHINE_ONLY = "this works only while the whole cluster is on one machine";
 
-function addressWarnings(voters: readonly Voter[]): string[] {
+function findAddressWarnings(voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
   const local = voters.filter(({ urls }) => urls.some(isLocalOnly));
   if (local.length > 0)
-    warnings.push(`${advertise(local)} loopback or unspecified addresses: ${ONE_MACHINE_ONLY}`);
+    warnings.push(`${describeAdvertisers(local)} loopback or unspecified addresses: ${ONE_MACHINE_ONLY}`);
   const linkLocal = voters.filter(({ urls }) => urls.some((url) => url.reach === "link-local"));
   if (linkLocal.length > 0)
-    warnings.push(`${advertise(linkLocal)} link-local addresses, which only one network segment can reach`);
+    warnings.push(
+      `${describeAdvertisers(linkLocal)} link-local addresses, which only one network segment can reach`,
+    );
   const byHost = Map.groupBy(
     voters.filter(({ urls }) => !urls.some(isLocalOnly)),
     ({ urls }) => urls[0]?.host ?? "",
   );
   for (const [host, sharing] of byHost)
     if (sharing.length > 1)
-      warnings.push(`${quoted(sharing)} share the host ${host}, and would fail together`);
+      warnings.push(`${quoteNames(sharing)} share the host ${host}, and would fail together`);
   const byAuthority = new Map<string, Voter>();
   for (const voter of voters) {
-    for (const authority of new Set(voter.urls.map(authorityOf))) {
+    for (const authority of new Set(voter.urls.map(formatAuthority))) {
       const duplicate = byAuthority.get(authority);
       if (duplicate !== undefined)
         warnings.push(
-          `${quoted([duplicate, voter])} both advertise ${authority}, one with http and one with https`,
+          `${quoteNames([duplicate, voter])} both advertise ${authority}, one with http and one with https`,
         );
       byAuthority.set(authority, voter);
     }
@@ -171,14 +176,14 @@ function addressWarnings(voters: readonly Voter[]): string[] {
   return warnings;
 }
 
-function discoveryUrlWarnings(voters: readonly Voter[]): string[] {
+function findDiscoveryUrlWarnings(voters: readonly Voter[]): string[] {
   const known = voters.find(({ member }) => member.discoveryUrl !== undefined);
   const unknown = voters.filter(
     ({ member }) => member.protocol === "v2" && member.discoveryUrl === undefined,
   );
   if (known === undefined || unknown.length === 0) return [];
   const isOne = unknown.length === 1;
-  const ids = isOne ? `the id of ${quoted(unknown)} does` : `the ids of ${quoted(unknown)} do`;
+  const ids = isOne ? `the id of ${quoteNames(unknown)} does` : `the ids of ${quoteNames(unknown)} do`;
   const they = isOne ? "it was" : "they were";
   const nodes = isOne ? "that member was" : "those members were";
   return [

@@ -8,7 +8,6 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import {
-  type Activity,
   addCounts,
   addHour,
   addUptime,
@@ -17,9 +16,10 @@ import {
   HOURS_MAX,
   type Hour,
   LAST_BACKUP,
-  parseBackupTime,
+  parseBackupRecord,
   parseHour,
   parseUptime,
+  type ServiceActivity,
   type Uptime,
 } from "../rules/activity.ts";
 import type { StorageState } from "./storage-limit.ts";
@@ -31,7 +31,7 @@ const STORAGE_SHARE_MIN = 0.005;
 const UPTIME = "uptime";
 
 export class ActivityRecorder {
-  readonly #registry: Pick<Registry, "activity" | "changeActivity">;
+  readonly #registry: Pick<Registry, "readActivity" | "changeActivity">;
   readonly #storage: () => StorageState;
   readonly #now: () => number;
   readonly #logger: Logger;
@@ -67,7 +67,7 @@ export class ActivityRecorder {
    * Records an outage if the previous heartbeat is too old. Call this after storing the time.
    * @param previous The time that any front end stored before.
    */
-  async alive(previous: number | undefined): Promise<void> {
+  async recordHeartbeat(previous: number | undefined): Promise<void> {
     // This front end's own last write also counts, because another front end's clock may be behind.
     const from = Math.max(previous ?? Number.POSITIVE_INFINITY, this.#aliveAt);
     const now = this.#now();
@@ -79,7 +79,7 @@ export class ActivityRecorder {
 
   /** Stores the unsaved counts. Never rejects. After a failure, the next call stores the rest. */
   save(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       if (this.#isClosed) return;
       this.#sample();
       const uptime = this.#unsavedUptime;
@@ -100,17 +100,17 @@ export class ActivityRecorder {
   }
 
   /** Returns the figures of all front ends, including those that this one has not stored yet. @throws EnvironmentError */
-  read(): Promise<Activity> {
-    return this.#inTurn(async () => {
-      const records = await this.#registry.activity();
+  read(): Promise<ServiceActivity> {
+    return this.#enqueue(async () => {
+      const records = await this.#registry.readActivity();
       const now = this.#now();
       this.#sample();
       const uptime = this.#unsavedUptime ?? { since: now, outages: [] };
-      const hours = await ownLane.inSlices(parseHours(records.values()));
+      const hours = await ownLane.runInSlices(parseHours(records.values()));
       return {
         ...addUptime(parseUptime(records.get(UPTIME)), uptime, now),
         hours: [...hours, ...this.#unsaved.values()],
-        lastBackupAt: parseBackupTime(records.get(LAST_BACKUP)),
+        lastBackupAt: parseBackupRecord(records.get(LAST_BACKUP)),
         now,
       };
     });
@@ -149,7 +149,7 @@ export class ActivityRecorder {
     this.#unsaved.set(name, addHour(this.#unsaved.get(name), { hour, counts, bytes }));
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => undefined);
     return result;

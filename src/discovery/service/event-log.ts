@@ -6,13 +6,13 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
-import { type Purpose, sameMembers } from "#wire/signed/messages.ts";
-import { type Counts, durationClassOf } from "../rules/activity.ts";
-import { type Cluster, isSealed, type Member, type Token } from "../rules/cluster.ts";
-import type { Outcome, RegistrationPlan } from "../rules/cluster-rules.ts";
+import { hasSameMembers, type Purpose } from "#wire/signed/messages.ts";
+import { type Counts, toDurationClass } from "../rules/activity.ts";
+import { isSealed, type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
+import type { RegistrationPlan, RuleOutcome } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
-import { wantedSizeOf } from "../rules/signed/current-members.ts";
-import { reportOf } from "../rules/signed/stored-messages.ts";
+import { getWantedSize } from "../rules/signed/current-members.ts";
+import { getStoredReport } from "../rules/signed/stored-messages.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 
 export type TokenEvent =
@@ -42,16 +42,16 @@ export const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
   deletion: "deletion refused",
   announcement: "report refused",
 };
-type Subject = Pick<Cluster, "token" | "label">;
+type Subject = Pick<TokenCluster, "token" | "label">;
 
 /** A request's effect on its token. */
-export interface TokenChange extends Pick<Outcome, "plan"> {
+export interface TokenChange extends Pick<RuleOutcome, "plan"> {
   /** Undefined if the request created the token. */
-  readonly before: Cluster | undefined;
+  readonly before: TokenCluster | undefined;
   /** Undefined after a deletion. */
-  readonly after: Cluster | undefined;
+  readonly after: TokenCluster | undefined;
   /** The expired cluster that the new one has replaced. */
-  readonly ended: Cluster | undefined;
+  readonly ended: TokenCluster | undefined;
 }
 
 /**
@@ -87,14 +87,14 @@ export class EventLog {
     });
   }
 
-  created(cluster: Cluster, caller: Caller | undefined): void {
+  logCreation(cluster: TokenCluster, caller: Caller | undefined): void {
     this.write("token created", cluster, caller, { size: cluster.size, domain: cluster.domain });
     this.#count("created");
-    if (isSealed(cluster) && cluster.signed === undefined) this.#completed(cluster);
+    if (isSealed(cluster) && cluster.signed === undefined) this.#logCompletion(cluster);
   }
 
-  #completed(cluster: Cluster): void {
-    this.write("token complete", cluster, undefined, progressOf(cluster));
+  #logCompletion(cluster: TokenCluster): void {
+    this.write("token complete", cluster, undefined, getProgressFields(cluster));
     this.#count("completed");
   }
 
@@ -103,59 +103,69 @@ export class EventLog {
   }
 
   /** Logs a new member, or the first contact of a declared member. A repeated registration is not logged. */
-  registered({ cluster, member, role, created, isFirstContact }: RegistrationPlan): void {
+  logRegistration({ cluster, member, role, created, isFirstContact }: RegistrationPlan): void {
     if (!isFirstContact) return;
     const { name, id, protocol, from } = member;
-    const fields = { name: withoutTokens(name, cluster), id, protocol, role, ...progressOf(cluster) };
+    const fields = { name: redactTokens(name, cluster), id, protocol, role, ...getProgressFields(cluster) };
     this.write("member registered", cluster, { from }, fields);
     if (!created || cluster.sealedIndex !== member.createdIndex) return;
-    this.#completed(cluster);
-    this.#count(durationClassOf(member.registeredAt - cluster.createdAt));
+    this.#logCompletion(cluster);
+    this.#count(toDurationClass(member.registeredAt - cluster.createdAt));
   }
 
-  removed(cluster: Cluster, { name, id }: Member, caller: Caller | undefined): void {
-    const fields = { name: withoutTokens(name, cluster), id, ...progressOf(cluster) };
+  logMemberRemoval(cluster: TokenCluster, { name, id }: TokenMember, caller: Caller | undefined): void {
+    const fields = { name: redactTokens(name, cluster), id, ...getProgressFields(cluster) };
     this.write("member deleted", cluster, caller, fields);
   }
 
-  expired(cluster: Cluster): void {
-    this.write("token expired", cluster, undefined, progressOf(cluster));
+  logExpiry(cluster: TokenCluster): void {
+    this.write("token expired", cluster, undefined, getProgressFields(cluster));
   }
 
   /** Logs an eviction or a purge, which the token's own clients did not ask for. */
-  ended(event: "token evicted" | "token deleted", cluster: Cluster, caller?: Caller): void {
-    this.write(event, cluster, caller, { ...progressOf(cluster), "created-from": cluster.createdFrom });
+  logForcedDeletion(event: "token evicted" | "token deleted", cluster: TokenCluster, caller?: Caller): void {
+    this.write(event, cluster, caller, {
+      ...getProgressFields(cluster),
+      "created-from": cluster.createdFrom,
+    });
   }
 
-  changed({ before, after, ended, plan }: TokenChange, caller: Caller | undefined): void {
-    if (ended !== undefined) this.expired(ended);
-    if (after === undefined) return this.write("token deleted", before, caller, before && progressOf(before));
-    if (before === undefined) this.created(after, caller && { from: caller.from, keyName: after.createdBy });
-    if (plan !== undefined) this.registered(plan);
-    const last = before && reportOf(before);
-    const report = reportOf(after);
+  logChange({ before, after, ended, plan }: TokenChange, caller: Caller | undefined): void {
+    if (ended !== undefined) this.logExpiry(ended);
+    if (after === undefined)
+      return this.write("token deleted", before, caller, before && getProgressFields(before));
+    if (before === undefined)
+      this.logCreation(after, caller && { from: caller.from, keyName: after.createdBy });
+    if (plan !== undefined) this.logRegistration(plan);
+    const last = before && getStoredReport(before);
+    const report = getStoredReport(after);
     if (report === undefined) return;
     const { clusterId, generation, members, size } = report;
     const fields = { "cluster-id": clusterId };
     if (clusterId !== last?.clusterId || generation !== last.generation)
       this.write("cluster accepted", after, caller, { ...fields, generation });
-    if (!sameMembers(members, last?.members ?? []))
+    if (!hasSameMembers(members, last?.members ?? []))
       this.write("members reported", after, caller, { ...fields, ids: members.map(({ id }) => id) });
-    if (size !== wantedSizeOf(before ?? after)) this.write("token resized", after, caller, { size });
+    if (size !== getWantedSize(before ?? after)) this.write("token resized", after, caller, { size });
   }
 
-  keyRefused(caller: Caller, reason: string): void {
-    this.refused("key refused", undefined, caller, { reason });
+  keyRejected(caller: Caller, reason: string): void {
+    this.logRefusal("key refused", undefined, caller, { reason });
   }
 
   /** Logs the error if it is a refusal, and throws it. */
-  rethrow(event: RefusalEvent, token: Token | undefined, caller: Caller | undefined, error: unknown): never {
+  logAndRethrow(
+    event: RefusalEvent,
+    token: Token | undefined,
+    caller: Caller | undefined,
+    error: unknown,
+  ): never {
     if (error instanceof RefusedError)
-      this.refused(event, token && { token }, caller, { code: error.code, reason: error.message });
+      this.logRefusal(event, token && { token }, caller, { code: error.code, reason: error.message });
     throw error;
   }
 
-  refused(
+  logRefusal(
     event: RefusalEvent,
     subject: Subject | undefined,
     caller: Caller | undefined,
@@ -170,7 +180,7 @@ export class EventLog {
     const skipped = (last?.refusals ?? 0) - REFUSALS_PER_SECOND_MAX;
     const texts = Object.entries(fields).map(([name, value]) => [
       name,
-      truncate(withoutTokens(value, subject), TEXT_LENGTH_MAX),
+      truncate(redactTokens(value, subject), TEXT_LENGTH_MAX),
     ]);
     this.write(event, subject, caller, {
       ...Object.fromEntries(texts),
@@ -179,7 +189,7 @@ export class EventLog {
   }
 }
 
-function progressOf({ members, size }: Cluster): LogFields {
+function getProgressFields({ members, size }: TokenCluster): LogFields {
   return { registered: members.length, size };
 }
 
@@ -187,7 +197,7 @@ function progressOf({ members, size }: Cluster): LogFields {
  * Hides tokens in a text. A reason can quote discovery URLs in any spelling, and peer URLs that contain the token's DNS
  * name.
  */
-function withoutTokens(text: string, subject: Subject | undefined): string {
+function redactTokens(text: string, subject: Subject | undefined): string {
   const hidden = text.replaceAll(/(:\/\/[^\s/"]*\/)[^\s",;]+/g, "$1…").replaceAll(/[0-9a-f]{32,}/gi, "TOKEN");
   const name = subject?.token.slice(subject.token.lastIndexOf("/") + 1) ?? "";
   // A short name is no secret, and replacing it would garble ordinary words.

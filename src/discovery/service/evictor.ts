@@ -11,18 +11,18 @@ import type { Logger } from "#lib/log/logger.ts";
 import { addPurgeCounts, type PurgeCount, type PurgeResult } from "#wire/discovery/admin-api.ts";
 import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
-import type { Cluster, Tombstone } from "../rules/cluster.ts";
+import type { TokenCluster, Tombstone } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
 import {
+  classifyForEviction,
   EVICTED_KEPT_MS,
   EvictionPlan,
-  judgeStanding,
   toCandidate,
   toEvicted,
 } from "../rules/storage/eviction.ts";
-import { checkPurgeQuery, judgePurge, type PurgeQuery } from "../rules/storage/purge.ts";
-import { eachCharge } from "../rules/storage/stored-size.ts";
+import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/storage/purge.ts";
+import { forEachCharge } from "../rules/storage/stored-size.ts";
 import type { EventLog } from "./event-log.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 
@@ -61,7 +61,7 @@ export class Evictor {
   constructor(options: EvictorOptions) {
     this.#options = options;
     this.#logger = options.logger.named("discovery/service/evictor");
-    if (options.isAutomatic) this.#checkAfter(CHECK_INTERVAL_MS);
+    if (options.isAutomatic) this.#scheduleCheck(CHECK_INTERVAL_MS);
   }
 
   /**
@@ -91,27 +91,29 @@ export class Evictor {
     checkPurgeQuery(query);
     const { registry, events, now, collectExpired } = this.#options;
     const counts = new Map<string, PurgeCount>();
-    const count = (state: Cluster | Tombstone, isKept: boolean): void => {
+    const count = (state: TokenCluster | Tombstone, isKept: boolean): void => {
       const { network } = toCandidate(state, registry.usage.keepsHistory, now());
       let bytes = 0;
-      eachCharge(state, registry.usage.keepsHistory, (_, charge) => {
+      forEachCharge(state, registry.usage.keepsHistory, (_, charge) => {
         bytes += charge;
       });
       const none = { network, tokens: 0, tombstones: 0, protected: 0, bytes: 0 };
       const field = isCluster(state) ? "tokens" : "tombstones";
       addPurgeCounts(counts, [isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, bytes }]);
     };
-    const isChosen = (state: Cluster | Tombstone): boolean => judgePurge(state, query, now()) === "deleted";
+    const isChosen = (state: TokenCluster | Tombstone): boolean =>
+      evaluatePurge(state, query, now()) === "deleted";
     let next = cursor;
     for (let pages = 0; pages < PURGE_PAGES_MAX; pages++) {
       // Wait for a turn in the lane. Otherwise several purges would each read a page in every turn of the event loop.
       await ownLane.nextTurn();
       const page = await registry.scan(next);
-      for (const state of page.states) if (judgePurge(state, query, now()) === "kept") count(state, true);
+      for (const state of page.states) if (evaluatePurge(state, query, now()) === "kept") count(state, true);
       const chosen = page.states.filter(isChosen);
       for (const state of caller === undefined ? chosen : await this.#delete(page, chosen, isChosen, 0)) {
         count(state, false);
-        if (caller !== undefined && isCluster(state)) events.ended("token deleted", state, caller);
+        if (caller !== undefined && isCluster(state))
+          events.logForcedDeletion("token deleted", state, caller);
       }
       next = page.next;
       if (next === undefined) break;
@@ -120,12 +122,12 @@ export class Evictor {
     return { networks: [...counts.values()], next };
   }
 
-  #checkAfter(ms: number): void {
+  #scheduleCheck(ms: number): void {
     if (this.#isStopped) return;
     this.#timer = setTimeout(() => {
       const startedAt = performance.now();
       void this.evict().then(() =>
-        this.#checkAfter(Math.max(CHECK_INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startedAt))),
+        this.#scheduleCheck(Math.max(CHECK_INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startedAt))),
       );
     }, ms).unref();
   }
@@ -136,7 +138,7 @@ export class Evictor {
     const before = { ...this.evicted };
     try {
       // The lock keeps several front ends from each freeing the whole shortage.
-      await registry.housekeep(() => this.#runRound());
+      await registry.runHousekeeping(() => this.#runRound());
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "eviction", error);
       else if (!this.#isStopped && !isOutage(error))
@@ -157,16 +159,16 @@ export class Evictor {
     const plan = new EvictionPlan();
     for await (const { states } of this.#readPages())
       for (const state of states) plan.count(toCandidate(state, keepsHistory, now()));
-    if (!(await ownLane.inSlices(plan.decide(storage.shortage, storage.ordinaryBytes)))) return;
-    const isUnchanged = (stored: Cluster, seen: Cluster): boolean => {
-      const standing = judgeStanding(stored, now());
-      return standing !== "protected" && standing === judgeStanding(seen, now());
+    if (!(await ownLane.runInSlices(plan.decide(storage.shortage, storage.ordinaryBytes)))) return;
+    const isUnchanged = (stored: TokenCluster, seen: TokenCluster): boolean => {
+      const standing = classifyForEviction(stored, now());
+      return standing !== "protected" && standing === classifyForEviction(seen, now());
     };
     for await (const page of this.#readPages()) {
       const chosen = page.states.filter((state) => plan.take(toCandidate(state, keepsHistory, now())));
       for (const state of await this.#delete(page, chosen, isUnchanged, EVICTED_KEPT_MS)) {
         this.evicted[isCluster(state) ? "tokens" : "tombstones"]++;
-        if (isCluster(state)) events.ended("token evicted", state);
+        if (isCluster(state)) events.logForcedDeletion("token evicted", state);
       }
     }
   }
@@ -190,14 +192,14 @@ export class Evictor {
    */
   async #delete(
     page: StatePage,
-    chosen: readonly (Cluster | Tombstone)[],
-    isStillChosen: (stored: Cluster, seen: Cluster) => boolean,
+    chosen: readonly (TokenCluster | Tombstone)[],
+    isStillChosen: (stored: TokenCluster, seen: TokenCluster) => boolean,
     keptMs: number,
-  ): Promise<readonly (Cluster | Tombstone)[]> {
+  ): Promise<readonly (TokenCluster | Tombstone)[]> {
     const { registry, now } = this.#options;
     const forgotten = await page.forget(chosen.filter((state): state is Tombstone => !isCluster(state)));
     const updates = chosen.filter(isCluster).map((seen) =>
-      registry.update<Cluster | undefined>(seen.token, (stored) => {
+      registry.update<TokenCluster | undefined>(seen.token, (stored) => {
         if (!isCluster(stored) || stored.createdIndex !== seen.createdIndex || !isStillChosen(stored, seen))
           return { result: undefined };
         return { result: stored, states: [toEvicted(stored, now(), keptMs)], events: 1 };

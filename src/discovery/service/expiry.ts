@@ -8,13 +8,13 @@ import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ExpiredTokens, Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
-import type { Cluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 
 /** The number of clusters or tombstones per batch. Each takes well under a millisecond. */
 const BATCH_SIZE = 50;
 
 export interface CollectorOptions {
-  readonly registry: Pick<Registry, "housekeep">;
+  readonly registry: Pick<Registry, "runHousekeeping">;
   /** Milliseconds since 1970. */
   readonly now: () => number;
   /** The time between collections. 0 disables them. */
@@ -22,7 +22,7 @@ export interface CollectorOptions {
   readonly batchSize?: number | undefined;
   readonly logger: Logger;
   /** Replaces an expired cluster with its tombstone, and resolves when that is durable. */
-  readonly retire: (cluster: Cluster) => Promise<void>;
+  readonly deleteExpired: (cluster: TokenCluster) => Promise<void>;
 }
 
 export class ExpiryCollector {
@@ -57,16 +57,16 @@ export class ExpiryCollector {
   }
 
   async #collect(): Promise<void> {
-    const { registry, now, retire, batchSize = BATCH_SIZE } = this.#options;
+    const { registry, now, deleteExpired, batchSize = BATCH_SIZE } = this.#options;
     const stopped = this.#stopping.signal;
-    let retired = 0;
+    let deleted = 0;
     let forgotten = 0;
     const sweep = async (tokens: ExpiredTokens): Promise<void> => {
       while (!stopped.aborted) {
-        const batch = await tokens.expired(now(), batchSize);
+        const batch = await tokens.listExpired(now(), batchSize);
         if (batch.length === 0) break;
-        await Promise.all(batch.map(retire));
-        retired += batch.length;
+        await Promise.all(batch.map(deleteExpired));
+        deleted += batch.length;
         await nextTurn();
       }
       while (!stopped.aborted) {
@@ -77,12 +77,12 @@ export class ExpiryCollector {
       }
     };
     try {
-      await registry.housekeep(sweep);
+      await registry.runHousekeeping(sweep);
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "deletion of expired tokens", error);
       else if (!stopped.aborted && !isOutage(error))
         this.#logger.warn("could not finish deleting expired tokens", { error });
     }
-    if (retired + forgotten > 0) this.#logger.info("deleted expired tokens", { retired, forgotten });
+    if (deleted + forgotten > 0) this.#logger.info("deleted expired tokens", { deleted, forgotten });
   }
 }

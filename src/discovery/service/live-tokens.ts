@@ -7,18 +7,18 @@ import type { ChangeListener, SyncListeners } from "../registry/change-listeners
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
 import type { StoreStats } from "../registry/store.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
-import { type Cluster, stateOf, type Token, type Tombstone } from "../rules/cluster.ts";
-import { isCluster, isExpired, type Rules, stateAt } from "../rules/cluster-rules.ts";
-import { dnsLabelOf } from "../rules/dns-label.ts";
-import { isHashedLabel, normalDomain, tokenOfPlainLabel } from "../rules/domain-name.ts";
-import { openRefusals } from "../rules/refused-registrations.ts";
+import { getClusterState, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
+import { applyExpiry, isCluster, isExpired, type Rules } from "../rules/cluster-rules.ts";
+import { getDnsLabel } from "../rules/dns-label.ts";
+import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/domain-name.ts";
+import { listOpenRefusals } from "../rules/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { hasWords } from "../rules/search-words.ts";
 import { tokenHash } from "../rules/token-hash.ts";
 
 /** `index` belongs to this token. Indexes of different tokens cannot be compared. */
 export type TokenLookup =
-  | { readonly type: "live"; readonly cluster: Cluster; readonly index: number }
+  | { readonly type: "live"; readonly cluster: TokenCluster; readonly index: number }
   | { readonly type: "gone"; readonly tombstone: Tombstone; readonly index: number }
   | { readonly type: "unknown"; readonly tombstone?: never; readonly index: number };
 
@@ -55,42 +55,44 @@ export class LiveTokens {
 
   async find(token: Token, freshness: Freshness = "current"): Promise<TokenLookup> {
     const { state: stored, index } = await this.registry.read(token, freshness);
-    const state = stateAt(this.rules, stored, this.now());
+    const state = applyExpiry(this.rules, stored, this.now());
     if (state === undefined) return { type: "unknown", index };
     return isCluster(state)
       ? { type: "live", cluster: state, index }
       : { type: "gone", tombstone: state, index };
   }
 
-  /** Finds the cluster for a DNS label (see `dnsLabelOf`). */
-  async findByLabel(label: string): Promise<Cluster | undefined> {
+  /** Finds the cluster for a DNS label (see `getDnsLabel`). */
+  async findByLabel(label: string): Promise<TokenCluster | undefined> {
     const lower = label.toLowerCase();
-    const token = isHashedLabel(lower) ? await this.registry.tokenOfLabel(lower) : tokenOfPlainLabel(lower);
+    const token = isHashedLabel(lower)
+      ? await this.registry.findTokenByLabel(lower)
+      : plainLabelToToken(lower);
     const cluster = await this.findLive(token);
-    return cluster !== undefined && dnsLabelOf(cluster) === lower ? cluster : undefined;
+    return cluster !== undefined && getDnsLabel(cluster) === lower ? cluster : undefined;
   }
 
   /**
    * Finds the cluster that owns a domain.
    * @param domain Lower case, without a trailing dot.
    */
-  async findByDomain(domain: string): Promise<Cluster | undefined> {
-    return this.findLive(await this.registry.ownerOf(domain));
+  async findByDomain(domain: string): Promise<TokenCluster | undefined> {
+    return this.findLive(await this.registry.findDomainOwner(domain));
   }
 
   /** Returns whether a cluster owns a subdomain of `domain`. Such a cluster never expires. */
-  domainBelow(domain: string): Promise<boolean> {
-    return this.registry.domainBelow(domain);
+  hasDomainBelow(domain: string): Promise<boolean> {
+    return this.registry.hasDomainBelow(domain);
   }
 
   /** Iterates over the clusters as they were at one moment. */
-  async *all(): AsyncIterable<Cluster> {
+  async *all(): AsyncIterable<TokenCluster> {
     const now = this.now();
     try {
       for await (const cluster of this.registry.all()) if (!isExpired(cluster, now)) yield cluster;
     } catch (error) {
       // The registry may have been closed during a long iteration. Report that as a shutdown.
-      this.refuseWhenClosing();
+      this.checkNotClosing();
       throw error;
     }
   }
@@ -98,15 +100,15 @@ export class LiveTokens {
   /** Searches a bounded part of the registry. No filter has an index, because every index would slow down `/new`. */
   async list(query: TokenQuery): Promise<ClusterPage> {
     const { earliest, latest } = this.clock.read();
-    const clusters: Cluster[] = [];
+    const clusters: TokenCluster[] = [];
     let next = query.cursor;
     let bytes = 0;
     for (let reads = 0; reads < READS_MAX && bytes < READ_BYTES_MAX; reads++) {
-      const page = await this.registry.page({ ...query, cursor: next });
+      const page = await this.registry.readPage({ ...query, cursor: next });
       for (const cluster of page.clusters) {
         bytes += estimateBytes(cluster);
-        if (!isExpired(cluster, earliest) && matches(cluster, query, latest)) clusters.push(cluster);
-        if (clusters.length === query.limit) return { clusters, next: this.registry.cursorAfter(cluster) };
+        if (!isExpired(cluster, earliest) && matchesQuery(cluster, query, latest)) clusters.push(cluster);
+        if (clusters.length === query.limit) return { clusters, next: this.registry.getCursorAfter(cluster) };
       }
       next = page.next;
       if (next === undefined) break;
@@ -129,7 +131,7 @@ export class LiveTokens {
    * @throws EnvironmentError if it cannot return current data, so that traffic should go to another front end.
    */
   checkReady(): void {
-    this.refuseWhenClosing();
+    this.checkNotClosing();
     this.registry.checkReady();
   }
 
@@ -139,28 +141,28 @@ export class LiveTokens {
   }
 
   /** Finds a live cluster, using the cache. The result may lack the latest changes of other front ends. */
-  protected async findLive(token: Token | undefined): Promise<Cluster | undefined> {
+  protected async findLive(token: Token | undefined): Promise<TokenCluster | undefined> {
     const found = token === undefined ? undefined : await this.find(token, "watched");
     return found?.type === "live" ? found.cluster : undefined;
   }
 
-  protected refuseWhenClosing(): void {
+  protected checkNotClosing(): void {
     if (this.closing.signal.aborted)
       throw new EnvironmentError("stopping", "the service is stopping", { advice: "try again in a moment" });
   }
 }
 
-function matches(cluster: Cluster, query: TokenQuery, now: number): boolean {
+function matchesQuery(cluster: TokenCluster, query: TokenQuery, now: number): boolean {
   const { label, createdBy, domain, state, hash, refused, olderThanMs, newerThanMs } = query;
   const ageMs = now - cluster.createdAt;
   return (
     (label === undefined || label === cluster.label) &&
     (createdBy === undefined || createdBy === cluster.createdBy) &&
-    (domain === undefined || (cluster.domain !== undefined && normalDomain(domain) === cluster.domain)) &&
-    (state === undefined || state === stateOf(cluster)) &&
+    (domain === undefined || (cluster.domain !== undefined && normalizeDomain(domain) === cluster.domain)) &&
+    (state === undefined || state === getClusterState(cluster)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&
-    (refused !== true || openRefusals(cluster).length > 0) &&
+    (refused !== true || listOpenRefusals(cluster).length > 0) &&
     hasWords(cluster, query.words ?? []) &&
     (hash === undefined || hash === tokenHash(cluster.token))
   );

@@ -2,14 +2,14 @@
 import { EnvironmentError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isOutage } from "../registry/store.ts";
 
 /**
  * Each logger writes at most one line a second, because a full disk fails every request, and the log may be on that
  * disk.
  */
-const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
+const logs = new WeakMap<Logger, ReturnType<typeof createThrottledLog>>();
 
 /** @param request A description of the request. It must not contain a token. */
 export function logFailure(logger: Logger, request: string, error: unknown): void {
@@ -18,7 +18,7 @@ export function logFailure(logger: Logger, request: string, error: unknown): voi
     logBug(logger, request, error);
     return;
   }
-  const log = logs.get(logger) ?? throttledLog((msg, fields) => logger.error(msg, fields));
+  const log = logs.get(logger) ?? createThrottledLog((msg, fields) => logger.error(msg, fields));
   logs.set(logger, log);
   log("a request failed", { request, error, code: error.code });
 }

@@ -1,11 +1,11 @@
 /**
  * The open long polls. A poll ends when its event arrives, it times out, its token expires or its client disconnects.
  */
-import { timerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
-import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
+import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import { isExpired } from "../rules/cluster-rules.ts";
-import { answerFromHistory } from "../rules/poll-answer.ts";
+import { findPollResult } from "../rules/poll-result.ts";
 import type { LiveTokens } from "./live-tokens.ts";
 import { TokenWaiters } from "./token-waiters.ts";
 
@@ -23,7 +23,7 @@ export interface WaitRequest {
 }
 
 export type WaitOutcome =
-  | { readonly type: "event"; readonly member: Member; readonly index: number }
+  | { readonly type: "event"; readonly member: TokenMember; readonly index: number }
   /** The poll timed out or the service is stopping. The client gets an empty 200 and polls again. */
   | { readonly type: "quiet" }
   /** The client has seen a member that is now deleted. Breaking its connection makes it reread the token. */
@@ -62,7 +62,7 @@ export class LongPolls {
     const { index } = found;
     if (found.type !== "live") return { type: "gone" };
     const pinned = { ...request, waitIndex: request.waitIndex === 0 ? index + 1 : request.waitIndex };
-    const answer = answerOf(found.cluster, pinned, index);
+    const answer = findOutcome(found.cluster, pinned, index);
     if (answer !== undefined) return answer;
     if (this.#isClosed || request.signal.aborted) return { type: "quiet" };
     return this.#open(found.cluster, pinned, index);
@@ -74,7 +74,7 @@ export class LongPolls {
     for (const poll of this.#polls.all()) poll.end();
   }
 
-  #open(cluster: Cluster, request: WaitRequest, index: number): Promise<WaitOutcome> {
+  #open(cluster: TokenCluster, request: WaitRequest, index: number): Promise<WaitOutcome> {
     const { promise, resolve } = Promise.withResolvers<WaitOutcome>();
     const end = (outcome: WaitOutcome = { type: "quiet" }): void => {
       clearTimeout(timer);
@@ -89,19 +89,19 @@ export class LongPolls {
       if (isExpired(cluster, this.#tokens.now())) this.#reread(poll).then(endQuietly, endQuietly);
       else end();
     };
-    const lifeMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - this.#tokens.now();
-    const timer = setTimeout(onTimeout, timerMs(Math.min(request.timeoutMs, lifeMs))).unref();
+    const remainingMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - this.#tokens.now();
+    const timer = setTimeout(onTimeout, clampTimerMs(Math.min(request.timeoutMs, remainingMs))).unref();
     request.signal.addEventListener("abort", endQuietly);
     this.#polls.add(poll, request.from);
     return promise;
   }
 
   #wake({ token, after }: ClusterChange, index: number): void {
-    for (const poll of this.#polls.of(token)) {
+    for (const poll of this.#polls.getByToken(token)) {
       // Skip a change that the poll's read already included. A token that was created again can have the same index as
       // the deletion of its predecessor.
       if (index <= poll.index) continue;
-      const outcome = after === undefined ? ({ type: "gone" } as const) : answerOf(after, poll, index);
+      const outcome = after === undefined ? ({ type: "gone" } as const) : findOutcome(after, poll, index);
       if (outcome !== undefined) poll.end(outcome);
     }
   }
@@ -112,13 +112,17 @@ export class LongPolls {
     if (found.type !== "live") return poll.end({ type: "gone" });
     // The client has seen members that were lost in a restore, or that registered before the token was created again.
     if (index < poll.index || found.cluster.createdIndex > poll.index) return poll.end({ type: "stale" });
-    const outcome = answerOf(found.cluster, poll, index);
+    const outcome = findOutcome(found.cluster, poll, index);
     if (outcome !== undefined) poll.end(outcome);
   }
 }
 
-function answerOf(cluster: Cluster, { id, waitIndex }: WaitRequest, index: number): WaitOutcome | undefined {
-  const answer = answerFromHistory(cluster, id, waitIndex);
+function findOutcome(
+  cluster: TokenCluster,
+  { id, waitIndex }: WaitRequest,
+  index: number,
+): WaitOutcome | undefined {
+  const answer = findPollResult(cluster, id, waitIndex);
   if (answer.type === "none") return undefined;
   return answer.type === "stale" ? answer : { ...answer, index };
 }

@@ -4,7 +4,7 @@
  */
 
 import { Registry as MetricRegistry } from "@prometheus-io/client";
-import { Metrics, type Sample } from "#lib/metrics.ts";
+import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemberRole } from "../rules/cluster.ts";
@@ -35,7 +35,7 @@ export class ServiceMetrics {
     "quorate_reads_shed_total",
     "Reads rejected with 503 because the service was busy",
   );
-  readonly clientLimitRefusals = this.#metrics.counter(
+  readonly clientLimitRejections = this.#metrics.counter(
     "quorate_client_limit_refusals_total",
     "Connections and requests rejected by --client-limit",
     ["of"],
@@ -46,9 +46,9 @@ export class ServiceMetrics {
     "repeated",
   ]);
   readonly #endpoints = {
-    new: this.#endpoint("new"),
-    token: this.#endpoint("token"),
-    health: this.#endpoint("health"),
+    new: this.#createEndpoint("new"),
+    token: this.#createEndpoint("token"),
+    health: this.#createEndpoint("health"),
   };
 
   constructor(discovery: Discovery) {
@@ -61,7 +61,7 @@ export class ServiceMetrics {
           .map(([endpoint, { seconds }]) => ({ labels: { endpoint }, histogram: seconds })),
     );
     registerProcessMetrics(this.registry);
-    for (const kind of ["connections", "polls"]) this.clientLimitRefusals.inc({ of: kind }, 0);
+    for (const kind of ["connections", "polls"]) this.clientLimitRejections.inc({ of: kind }, 0);
     this.#metrics.computedGauge(
       "quorate_long_polls_open",
       "Long polls waiting for an event",
@@ -82,7 +82,7 @@ export class ServiceMetrics {
     this.#metrics.computedGauge(
       "quorate_storage_bytes",
       "The storage limit, and the part of it that is free for new tokens",
-      () => (["limit", "free"] as const).map((kind): Sample => [kind, discovery.storage[kind]]),
+      () => (["limit", "free"] as const).map((kind): MetricSample => [kind, discovery.storage[kind]]),
       ["of"],
     );
     this.#metrics.computedCounter(
@@ -108,7 +108,12 @@ export class ServiceMetrics {
   }
 
   /** Counts a response. `startedAt` is from `performance.now()`, or undefined for a long poll, which is not timed. */
-  answered(endpoint: EndpointLabel, method: string, status: number, startedAt: number | undefined): void {
+  countResponse(
+    endpoint: EndpointLabel,
+    method: string,
+    status: number,
+    startedAt: number | undefined,
+  ): void {
     const { responses, seconds } = this.#endpoints[endpoint];
     const label = METHODS.has(method) ? method : "unknown";
     const byStatus = responses.get(label) ?? new Map<number, number>();
@@ -116,15 +121,15 @@ export class ServiceMetrics {
     if (startedAt !== undefined) seconds.add((performance.now() - startedAt) / 1000);
   }
 
-  registered(role: MemberRole, created: boolean): void {
+  countRegistration(role: MemberRole, created: boolean): void {
     this.#registrations.inc({ role, repeated: String(!created) });
   }
 
-  #endpoint(name: EndpointLabel): Endpoint {
+  #createEndpoint(name: EndpointLabel): Endpoint {
     const responses: Endpoint["responses"] = new Map();
-    const read = (): Sample[] =>
+    const read = (): MetricSample[] =>
       [...responses].flatMap(([method, byStatus]) =>
-        [...byStatus].map(([status, count]): Sample => [String(status), method.toLowerCase(), count]),
+        [...byStatus].map(([status, count]): MetricSample => [String(status), method.toLowerCase(), count]),
       );
     const help = `Number of requests for /${name}`;
     this.#metrics.computedCounter(`endpoint_${name}_requests_total`, help, read, ["code", "method"]);
@@ -140,11 +145,11 @@ export class ServiceMetrics {
       });
       return reading;
     };
-    const sizes = async (): Promise<Sample[]> => {
+    const sizes = async (): Promise<MetricSample[]> => {
       const stats = await read();
       return (["clusters", "members", "bytes"] as const).map((kind) => [kind, stats[kind]]);
     };
-    const states = async (): Promise<Sample[]> => {
+    const states = async (): Promise<MetricSample[]> => {
       const { clusters, complete } = await read();
       return Object.entries({ waiting: Math.max(0, clusters - complete), complete });
     };

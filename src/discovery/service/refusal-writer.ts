@@ -7,7 +7,7 @@
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import type { Registry } from "../registry/registry.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
-import type { Cluster, RefusedRegistration, Token } from "../rules/cluster.ts";
+import type { RefusedRegistration, Token, TokenCluster } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
 import { withRefusal } from "../rules/refused-registrations.ts";
 import type { StorageLimit } from "./storage-limit.ts";
@@ -46,7 +46,7 @@ export class RefusalWriter {
   }
 
   /** Resolves when the refusal is stored or queued. Never rejects. */
-  async add(cluster: Cluster, refusal: RefusedRegistration): Promise<void> {
+  async add(cluster: TokenCluster, refusal: RefusedRegistration): Promise<void> {
     const { token, createdIndex, refusals: stored = [] } = cluster;
     const earlier = this.#waiting.get(token);
     if (
@@ -60,14 +60,14 @@ export class RefusalWriter {
       structuredClone(refusal),
     );
     const after = { ...cluster, refusals: [...stored, ...refusals] };
-    const bill = this.#storage.billFor(refusal.address);
+    const reservation = this.#storage.createReservation(refusal.address);
     try {
-      bill.pay(cluster, { ...cluster, refusals: withRefusal(stored, refusal) });
+      reservation.charge(cluster, { ...cluster, refusals: withRefusal(stored, refusal) });
     } catch {
       // The storage limit leaves no room for the refusal, but it has been logged.
       return;
     } finally {
-      bill.close();
+      reservation.close();
     }
     const bytes = Math.max(WRITE_BYTES_MIN, estimateBytes(after));
     this.#waiting.set(token, { createdIndex, refusals, bytes });
@@ -84,7 +84,7 @@ export class RefusalWriter {
     const now = this.#monotonicNow();
     const writes: Promise<void>[] = [];
     for (const [token, unwritten] of this.#waiting) {
-      if (this.#budget.tokensAt(now) < 0) break;
+      if (this.#budget.getTokens(now) < 0) break;
       this.#budget.take(now, unwritten.bytes);
       writes.push(this.#write(token, unwritten));
     }

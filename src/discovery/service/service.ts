@@ -8,38 +8,38 @@ import { must } from "#lib/assert.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { StorageUse } from "#wire/discovery/admin-api.ts";
-import { tokenOfKey } from "#wire/signed/verify-message.ts";
+import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
 import type { HealthCounts } from "../registry/health-tally.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
-import type { Cluster, Member, MemberId, Token } from "../rules/cluster.ts";
+import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import {
+  applyExpiry,
   createCluster,
   createCustomCluster,
-  deletionOf,
   isCluster,
   isExpired,
   type Moment,
   markResponseLost,
-  type Outcome,
   type RegistrationPlan,
-  refuseGone,
+  type RuleOutcome,
   registerMember,
-  stateAt,
-  type TokenState,
-  tombstoneOf,
+  rejectMissingToken,
+  type StoredTokenState,
+  toDeletionTombstone,
+  toTombstoneAt,
 } from "../rules/cluster-rules.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
-import { rejectGuessableKey, repeatedCluster } from "../rules/idempotency.ts";
-import { refuse, TokenGoneError } from "../rules/refusal.ts";
-import { formatRefusal, refusedRegistration } from "../rules/refused-registrations.ts";
+import { getRepeatedCluster, rejectGuessableKey } from "../rules/idempotency.ts";
+import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
+import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import { removeMember } from "../rules/remove-member.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
-import { acceptMessage, isReportDue, registerRequestOf } from "../rules/signed/accept-message.ts";
+import { acceptMessage, isReportDue, toRegisterRequest } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
-import { placesOf } from "../rules/storage/stored-size.ts";
+import { countPrepaidMembers } from "../rules/storage/stored-size.ts";
 import { tokenHash } from "../rules/token-hash.ts";
-import { warningsOf } from "../rules/warnings.ts";
+import { listTokenWarnings } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
 import { EventLog, REFUSAL_EVENTS, type TokenChange } from "./event-log.ts";
@@ -48,15 +48,15 @@ import { ExpiryCollector } from "./expiry.ts";
 import { LiveTokens } from "./live-tokens.ts";
 import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-import { CREATION_WRITES, payRegistration, StorageLimit, type StorageState } from "./storage-limit.ts";
-import { tokenClock } from "./token-clock.ts";
+import { CREATION_WRITES, chargeRegistration, StorageLimit, type StorageState } from "./storage-limit.ts";
+import { createTokenClock } from "./token-clock.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
 /** How often the trusted time and the activity are stored. After a crash, the next start continues from there. */
 const SAVE_TIME_INTERVAL_MS = 30_000;
 const mintHex = customAlphabet("0123456789abcdef", 32);
 
-export interface Registration extends RegistrationPlan {
+export interface StoredRegistration extends RegistrationPlan {
   /** The token's index once the registration is durable. */
   readonly index: number;
   readonly warnings: readonly string[];
@@ -64,7 +64,7 @@ export interface Registration extends RegistrationPlan {
 
 /** @throws EnvironmentError if the registry cannot be read, after closing it. */
 export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
-  const savedTime = await options.registry.savedTime().catch(async (error: unknown) => {
+  const savedTime = await options.registry.readSavedTime().catch(async (error: unknown) => {
     await options.registry.close();
     throw error;
   });
@@ -93,7 +93,7 @@ export class Discovery extends LiveTokens {
     const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [] } = options;
     const systemNow = options.now ?? Date.now;
     const ownLogger = logger.named("discovery/service");
-    const clock = tokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
+    const clock = createTokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
     super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = ownLogger;
@@ -111,7 +111,7 @@ export class Discovery extends LiveTokens {
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
       batchSize: options.gcBatchSize,
       logger,
-      retire: (cluster) => this.#retireExpired(cluster),
+      deleteExpired: (cluster) => this.#deleteExpired(cluster),
     });
     this.evictor = new Evictor({
       registry,
@@ -140,7 +140,7 @@ export class Discovery extends LiveTokens {
 
   /** Includes expired tokens until they are swept. */
   get health(): HealthCounts {
-    return this.registry.usage.health.at(this.systemNow());
+    return this.registry.usage.health.getCountsAt(this.systemNow());
   }
 
   /** The number of open long polls. */
@@ -151,7 +151,9 @@ export class Discovery extends LiveTokens {
   /** Stores the trusted time, and records an outage if the previous time was stored too long ago. Never rejects. */
   async saveTime(): Promise<void> {
     try {
-      await this.activity.alive(await this.registry.saveTime(this.clock.read().trusted, this.systemNow()));
+      await this.activity.recordHeartbeat(
+        await this.registry.saveTime(this.clock.read().trusted, this.systemNow()),
+      );
     } catch (error) {
       if (!isOutage(error)) this.#logger.warn("could not store the time in the registry", { error });
     }
@@ -163,50 +165,50 @@ export class Discovery extends LiveTokens {
    * Mints a token.
    * @throws RefusedError like `createCluster` and `StorageReservation.charge`, or domain_taken.
    */
-  async create(request: CreateRequest): Promise<Cluster> {
-    const bill = this.#storage.billFor(request.caller?.from);
+  async create(request: CreateRequest): Promise<TokenCluster> {
+    const reservation = this.#storage.createReservation(request.caller?.from);
     try {
       const cluster = await this.registry.insert((nextIndex) => {
-        this.refuseWhenClosing();
-        const built = createCluster(this.rules, this.#mintToken(), request, this.#moment(nextIndex));
-        bill.pay(undefined, built, { writes: CREATION_WRITES });
+        this.checkNotClosing();
+        const built = createCluster(this.rules, this.#mintToken(), request, this.#getMoment(nextIndex));
+        reservation.charge(undefined, built, { writes: CREATION_WRITES });
         return built;
       });
-      this.#events.created(cluster, request.caller);
+      this.#events.logCreation(cluster, request.caller);
       return cluster;
     } catch (error) {
       // Leave the logging to `createOnce`, which may still find the token.
       if (request.idempotencyHash !== undefined) throw error;
-      return this.#events.rethrow("token refused", undefined, request.caller, error);
+      return this.#events.logAndRethrow("token refused", undefined, request.caller, error);
     } finally {
-      bill.close();
+      reservation.close();
     }
   }
 
   /**
    * Creates at most one token for the request's `idempotencyHash`, even if several front ends get the request at once.
-   * @throws RefusedError like `create` and `repeatedCluster`.
+   * @throws RefusedError like `create` and `getRepeatedCluster`.
    */
   async createOnce(
     request: CreateRequest,
     isKeyGuessable = false,
-  ): Promise<{ cluster: Cluster; created: boolean }> {
+  ): Promise<{ cluster: TokenCluster; created: boolean }> {
     const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
     try {
-      let token = await this.registry.tokenOfIdempotencyHash(hash);
+      let token = await this.registry.findTokenByIdempotencyHash(hash);
       if (token === undefined && isKeyGuessable) rejectGuessableKey();
       try {
         if (token === undefined) return { cluster: await this.create(request), created: true };
       } catch (error) {
         // A concurrent request with this key may have taken the key, the domain or the last free space.
-        if (error instanceof RefusedError) token = await this.registry.tokenOfIdempotencyHash(hash);
+        if (error instanceof RefusedError) token = await this.registry.findTokenByIdempotencyHash(hash);
         if (token === undefined) throw error;
       }
       const found = await this.find(token);
       const state = found.type === "live" ? found.cluster : found.tombstone;
-      return { cluster: repeatedCluster(state, request), created: false };
+      return { cluster: getRepeatedCluster(state, request), created: false };
     } catch (error) {
-      return this.#events.rethrow("token refused", undefined, request.caller, error);
+      return this.#events.logAndRethrow("token refused", undefined, request.caller, error);
     }
   }
 
@@ -218,11 +220,13 @@ export class Discovery extends LiveTokens {
     token: Token,
     size: number,
     ownership?: Ownership,
-  ): Promise<{ cluster: Cluster; created: boolean; index: number }> {
+  ): Promise<{ cluster: TokenCluster; created: boolean; index: number }> {
     const { result, index } = await this.#change(token, ownership?.caller, (state, moment) => {
       const existing = isCluster(state) ? state : undefined;
       return { state: createCustomCluster(this.rules, token, size, existing, moment, ownership), events: 1 };
-    }).catch((error: unknown) => this.#events.rethrow("token refused", token, ownership?.caller, error));
+    }).catch((error: unknown) =>
+      this.#events.logAndRethrow("token refused", token, ownership?.caller, error),
+    );
     return { cluster: result.state, created: result.before === undefined, index };
   }
 
@@ -232,28 +236,29 @@ export class Discovery extends LiveTokens {
    * Registers a member.
    * @throws RefusedError like `registerMember`, `rejectMissingToken` and `StorageReservation.charge`.
    */
-  async register(received: RegisterRequest): Promise<Registration> {
-    this.refuseWhenClosing();
+  async register(received: RegisterRequest): Promise<StoredRegistration> {
+    this.checkNotClosing();
     // Copy the strings: the member stays in a cache, where a slice of the request's text would keep the whole request
     // alive. For a few strings, JSON makes a cheaper copy than `structuredClone`.
     const { token, id, value, from, connection } = received;
     const copies = JSON.parse(JSON.stringify({ id, value, from, connection })) as Partial<RegisterRequest>;
     const request = { ...received, ...copies };
-    const bill = this.#storage.billFor(request.from);
+    const reservation = this.#storage.createReservation(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
-      const cluster = mustBeLive(stateAt(this.rules, stored, this.now()));
-      const plan = registerMember(cluster, request, this.#moment(nextIndex));
-      if (plan.cluster === cluster || !payRegistration(bill, cluster, plan)) return { result: plan };
+      const cluster = requireLive(applyExpiry(this.rules, stored, this.now()));
+      const plan = registerMember(cluster, request, this.#getMoment(nextIndex));
+      if (plan.cluster === cluster || !chargeRegistration(reservation, cluster, plan))
+        return { result: plan };
       return { result: plan, states: [plan.cluster], events: plan.created ? 1 : 0 };
     };
     try {
       const { result: plan, index } = await this.registry.register(token, decide, this.closing.signal);
-      this.#events.registered(plan);
-      return { ...plan, index, warnings: warningsOf(plan.cluster) };
+      this.#events.logRegistration(plan);
+      return { ...plan, index, warnings: listTokenWarnings(plan.cluster) };
     } catch (error) {
       return await this.#rethrowRegistration(request, error);
     } finally {
-      bill.close();
+      reservation.close();
     }
   }
 
@@ -262,15 +267,15 @@ export class Discovery extends LiveTokens {
     if (!(error instanceof RefusedError)) throw error;
     const isGone = error instanceof TokenGoneError;
     const cluster = isGone ? undefined : await this.findLive(request.token).catch(() => undefined);
-    const refusal = refusedRegistration(request, error, this.clock.read().latest);
+    const refusal = toRefusedRegistration(request, error, this.clock.read().latest);
     const fields = { name: refusal.name, code: error.code, reason: formatRefusal(refusal) };
-    this.#events.refused("registration refused", cluster ?? request, request, fields);
+    this.#events.logRefusal("registration refused", cluster ?? request, request, fields);
     if (cluster !== undefined && !this.closing.signal.aborted) await this.#refusals.add(cluster, refusal);
     throw error;
   }
 
   /** Records that the connection broke before the response to a registration was delivered. */
-  responseLost(token: Token, id: MemberId, createdIndex: number): void {
+  recordLostResponse(token: Token, id: MemberId, createdIndex: number): void {
     if (this.closing.signal.aborted) return;
     this.#update(token, (stored) => {
       const after = isCluster(stored) ? markResponseLost(stored, id, createdIndex) : undefined;
@@ -282,15 +287,19 @@ export class Discovery extends LiveTokens {
     });
   }
 
-  /** Deletes a member. `index` is that of the deletion. @throws RefusedError like `removeMember` and `refuseGone`. */
-  async remove(token: Token, id: MemberId, caller?: Caller): Promise<{ member: Member; index: number }> {
+  /** Deletes a member. `index` is that of the deletion. @throws RefusedError like `removeMember` and `rejectMissingToken`. */
+  async deleteMember(
+    token: Token,
+    id: MemberId,
+    caller?: Caller,
+  ): Promise<{ member: TokenMember; index: number }> {
     const { result } = await this.#change(token, caller, (state, moment) => {
-      const before = mustBeLive(state, caller);
+      const before = requireLive(state, caller);
       const { cluster, member } = removeMember(before, id, moment, caller?.from);
-      const isPrepaid = before.removed.length < placesOf(before);
+      const isPrepaid = before.removed.length < countPrepaidMembers(before);
       return { state: cluster, events: 1, isPrepaid, member, index: moment.nextIndex };
-    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
-    this.#events.removed(result.state, result.member, caller);
+    }).catch((error: unknown) => this.#events.logAndRethrow("deletion refused", token, caller, error));
+    this.#events.logMemberRemoval(result.state, result.member, caller);
     return result;
   }
 
@@ -308,8 +317,8 @@ export class Discovery extends LiveTokens {
     const { message, envelope, from } = request;
     // `verifyMessage` has checked this too. Anybody can sign with a key of their own, so the isolation of tokens must
     // not depend on a single check.
-    if (message.token !== token || tokenOfKey(envelope.key) !== token)
-      refuse("bad_signature", "the message belongs to another token", {
+    if (message.token !== token || deriveTokenFromKey(envelope.key) !== token)
+      rejectRequest("bad_signature", "the message belongs to another token", {
         advice: "sign it with this token's secret",
       });
     return this.#change(token, { from }, (state, moment) => {
@@ -318,35 +327,39 @@ export class Discovery extends LiveTokens {
     }).catch((error: unknown) =>
       // A registration that was meant for another service must not even appear on the token's page.
       message.purpose === "registration" && !hasCode(error, "report_stale")
-        ? this.#rethrowRegistration(registerRequestOf(message, from), error)
-        : this.#events.rethrow(REFUSAL_EVENTS[message.purpose], token, { from }, error),
+        ? this.#rethrowRegistration(toRegisterRequest(message, from), error)
+        : this.#events.logAndRethrow(REFUSAL_EVENTS[message.purpose], token, { from }, error),
     );
   }
 
   /** Whether the cluster should report even if nothing has changed. */
-  isReportDue(cluster: Cluster): boolean {
+  isReportDue(cluster: TokenCluster): boolean {
     return isReportDue(cluster, this.clock.read().latest);
   }
 
   // ---- lifetime
 
-  /** Postpones a token's expiry. @throws RefusedError like `extendCluster` and `refuseGone`. */
-  async extend(token: Token, byMs: number, caller?: Caller): Promise<Cluster> {
+  /** Postpones a token's expiry. @throws RefusedError like `extendCluster` and `rejectMissingToken`. */
+  async extend(token: Token, byMs: number, caller?: Caller): Promise<TokenCluster> {
     const { result } = await this.#update(token, (stored) => {
       const { earliest, latest } = this.clock.read();
-      const cluster = extendCluster(mustBeLive(stateAt(this.rules, stored, earliest), caller), byMs, latest);
+      const cluster = extendCluster(
+        requireLive(applyExpiry(this.rules, stored, earliest), caller),
+        byMs,
+        latest,
+      );
       return { result: cluster, states: [cluster] };
     });
     this.#events.write("token extended", result, caller, { "expires-at": new Date(result.expiresAt) });
     return result;
   }
 
-  /** Deletes a token before it expires. `index` is that of the deletion. @throws RefusedError like `refuseGone`. */
-  async retire(token: Token, caller?: Caller): Promise<{ cluster: Cluster; index: number }> {
+  /** Deletes a token before it expires. `index` is that of the deletion. @throws RefusedError like `rejectMissingToken`. */
+  async deleteToken(token: Token, caller?: Caller): Promise<{ cluster: TokenCluster; index: number }> {
     const { result } = await this.#change(token, caller, (state, { now, nextIndex }) => {
-      const cluster = mustBeLive(state, caller);
-      return { state: deletionOf(this.rules, cluster, now), events: 1, cluster, index: nextIndex };
-    }).catch((error: unknown) => this.#events.rethrow("deletion refused", token, caller, error));
+      const cluster = requireLive(state, caller);
+      return { state: toDeletionTombstone(this.rules, cluster, now), events: 1, cluster, index: nextIndex };
+    }).catch((error: unknown) => this.#events.logAndRethrow("deletion refused", token, caller, error));
     return result;
   }
 
@@ -355,15 +368,15 @@ export class Discovery extends LiveTokens {
     return this.#collector.collect();
   }
 
-  async #retireExpired({ token, createdIndex }: Cluster): Promise<void> {
-    const { result } = await this.#update<Cluster | undefined>(token, (stored) => {
+  async #deleteExpired({ token, createdIndex }: TokenCluster): Promise<void> {
+    const { result } = await this.#update<TokenCluster | undefined>(token, (stored) => {
       const now = this.now();
       // Since the store was read, the token may have been extended, deleted or even created again.
       if (!isCluster(stored) || stored.createdIndex !== createdIndex || !isExpired(stored, now))
         return { result: undefined };
-      return { result: stored, states: [tombstoneOf(this.rules, stored, now)], events: 1 };
+      return { result: stored, states: [toTombstoneAt(this.rules, stored, now)], events: 1 };
     });
-    if (result !== undefined) this.#events.expired(result);
+    if (result !== undefined) this.#events.logExpiry(result);
   }
 
   /** @throws EnvironmentError if a registration could not be stored now. */
@@ -388,12 +401,12 @@ export class Discovery extends LiveTokens {
   // ---- deciding
 
   /** Returns the time and index of the next event. */
-  #moment(nextIndex: number): Moment {
+  #getMoment(nextIndex: number): Moment {
     return { now: this.clock.read().latest, nextIndex };
   }
 
   #update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
-    this.refuseWhenClosing();
+    this.checkNotClosing();
     return this.registry.update(token, decide);
   }
 
@@ -402,16 +415,16 @@ export class Discovery extends LiveTokens {
    * @param rule Gets the state with expiry applied. It may run several times (see `Decide`), so it must have no side
    * effects.
    */
-  async #change<T extends Outcome>(
+  async #change<T extends RuleOutcome>(
     token: Token,
     caller: Caller | undefined,
-    rule: (state: TokenState, moment: Moment) => T,
+    rule: (state: StoredTokenState, moment: Moment) => T,
   ): Promise<Updated<T & TokenChange>> {
-    const bill = this.#storage.billFor(caller?.from);
+    const reservation = this.#storage.createReservation(caller?.from);
     const updated = await this.#update(token, (stored, nextIndex) => {
       const now = this.now();
-      const old = stateAt(this.rules, stored, now);
-      const outcome = rule(old, this.#moment(nextIndex));
+      const old = applyExpiry(this.rules, stored, now);
+      const outcome = rule(old, this.#getMoment(nextIndex));
       const { state, events = 0, isPrepaid = false, usesSpareRoom = false } = outcome;
       const after = isCluster(state) ? state : undefined;
       const isNew = after !== undefined && !(isCluster(old) && old.createdIndex === after.createdIndex);
@@ -420,10 +433,10 @@ export class Discovery extends LiveTokens {
       const result = { ...outcome, before, after, ended };
       if (state === old) return { result };
       if (after !== undefined)
-        bill.pay(before, after, { isPrepaid, usesSpareRoom, writes: isNew ? CREATION_WRITES : 1 });
-      return { result, states: ended ? [tombstoneOf(this.rules, ended, now), state] : [state], events };
-    }).finally(bill.close);
-    this.#events.changed(updated.result, caller);
+        reservation.charge(before, after, { isPrepaid, usesSpareRoom, writes: isNew ? CREATION_WRITES : 1 });
+      return { result, states: ended ? [toTombstoneAt(this.rules, ended, now), state] : [state], events };
+    }).finally(reservation.close);
+    this.#events.logChange(updated.result, caller);
     return updated;
   }
 }
@@ -432,8 +445,8 @@ export class Discovery extends LiveTokens {
  * Returns the live cluster, after checking that the caller may change it.
  * @throws RefusedError token_expired, token_deleted, token_unknown, key_required.
  */
-function mustBeLive(state: TokenState, caller?: Caller): Cluster {
-  if (!isCluster(state)) return refuseGone(state);
+function requireLive(state: StoredTokenState, caller?: Caller): TokenCluster {
+  if (!isCluster(state)) return rejectMissingToken(state);
   caller?.authorize?.(state);
   return state;
 }

@@ -6,15 +6,15 @@
  */
 
 import { LRUCache } from "lru-cache";
-import { binarySize } from "#lib/bytes/binary-size.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
 import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
 import { ClientTally } from "#lib/limits/client-tally.ts";
 import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
 import type { Usage } from "../registry/usage.ts";
-import type { Cluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
-import { RetryLaterError, refuse } from "../rules/refusal.ts";
+import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
 import {
   ADDRESS_BYTES_MIN,
   fitsShare,
@@ -22,9 +22,15 @@ import {
   getPinnedShare,
   getShare,
   getShortage,
-  KEYED_PART,
+  KEYED_FRACTION,
 } from "../rules/storage/storage-shares.ts";
-import { eachCharge, getPayer, placesOf, prepaidBytes, storedBytes } from "../rules/storage/stored-size.ts";
+import {
+  countPrepaidMembers,
+  estimateStoredBytes,
+  forEachCharge,
+  getPayer,
+  getPrepaidBytes,
+} from "../rules/storage/stored-size.ts";
 
 const MIB = 1024 * 1024;
 /**
@@ -47,7 +53,7 @@ const KEYED_UNTIL = 0.8;
 /**
  * Beyond NEW_DATA_UNTIL, a network's prepaid changes are rejected once its history takes this fraction of the capacity.
  */
-const HEAVY_HISTORY_PART = 1 / 512;
+const HEAVY_HISTORY_FRACTION = 1 / 512;
 /**
  * Beyond NEW_DATA_UNTIL, they are also rejected for a token that exceeds this multiple of its prepaid size, because
  * nobody is charged for rewriting the excess.
@@ -89,7 +95,7 @@ export interface StorageState {
   readonly refused: Readonly<Record<"network" | "total", number>>;
 }
 
-export interface Cost {
+export interface ChangeCost {
   /** The number of versions that the change causes. Default: 1. */
   readonly writes?: number;
   /** Whether the token's creator has paid for these versions. */
@@ -99,13 +105,13 @@ export interface Cost {
 }
 
 /** The storage that one request has reserved while its change is being written. */
-export interface Bill {
+export interface StorageReservation {
   /**
    * Checks a change against the limits, and reserves its space. If a decision runs again, the new charge replaces the
    * earlier one.
    * @throws RetryLaterError share_used, storage_full; RefusedError too_many_members.
    */
-  pay(before: Cluster | undefined, after: Cluster, cost?: Cost): void;
+  charge(before: TokenCluster | undefined, after: TokenCluster, cost?: ChangeCost): void;
   /** Releases the reservation. Call this when the change is stored or has failed. */
   readonly close: () => void;
 }
@@ -122,11 +128,16 @@ interface Admission {
  * Charges for a registration. Returns false if the registration should succeed without being stored.
  * @throws like `StorageReservation.charge`.
  */
-export function payRegistration(bill: Bill, before: Cluster, plan: RegistrationPlan): boolean {
+export function chargeRegistration(
+  reservation: StorageReservation,
+  before: TokenCluster,
+  plan: RegistrationPlan,
+): boolean {
   try {
-    const places = placesOf(before);
-    const isPrepaid = plan.isFirstContact && plan.rank < places && before.removed.length <= places;
-    bill.pay(before, plan.cluster, { writes: REGISTRATION_WRITES[plan.role], isPrepaid });
+    const prepaidMembers = countPrepaidMembers(before);
+    const isPrepaid =
+      plan.isFirstContact && plan.rank < prepaidMembers && before.removed.length <= prepaidMembers;
+    reservation.charge(before, plan.cluster, { writes: REGISTRATION_WRITES[plan.role], isPrepaid });
     return true;
   } catch (error) {
     if (plan.isFirstContact || !(error instanceof RetryLaterError)) throw error;
@@ -141,7 +152,7 @@ export class StorageLimit {
   readonly #options: StorageOptions;
   /** The admitted changes that are not stored yet. */
   readonly #pending = new ClientTally();
-  readonly #refused = { network: 0, total: 0 };
+  readonly #rejectedCounts = { network: 0, total: 0 };
   readonly #rejections = new LRUCache<string, number>({ max: REJECTED_NETWORKS_MAX });
 
   constructor(usage: Usage, options: StorageOptions) {
@@ -150,9 +161,9 @@ export class StorageLimit {
   }
 
   get state(): StorageState {
-    const { limit, free, reserve } = this.#room();
+    const { limit, free, reserve } = this.#computeSpace();
     const problem = free - reserve < ADDRESS_BYTES_MIN ? formatProblem(this.#describeFull()) : undefined;
-    return { limit, free: Math.max(0, free), problem, refused: this.#refused };
+    return { limit, free: Math.max(0, free), problem, refused: this.#rejectedCounts };
   }
 
   /**
@@ -160,12 +171,14 @@ export class StorageLimit {
    * compaction.
    */
   get shortage(): number {
-    return this.#options.trustsClients === true ? 0 : getShortage(this.#room().room, this.#usage.total);
+    return this.#options.trustsClients === true
+      ? 0
+      : getShortage(this.#computeSpace().room, this.#usage.total);
   }
 
   /** See `getOrdinaryBytes`. */
   get ordinaryBytes(): number {
-    return getOrdinaryBytes(this.#room().room);
+    return getOrdinaryBytes(this.#computeSpace().room);
   }
 
   /**
@@ -180,7 +193,7 @@ export class StorageLimit {
     // Sorting all networks of a large registry would delay requests, so only the largest so far are kept.
     let largest: NetworkUse[] = [];
     let bytesMin = 0;
-    this.#usage.eachNetwork((network, bytes) => {
+    this.#usage.forEachNetwork((network, bytes) => {
       const use = { network, bytes, rejections: rejections.get(network) ?? 0 };
       if (use.rejections > 0) rejected.set(network, use);
       if (bytes > bytesMin) largest.push(use);
@@ -204,7 +217,7 @@ export class StorageLimit {
 
   /** @throws EnvironmentError registry_full if even prepaid changes are rejected. */
   checkWritable(): void {
-    if (!this.#room().isAtCeiling) return;
+    if (!this.#computeSpace().isAtCeiling) return;
     const { problem, advice } = this.#describeFull();
     throw new EnvironmentError("registry_full", problem, { advice });
   }
@@ -213,27 +226,27 @@ export class StorageLimit {
    * Starts the reservation for one request.
    * @param from The client's address. A request of the service itself has none.
    */
-  billFor(from = ""): Bill {
+  createReservation(from = ""): StorageReservation {
     let admitted: Admission | undefined;
     const release = (): void => {
       if (admitted !== undefined) this.#pending.add(identifyClient(from), -admitted.bytes);
       admitted = undefined;
     };
     return {
-      pay: (before, after, cost = {}) => {
+      charge: (before, after, cost = {}) => {
         release();
         admitted = this.#admit(from, before, after, cost);
         this.#pending.add(identifyClient(from), admitted.bytes);
       },
       close: () => {
         if (admitted !== undefined && admitted.written > 0)
-          this.#usage.wrote(admitted.writer, admitted.written);
+          this.#usage.recordWrite(admitted.writer, admitted.written);
         release();
       },
     };
   }
 
-  #admit(from: string, before: Cluster | undefined, after: Cluster, cost: Cost): Admission {
+  #admit(from: string, before: TokenCluster | undefined, after: TokenCluster, cost: ChangeCost): Admission {
     const { keepsHistory } = this.#usage;
     const growth = new Map<string, number>();
     const pinnedGrowth = new Map<string, number>();
@@ -241,31 +254,31 @@ export class StorageLimit {
       growth.set(address, (growth.get(address) ?? 0) + bytes);
       if (isPinned) pinnedGrowth.set(address, (pinnedGrowth.get(address) ?? 0) + bytes);
     };
-    eachCharge(after, keepsHistory, add);
+    forEachCharge(after, keepsHistory, add);
     if (before !== undefined)
-      eachCharge(before, keepsHistory, (address, bytes, isPinned) => add(address, -bytes, isPinned));
-    const size = storedBytes(after);
+      forEachCharge(before, keepsHistory, (address, bytes, isPinned) => add(address, -bytes, isPinned));
+    const size = estimateStoredBytes(after);
     if (size > TOKEN_BYTES_MAX && [...growth.values()].some((bytes) => bytes > 0))
-      refuse(
+      rejectRequest(
         "too_many_members",
         `this token would take ${size} bytes, more than ${TOKEN_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
       );
     // A member is not charged for rewriting the data that other clients have added to its token.
     const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
-    const version = isPrepaid ? Math.min(size, prepaidBytes(after)) : size;
-    const { free, keyedFree, reserve, room, isAtCeiling, hasSpareRoom } = this.#room();
+    const version = isPrepaid ? Math.min(size, getPrepaidBytes(after)) : size;
+    const { free, keyedFree, reserve, room, isAtCeiling, hasSpareRoom } = this.#computeSpace();
     const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
     const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
     if (!isPrepaid) add(from, written, true);
-    if (isAtCeiling || (isPrepaid && written > 0 && this.#hasOverdrawn(after, size)))
-      this.#refuse(from, "total", this.#describeFull());
+    if (isAtCeiling || (isPrepaid && written > 0 && this.#hasExcessiveHistory(after, size)))
+      this.#reject(from, "total", this.#describeFull());
     // Anybody with an open token's URL can add to it, so only its creation and signed messages count as keyed.
     const isKeyed = after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
     const usable = isKeyed ? keyedFree : free - reserve;
     let total = isPrepaid ? written : 0;
     for (const [address, bytes] of growth) {
       if (bytes <= 0) continue;
-      if (usable < Math.max(bytes, ADDRESS_BYTES_MIN)) this.#refuse(from, "total", this.#describeFull());
+      if (usable < Math.max(bytes, ADDRESS_BYTES_MIN)) this.#reject(from, "total", this.#describeFull());
       total += bytes;
       if (isKeyed || address === "" || this.#options.trustsClients === true) continue;
       this.#checkShare(address, bytes, getShare(usable), false);
@@ -283,12 +296,14 @@ export class StorageLimit {
    * prepaid. Once the store is nearly full, that client must be stopped, or the store would reach the ceiling at which
    * everybody's prepaid changes are rejected.
    */
-  #hasOverdrawn(cluster: Cluster, size: number): boolean {
+  #hasExcessiveHistory(cluster: TokenCluster, size: number): boolean {
     if (cluster.createdBy !== undefined || this.#options.trustsClients === true) return false;
     const { capacity, used } = this.#usage.space;
     if (capacity === undefined || used <= NEW_DATA_UNTIL * capacity) return false;
     const history = this.#usage.getHistory(identifyClient(getPayer(cluster)), "network");
-    return history > HEAVY_HISTORY_PART * capacity || size > HEAVY_TOKEN_FACTOR * prepaidBytes(cluster);
+    return (
+      history > HEAVY_HISTORY_FRACTION * capacity || size > HEAVY_TOKEN_FACTOR * getPrepaidBytes(cluster)
+    );
   }
 
   #checkShare(from: string, bytes: number, share: number, isPinned: boolean): void {
@@ -299,13 +314,13 @@ export class StorageLimit {
     const used = getHeld("network");
     if (fitsShare({ network: used + bytes, address: getHeld("address") + bytes }, share)) return;
     const kind = isPinned ? " in unfinished tokens, signed tokens and other data that cannot be evicted" : "";
-    this.#refuse(from, "network", {
-      problem: `the network ${client.network} holds ${binarySize(used)} of the registry${kind}, and another ${binarySize(bytes)} would exceed its share of ${binarySize(share)}`,
+    this.#reject(from, "network", {
+      problem: `the network ${client.network} holds ${formatBinarySize(used)} of the registry${kind}, and another ${formatBinarySize(bytes)} would exceed its share of ${formatBinarySize(share)}`,
       advice: "delete tokens that you no longer need, or try again later",
     });
   }
 
-  #room(): {
+  #computeSpace(): {
     readonly limit: number;
     readonly free: number;
     /**
@@ -327,7 +342,7 @@ export class StorageLimit {
     const { total: pending } = this.#pending;
     const charged = trustsClients === true ? space.used : total;
     const size = Math.min(limit, NEW_DATA_UNTIL * capacity);
-    const reserve = Math.floor(size * KEYED_PART);
+    const reserve = Math.floor(size * KEYED_FRACTION);
     const free = Math.floor(Math.min(limit - charged, NEW_DATA_UNTIL * capacity - space.used) - pending);
     const freeOfHistory = Math.floor(
       Math.min(limit - heldTotal, KEYED_UNTIL * capacity - space.used) - pending,
@@ -352,8 +367,8 @@ export class StorageLimit {
     };
   }
 
-  #refuse(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
-    this.#refused[bound]++;
+  #reject(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
+    this.#rejectedCounts[bound]++;
     this.countRejection(from);
     throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", problem, RETRY_SECONDS, {
       advice,

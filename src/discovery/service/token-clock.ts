@@ -6,7 +6,7 @@ const TOLERANCE_MS = 60_000;
 /** A clock jump must last this long before it can expire any token. Tokens live for days, so the delay does no harm. */
 const JUMP_SETTLES_MS = 3_600_000;
 
-export function tokenClock(
+export function createTokenClock(
   times: Pick<ExpiryClockOptions, "systemNow" | "monotonicNow" | "savedTime">,
   logger: Logger,
 ): ExpiryClock {

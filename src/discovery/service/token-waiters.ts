@@ -41,7 +41,7 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   }
 
   /** Returns a token's waiters, oldest first. They may be deleted during iteration. */
-  of(token: Token): Iterable<Waiter> {
+  getByToken(token: Token): Iterable<Waiter> {
     return this.#byToken.get(token) ?? NONE;
   }
 

@@ -4,14 +4,14 @@
  * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
-import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
-import { type Cluster, isMemberId, type MemberId, type Token } from "../rules/cluster.ts";
-import { idIn } from "../rules/member-id.ts";
-import { tokenOfV3Name } from "../rules/v3-name.ts";
+import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
+import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
+import { getIdForProtocol } from "../rules/member-id.ts";
+import { v3NameToToken } from "../rules/v3-name.ts";
 
 const ROOT = "/_etcd/registry/";
 const SIZE = "_config/size";
@@ -22,7 +22,7 @@ const NAME_LENGTH_MAX = 240;
 const KEY_BYTES_MAX = 1024;
 
 /** A key and its value. */
-export interface Pair {
+export interface V3Pair {
   readonly key: string;
   readonly value: string;
   /** The registry index at which the key was created. Keys are never modified. */
@@ -41,19 +41,19 @@ export type V3KeyName =
   | { readonly type: "member"; readonly token: Token; readonly id: MemberId };
 
 /** Parses the key of a Put. Returns undefined if the key is not writable. */
-export function keyNameOf(key: Uint8Array): V3KeyName | undefined {
+export function parseV3KeyName(key: Uint8Array): V3KeyName | undefined {
   if (key.length > KEY_BYTES_MAX) return undefined;
-  const text = latin1Of(key);
+  const text = decodeLatin1(key);
   if (!text.startsWith(ROOT)) return undefined;
   const rest = text.slice(ROOT.length);
   if (rest.endsWith(`/${SIZE}`)) {
-    const token = tokenIn(rest.slice(0, -SIZE.length - 1));
+    const token = parseTokenName(rest.slice(0, -SIZE.length - 1));
     return token && { type: "size", token };
   }
   const at = rest.lastIndexOf(`/${MEMBERS}`);
   const id = rest.slice(at + 1 + MEMBERS.length);
   if (at === -1 || !isMemberId(id)) return undefined;
-  const token = tokenIn(rest.slice(0, at));
+  const token = parseTokenName(rest.slice(0, at));
   return token && { type: "member", token, id };
 }
 
@@ -61,13 +61,13 @@ export function keyNameOf(key: Uint8Array): V3KeyName | undefined {
  * Parses a key range. Returns undefined unless it lies within one token, because a wider range would reveal other
  * tokens.
  */
-export function tokenRangeOf(key: Uint8Array, rangeEnd: Uint8Array): TokenRange | undefined {
+export function parseTokenRange(key: Uint8Array, rangeEnd: Uint8Array): TokenRange | undefined {
   if (key.length > KEY_BYTES_MAX || rangeEnd.length > KEY_BYTES_MAX) return undefined;
-  const range = keyRangeOf(key, rangeEnd);
+  const range = decodeKeyRange(key, rangeEnd);
   if (!range.start.startsWith(ROOT)) return undefined;
   const rest = range.start.slice(ROOT.length);
   const name = /^(.+?)\/(?:_config|members)(?:\/|$)/s.exec(rest)?.[1] ?? /^(.+)\//s.exec(rest)?.[1];
-  const token = name === undefined ? undefined : tokenIn(name);
+  const token = name === undefined ? undefined : parseTokenName(name);
   if (token === undefined) return undefined;
   const prefix = `${ROOT}${name}/`;
   // "0" is the character after "/".
@@ -76,17 +76,17 @@ export function tokenRangeOf(key: Uint8Array, rangeEnd: Uint8Array): TokenRange 
 }
 
 /** Accepts only names that Go's `path.Join` leaves unchanged and that cannot forge a log line. */
-function tokenIn(name: string): Token | undefined {
+function parseTokenName(name: string): Token | undefined {
   const parts = name.split("/");
   if (name.length > NAME_LENGTH_MAX || parts.some((part) => ["", ".", ".."].includes(part))) return undefined;
-  const text = utf8Decode(bytesOfLatin1(name));
-  return /\p{C}|\uFFFD/u.test(text) ? undefined : tokenOfV3Name(text);
+  const text = utf8Decode(encodeLatin1(name));
+  return /\p{C}|\uFFFD/u.test(text) ? undefined : v3NameToToken(text);
 }
 
 /** Returns the pairs in a range with a revision of at least `since`, sorted by key. */
-export function pairsIn(cluster: Cluster, range: TokenRange, since = 0): readonly Pair[] {
-  const pairs = pairsOf.get(cluster) ?? allPairs(cluster, range);
-  pairsOf.set(cluster, pairs);
+export function listPairs(cluster: TokenCluster, range: TokenRange, since = 0): readonly V3Pair[] {
+  const pairs = pairsByCluster.get(cluster) ?? buildAllPairs(cluster, range);
+  pairsByCluster.set(cluster, pairs);
   return pairs.filter(
     ({ key, revision }) =>
       revision >= since && key >= range.start && (range.end === undefined || key < range.end),
@@ -94,25 +94,25 @@ export function pairsIn(cluster: Cluster, range: TokenRange, since = 0): readonl
 }
 
 /** Cached for each version of a cluster, because thousands of watches may read it. */
-const pairsOf = new WeakMap<Cluster, readonly Pair[]>();
+const pairsByCluster = new WeakMap<TokenCluster, readonly V3Pair[]>();
 
-function allPairs(cluster: Cluster, { token, prefix }: TokenRange): readonly Pair[] {
-  const size: Pair = {
+function buildAllPairs(cluster: TokenCluster, { token, prefix }: TokenRange): readonly V3Pair[] {
+  const size: V3Pair = {
     key: prefix + SIZE,
     value: String(cluster.size),
     revision: cluster.createdIndex,
   };
   const members = cluster.members.map((member) => ({
-    key: `${prefix}${MEMBERS}${idIn("v3", token, member)}`,
+    key: `${prefix}${MEMBERS}${getIdForProtocol("v3", token, member)}`,
     value: member.value,
     revision: member.createdIndex,
   }));
   return [size, ...members.toSorted((a, b) => (a.key < b.key ? -1 : 1))];
 }
 
-export function keyValueOf({ key, value, revision }: Pair): KeyValue {
+export function toV3KeyValue({ key, value, revision }: V3Pair): KeyValue {
   return {
-    key: bytesOfLatin1(key),
+    key: encodeLatin1(key),
     value: utf8Encode(value),
     createRevision: revision,
     modRevision: revision,
@@ -125,6 +125,6 @@ export function keyValueOf({ key, value, revision }: Pair): KeyValue {
 const SERVICE_ID = 0x71_75_6f_72_61_74_65n;
 
 /** Returns the header of a response. `revision` is the token's last index. */
-export function headerAt(revision: number): ResponseHeader {
+export function buildV3Header(revision: number): ResponseHeader {
   return { clusterId: SERVICE_ID, memberId: SERVICE_ID, revision, raftTerm: 1 };
 }

@@ -1,28 +1,28 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { keyIn } from "../access/access.ts";
+import { parseAuthorizationKey } from "../access/access.ts";
 import type { MemberId, Token } from "../rules/cluster.ts";
-import { refuseGone } from "../rules/cluster-rules.ts";
-import { CONNECTION_HEADER, connectionNameOf } from "../rules/connection-name.ts";
+import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { CONNECTION_HEADER, parseConnectionName } from "../rules/connection-name.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
-import { newTokenCommand, refuse } from "../rules/refusal.ts";
-import { isSignedToken, refuseSigned } from "../rules/signed/signed-only.ts";
-import { v3NameOf } from "../rules/v3-name.ts";
+import { formatNewTokenCommand, rejectRequest } from "../rules/rejection.ts";
+import { checkNotSigned, isSignedToken } from "../rules/signed/signed-only.ts";
+import { tokenToV3Name } from "../rules/v3-name.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
-import type { Registration } from "../service/service.ts";
+import type { StoredRegistration } from "../service/service.ts";
 import { FirstRequests } from "./first-request.ts";
-import { headerAt, keyNameOf, keyValueOf, pairsIn, tokenRangeOf } from "./keys.ts";
-import { answerRange } from "./range.ts";
-import { NOT_WRITABLE, OUTSIDE, rpcErrorOf } from "./refusals.ts";
+import { buildV3Header, listPairs, parseTokenRange, parseV3KeyName, toV3KeyValue } from "./keys.ts";
+import { buildRangeResponse } from "./range.ts";
+import { NOT_WRITABLE, OUTSIDE_TOKEN, toDiscoveryRpcError } from "./rpc-errors.ts";
 
-type PutResult = Pick<Registration, "cluster" | "created" | "index">;
+type PutResult = Pick<StoredRegistration, "cluster" | "created" | "index">;
 
 /** The integer syntax that Go accepts. */
 const SIZE = /^[+-]?\d+$/;
@@ -36,28 +36,29 @@ export class RegistryKv {
   }
 
   /** A missing or signed token has no keys, but the first request for its size fails with an explanation (first-request.ts). */
-  async range(request: RangeRequest, call: Call): Promise<RangeResponse> {
+  async range(request: RangeRequest, call: ServerCall): Promise<RangeResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
-    const range = tokenRangeOf(request.key, request.rangeEnd);
+    const range = parseTokenRange(request.key, request.rangeEnd);
     // `etcdctl endpoint health` reads this key and treats exactly this error as healthy.
-    if (range === undefined) throw latin1Of(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE;
+    if (range === undefined)
+      throw decodeLatin1(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE_TOKEN;
     try {
       const { discovery } = this.#services;
       const found: TokenLookup = isSignedToken(range.token)
         ? { type: "unknown", index: discovery.baseIndex }
         : await discovery.find(range.token);
-      const isForSize = range.isSingle && keyNameOf(request.key)?.type === "size";
+      const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
       if (found.type !== "live" && isForSize && this.#missing.isFirst(call.remoteAddress))
-        refuseMissing(range.token, found);
+        rejectMissing(range.token, found);
       if (!range.isSingle) await call.lane.nextTurn();
-      const pairs = found.type === "live" ? pairsIn(found.cluster, range) : [];
-      return answerRange(pairs, request, headerAt(found.index));
+      const pairs = found.type === "live" ? listPairs(found.cluster, range) : [];
+      return buildRangeResponse(pairs, request, buildV3Header(found.index));
     } catch (error) {
-      throw rpcErrorOf(this.#services, call, error);
+      throw toDiscoveryRpcError(this.#services, call, error);
     }
   }
 
-  async put(request: PutRequest, call: Call): Promise<PutResponse> {
+  async put(request: PutRequest, call: ServerCall): Promise<PutResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     if (request.lease !== 0n || request.ignoreValue || request.ignoreLease) {
       throw new RpcError(
@@ -65,25 +66,25 @@ export class RegistryKv {
         "lease, ignore_value and ignore_lease are not supported here: registrations are permanent",
       );
     }
-    const key = keyNameOf(request.key);
+    const key = parseV3KeyName(request.key);
     if (key === undefined) throw NOT_WRITABLE;
     const value = utf8Decode(request.value);
     try {
-      refuseSigned(key.token);
+      checkNotSigned(key.token);
       const { cluster, created, index } =
         key.type === "size"
           ? await this.#putSize(key.token, value, call)
           : await this.#putMember(key.token, key.id, value, call);
-      const range = request.prevKv && !created ? tokenRangeOf(request.key, new Uint8Array()) : undefined;
-      const [before] = range === undefined ? [] : pairsIn(cluster, range);
-      return { header: headerAt(index), prevKv: before && keyValueOf(before) };
+      const range = request.prevKv && !created ? parseTokenRange(request.key, new Uint8Array()) : undefined;
+      const [before] = range === undefined ? [] : listPairs(cluster, range);
+      return { header: buildV3Header(index), prevKv: before && toV3KeyValue(before) };
     } catch (error) {
-      throw rpcErrorOf(this.#services, call, error);
+      throw toDiscoveryRpcError(this.#services, call, error);
     }
   }
 
   /** Creates a custom token in the way that etcd's documentation describes. */
-  async #putSize(token: Token, value: string, call: Call): Promise<PutResult> {
+  async #putSize(token: Token, value: string, call: ServerCall): Promise<PutResult> {
     const { access, discovery, rateLimit, clients, urls, options } = this.#services;
     const size = Number(value);
     if (!SIZE.test(value) || !Number.isSafeInteger(size)) {
@@ -98,7 +99,7 @@ export class RegistryKv {
       throw new RpcError(
         Code.permissionDenied,
         "the size of a token that is all hex digits cannot be set, because only /new creates such tokens; choose another " +
-          `name, such as a UUID in upper case, or get a token: ${newTokenCommand(urls.baseOfCall(call))}`,
+          `name, such as a UUID in upper case, or get a token: ${formatNewTokenCommand(urls.getCallBaseUrl(call))}`,
       );
     }
     if (!options.allowCustomTokens) {
@@ -107,54 +108,54 @@ export class RegistryKv {
         "custom tokens are disabled (--allow-custom-tokens); get a token from /new",
       );
     }
-    const from = clients.addressOfCall(call);
-    const key = call.metadata("token") ?? keyIn(call.metadata("authorization"));
+    const from = clients.getCallAddress(call);
+    const key = call.metadata("token") ?? parseAuthorizationKey(call.metadata("authorization"));
     rateLimit.admit(from, access.isStrongCreator(key));
-    const caller = access.creator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
+    const caller = access.authenticateCreator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
     // The token gets no owner key, because etcdctl has no way to display one.
     return discovery.createCustom(token, size, { caller });
   }
 
-  async #putMember(token: Token, id: MemberId, value: string, call: Call): Promise<PutResult> {
+  async #putMember(token: Token, id: MemberId, value: string, call: ServerCall): Promise<PutResult> {
     const { discovery, clients, metrics } = this.#services;
     const found = isMintedToken(token) ? undefined : await discovery.find(token);
-    if (found?.type === "unknown") refuseMissing(token, found);
-    const from = clients.addressOfCall(call);
+    if (found?.type === "unknown") rejectMissing(token, found);
+    const from = clients.getCallAddress(call);
     const registration = await discovery.register({
       token,
       protocol: "v3",
       id,
       value,
       from,
-      connection: connectionNameOf(call.metadata(CONNECTION_HEADER)),
+      connection: parseConnectionName(call.metadata(CONNECTION_HEADER)),
       discoveryUrls: [],
     });
-    metrics.registered(registration.role, registration.created);
+    metrics.countRegistration(registration.role, registration.created);
     // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
     await nextTurn();
     if (call.isCanceled) {
       metrics.lostResponses.inc();
-      discovery.responseLost(token, id, registration.member.createdIndex);
+      discovery.recordLostResponse(token, id, registration.member.createdIndex);
     }
     return registration;
   }
 }
 
 /** @throws RefusedError explaining why the token is missing. */
-function refuseMissing(token: Token, found: Exclude<TokenLookup, { type: "live" }>): never {
-  refuseSigned(token);
-  if (found.type === "gone") return refuseGone(found.tombstone);
-  const name = v3NameOf(token) ?? token;
+function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" }>): never {
+  checkNotSigned(token);
+  if (found.type === "gone") return rejectMissingToken(found.tombstone);
+  const name = tokenToV3Name(token) ?? token;
   const lastPart = name.slice(name.lastIndexOf("/") + 1);
   if (/^https?:\//.test(name) && isMintedToken(lastPart)) {
-    return refuse("token_unknown", "expected a token, not a discovery URL", {
+    return rejectRequest("token_unknown", "expected a token, not a discovery URL", {
       advice: `use --discovery-token ${lastPart}`,
     });
   }
   // `/new` cannot create a custom token, so that case needs different advice.
   return isMintedToken(token)
-    ? refuseGone(undefined)
-    : refuse("token_unknown", "this custom token does not exist or has expired", {
+    ? rejectMissingToken(undefined)
+    : rejectRequest("token_unknown", "this custom token does not exist or has expired", {
         advice: `create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
       });
 }

@@ -8,7 +8,7 @@ import {
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { keyValueOf, type Pair } from "./keys.ts";
+import { toV3KeyValue, type V3Pair } from "./keys.ts";
 
 /**
  * Builds the response to a RangeRequest.
@@ -16,8 +16,8 @@ import { keyValueOf, type Pair } from "./keys.ts";
  * @param header A header with the current revision.
  * @throws RpcError invalidSortOption, futureRevision.
  */
-export function answerRange(
-  pairs: readonly Pair[],
+export function buildRangeResponse(
+  pairs: readonly V3Pair[],
   request: RangeRequest,
   header: ResponseHeader,
 ): RangeResponse {
@@ -30,20 +30,20 @@ export function answerRange(
   const chosen = existing.filter((pair) => isWanted(pair, request));
   // In etcd, a sort target without an order implies ascending order.
   const isSorted = sortOrder !== SortOrder.none || sortTarget !== SortTarget.key;
-  if (isSorted) chosen.sort(comparator(sortTarget, sortOrder === SortOrder.descend));
+  if (isSorted) chosen.sort(createComparator(sortTarget, sortOrder === SortOrder.descend));
   const shown = limit > 0 ? chosen.slice(0, limit) : chosen;
-  const kvs = shown.map((pair) => keyValueOf(request.keysOnly ? { ...pair, value: "" } : pair));
+  const kvs = shown.map((pair) => toV3KeyValue(request.keysOnly ? { ...pair, value: "" } : pair));
   return { header, kvs, more: shown.length < chosen.length, count: existing.length };
 }
 
-function isWanted({ revision }: Pair, request: RangeRequest): boolean {
+function isWanted({ revision }: V3Pair, request: RangeRequest): boolean {
   const least = Math.max(request.minModRevision, request.minCreateRevision);
   const most = [request.maxModRevision, request.maxCreateRevision].filter((bound) => bound > 0);
   return revision >= least && most.every((bound) => revision <= bound);
 }
 
-function comparator(target: number, isDescending: boolean): (a: Pair, b: Pair) => number {
-  const sortKey = (pair: Pair): string | number => {
+function createComparator(target: number, isDescending: boolean): (a: V3Pair, b: V3Pair) => number {
+  const sortKey = (pair: V3Pair): string | number => {
     if (target === SortTarget.key) return pair.key;
     if (target === SortTarget.value) return pair.value;
     return target === SortTarget.version ? 1 : pair.revision;

@@ -7,21 +7,21 @@ import { Auth, KV, Watch } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { isKey } from "../access/key-file.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
-import { headerAt } from "./keys.ts";
+import { buildV3Header } from "./keys.ts";
 import { RegistryKv } from "./kv.ts";
-import { ONLY_DISCOVERY } from "./refusals.ts";
+import { ONLY_DISCOVERY } from "./rpc-errors.ts";
 import { TokenWatchStream, trackWatches } from "./watch-stream.ts";
 
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 const UNSUPPORTED: Method = {
   type: "unary",
-  answer() {
+  handle() {
     throw ONLY_DISCOVERY;
   },
 };
 
 /** Returns the methods by path. Watches follow the registry until the service closes. */
-export function v3Methods(services: ProtocolServices): Methods {
+export function createV3Methods(services: ProtocolServices): Methods {
   const kv = new RegistryKv(services);
   const watches = trackWatches(services.discovery);
 
@@ -55,7 +55,7 @@ export function v3Methods(services: ProtocolServices): Methods {
         if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
         // Return the key as the auth token, which the client sends with each call. Checking it there needs no session,
         // and is subject to the rate limit.
-        return { header: headerAt(services.discovery.baseIndex), token: password };
+        return { header: buildV3Header(services.discovery.baseIndex), token: password };
       }),
     ],
     [

@@ -3,7 +3,7 @@
  * list is the complete history, so a watch is never cancelled as compacted, which would send etcd into a busy loop.
  */
 
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
@@ -16,14 +16,21 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
-import type { Cluster, Token } from "../rules/cluster.ts";
+import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import type { Discovery } from "../service/service.ts";
 import { TokenWaiters } from "../service/token-waiters.ts";
-import { headerAt, keyValueOf, type Pair, pairsIn, type TokenRange, tokenRangeOf } from "./keys.ts";
-import { OUTSIDE, rpcErrorOf } from "./refusals.ts";
+import {
+  buildV3Header,
+  listPairs,
+  parseTokenRange,
+  type TokenRange,
+  toV3KeyValue,
+  type V3Pair,
+} from "./keys.ts";
+import { OUTSIDE_TOKEN, toDiscoveryRpcError } from "./rpc-errors.ts";
 
 /** The maximum number of watches per stream. etcd's discovery client uses one. */
 const PER_STREAM_MAX = 100;
@@ -44,7 +51,7 @@ export function trackWatches(discovery: Pick<Discovery, "onChange">): Watches {
   const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped));
   discovery.onChange(
     (change, index) => {
-      for (const watch of watches.of(change.token)) watch.notify(change, index);
+      for (const watch of watches.getByToken(change.token)) watch.notify(change, index);
     },
     {
       onReset: () => {
@@ -83,7 +90,7 @@ export class TokenWatchStream {
   start(): void {
     const stream = this.#stream;
     const { clients, polls } = this.#services;
-    const address = clients.addressOfCall(stream.call);
+    const address = clients.getCallAddress(stream.call);
     // This error makes the client reconnect and resume without missing an event.
     this.#releaseSlot = polls.add(address, () => this.fail(RPC_ERRORS.stopped));
     if (this.#releaseSlot === undefined) {
@@ -92,8 +99,8 @@ export class TokenWatchStream {
       setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
       return;
     }
-    stream.onMessage((request) => this.#request(request));
-    stream.onDrain(() => this.#drained());
+    stream.onMessage((request) => this.#onRequest(request));
+    stream.onDrain(() => this.#onDrain());
     // Like etcd, end the stream when the client closes its side.
     stream.onEnd(() => {
       stream.end();
@@ -103,12 +110,12 @@ export class TokenWatchStream {
   }
 
   fail(error: unknown): void {
-    this.#stream.fail(rpcErrorOf(this.#services, this.#stream.call, error));
+    this.#stream.fail(toDiscoveryRpcError(this.#services, this.#stream.call, error));
     this.#close();
   }
 
   send(fields: Partial<WatchResponse>): void {
-    const header = headerAt(this.revisionOf(fields.watchId));
+    const header = buildV3Header(this.getRevision(fields.watchId));
     if (this.#stream.write(newWatchResponse({ header, ...fields }))) return;
     this.isReading = false;
     this.#applyBackpressure();
@@ -118,13 +125,13 @@ export class TokenWatchStream {
    * Returns the revision for a response header, after which a client would resume. Tokens may have separate indexes, so
    * a response for the whole stream gets the lowest revision of its watches.
    */
-  revisionOf(watchId = NO_ID): number {
+  getRevision(watchId = NO_ID): number {
     const watch = this.#watches.get(watchId);
     const indexes = (watch === undefined ? [...this.#watches.values()] : [watch]).map(({ index }) => index);
     return Math.max(this.#services.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));
   }
 
-  #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
+  #onRequest({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== undefined) {
       // Watches are created one at a time to keep the responses in request order.
       this.#isCreating = true;
@@ -145,35 +152,35 @@ export class TokenWatchStream {
   }
 
   async #create(request: WatchCreateRequest): Promise<void> {
-    const range = tokenRangeOf(request.key, request.rangeEnd);
-    if (range === undefined) return this.#refuse(OUTSIDE.message);
-    if (isSignedToken(range.token)) return this.#refuse(SIGNED_ONLY);
+    const range = parseTokenRange(request.key, request.rangeEnd);
+    if (range === undefined) return this.#rejectWatch(OUTSIDE_TOKEN.message);
+    if (isSignedToken(range.token)) return this.#rejectWatch(SIGNED_ONLY);
     if (this.#watches.size >= PER_STREAM_MAX)
-      return this.#refuse(`etcdserver: more than ${PER_STREAM_MAX} watches on a stream`);
+      return this.#rejectWatch(`etcdserver: more than ${PER_STREAM_MAX} watches on a stream`);
     if (this.#watches.has(request.watchId) && request.watchId !== 0)
-      return this.#refuse("mvcc: duplicate watch ID provided on the WatchStream");
+      return this.#rejectWatch("mvcc: duplicate watch ID provided on the WatchStream");
     const found = await this.#services.discovery.find(range.token);
     if (this.#isClosed) return;
     // The rest of this method must be synchronous, or the watch could miss a change.
-    const watch = new OpenWatch(this, this.#idFor(request), range, request, found.index);
+    const watch = new OpenWatch(this, this.#assignId(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
     this.send({ watchId: watch.id, created: true });
-    this.#allWatches.add(watch, this.#services.clients.addressOfCall(this.#stream.call));
-    if (found.type === "live") watch.changed(found.cluster);
+    this.#allWatches.add(watch, this.#services.clients.getCallAddress(this.#stream.call));
+    if (found.type === "live") watch.sendPuts(found.cluster);
     if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
   }
 
-  #idFor({ watchId }: WatchCreateRequest): number {
+  #assignId({ watchId }: WatchCreateRequest): number {
     if (watchId !== 0) return watchId;
     while (this.#watches.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
 
-  #refuse(cancelReason: string): void {
+  #rejectWatch(cancelReason: string): void {
     this.send({ watchId: NO_ID, created: true, canceled: true, cancelReason });
   }
 
-  #drained(): void {
+  #onDrain(): void {
     this.isReading = true;
     for (const watch of this.#watches.values()) this.catchUp(watch);
     this.#applyBackpressure();
@@ -201,9 +208,9 @@ export class TokenWatchStream {
     this.#hasTurn = false;
     if (hasTurn) return true;
     this.isReading = false;
-    lane.later(() => {
+    lane.runLater(() => {
       this.#hasTurn = true;
-      this.#drained();
+      this.#onDrain();
     });
     return false;
   }
@@ -246,7 +253,7 @@ class OpenWatch {
   /** The first revision that has not been sent. */
   #next: number;
   /** A cluster that was deleted while events were held back. */
-  #deleted: Cluster | undefined;
+  #deleted: TokenCluster | undefined;
 
   constructor(
     stream: TokenWatchStream,
@@ -268,8 +275,8 @@ class OpenWatch {
   notify({ before, after }: ClusterChange, index: number): void {
     if (index < this.index) return;
     this.index = index;
-    if (after !== undefined) this.changed(after);
-    else if (before !== undefined) this.gone(before);
+    if (after !== undefined) this.sendPuts(after);
+    else if (before !== undefined) this.sendDeletes(before);
   }
 
   reread(): void {
@@ -277,31 +284,31 @@ class OpenWatch {
   }
 
   /** Sends the events that the client has not received yet. */
-  changed(cluster: Cluster): void {
+  sendPuts(cluster: TokenCluster): void {
     if (!this.#stream.checkRoom()) return;
-    const pairs = pairsIn(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
+    const pairs = listPairs(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
     const wanted = this.#request.filters.includes(FilterType.noput) ? [] : pairs;
     if (wanted.length > 0 && !this.#stream.takeTurn()) return;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
       const part = wanted.slice(from, from + EVENTS_MAX);
       this.#next = (part.at(-1)?.revision ?? 0) + 1;
-      this.#stream.send({ watchId: this.id, events: part.map(putEvent) });
+      this.#stream.send({ watchId: this.id, events: part.map(toPutEvent) });
     }
   }
 
   /** Sends a delete event for every key, as etcd does for a range deletion. Waiting members ignore these events. */
-  gone(before: Cluster): void {
+  sendDeletes(before: TokenCluster): void {
     if (!this.#stream.checkRoom()) {
       this.#deleted ??= before;
       return;
     }
-    const modRevision = this.#stream.revisionOf(this.id);
+    const modRevision = this.#stream.getRevision(this.id);
     const { filters, prevKv } = this.#request;
     if (modRevision < this.#next || filters.includes(FilterType.nodelete)) return;
     this.#next = modRevision + 1;
-    const events = pairsIn(before, this.#range).map((pair): Event => {
-      const kv = newKeyValue({ key: bytesOfLatin1(pair.key), modRevision });
-      return { type: EventType.delete, kv, prevKv: prevKv ? keyValueOf(pair) : undefined };
+    const events = listPairs(before, this.#range).map((pair): Event => {
+      const kv = newKeyValue({ key: encodeLatin1(pair.key), modRevision });
+      return { type: EventType.delete, kv, prevKv: prevKv ? toV3KeyValue(pair) : undefined };
     });
     if (events.length > 0) this.#stream.send({ watchId: this.id, events });
   }
@@ -312,10 +319,10 @@ class OpenWatch {
     const deleted = this.#deleted;
     this.#deleted = undefined;
     if (deleted !== undefined) {
-      this.changed(deleted);
-      this.gone(deleted);
+      this.sendPuts(deleted);
+      this.sendDeletes(deleted);
     }
-    if (found.type === "live") this.changed(found.cluster);
+    if (found.type === "live") this.sendPuts(found.cluster);
   }
 
   fail(error: RpcError): void {
@@ -323,6 +330,6 @@ class OpenWatch {
   }
 }
 
-function putEvent(pair: Pair): Event {
-  return { type: EventType.put, kv: keyValueOf(pair), prevKv: undefined };
+function toPutEvent(pair: V3Pair): Event {
+  return { type: EventType.put, kv: toV3KeyValue(pair), prevKv: undefined };
 }

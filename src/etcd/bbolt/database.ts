@@ -6,17 +6,17 @@ import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import {
+  type BboltMeta,
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,
   ELEMENT_BYTES,
   META_BYTES,
-  type Meta,
   PAGE_HEAD_BYTES,
   PageFlag,
   type PageHead,
   readMeta,
   readPageHead,
-  viewOf,
+  toDataView,
 } from "./format.ts";
 import type { BboltItem } from "./writer.ts";
 
@@ -53,12 +53,12 @@ export interface BboltSource {
 
 export class BboltDatabase {
   readonly #source: BboltSource;
-  readonly #meta: Meta;
+  readonly #meta: BboltMeta;
 
   /** @throws RefusedError bbolt_damaged */
   constructor(source: BboltSource) {
     this.#source = source;
-    this.#meta = this.#newestMeta();
+    this.#meta = this.#readNewestMeta();
   }
 
   /** The id of the last transaction. */
@@ -72,8 +72,8 @@ export class BboltDatabase {
   }
 
   /** Returns the names of the buckets, in byte order. @throws RefusedError bbolt_damaged */
-  bucketNames(): string[] {
-    return [...this.#walk(this.#page(this.#meta.root))].map(({ key }) => utf8Decode(key));
+  listBuckets(): string[] {
+    return [...this.#walk(this.#readPage(this.#meta.root))].map(({ key }) => utf8Decode(key));
   }
 
   /**
@@ -81,11 +81,11 @@ export class BboltDatabase {
    * @throws RefusedError bbolt_damaged
    */
   *items(bucket: string): Generator<BboltItem> {
-    const root = this.#bucketRoot(bucket);
+    const root = this.#findBucketRoot(bucket);
     if (root === undefined) return;
     for (const { flags, key, value } of this.#walk(root)) {
       if (flags !== 0)
-        throw this.#damaged(root.id, "it has a nested bucket, so this is not an etcd database");
+        throw this.#damageError(root.id, "it has a nested bucket, so this is not an etcd database");
       yield { key, value };
     }
   }
@@ -95,41 +95,41 @@ export class BboltDatabase {
    * @throws RefusedError bbolt_damaged
    */
   get(bucket: string, key: Uint8Array): Uint8Array | undefined {
-    const root = this.#bucketRoot(bucket);
+    const root = this.#findBucketRoot(bucket);
     return root === undefined ? undefined : this.#find(root, key)?.value;
   }
 
-  #bucketRoot(name: string): Page | undefined {
-    const element = this.#find(this.#page(this.#meta.root), utf8Encode(name));
+  #findBucketRoot(name: string): Page | undefined {
+    const element = this.#find(this.#readPage(this.#meta.root), utf8Encode(name));
     if (element === undefined) return undefined;
     const { flags, value } = element;
     if (flags !== BUCKET_ELEMENT || value.length < BUCKET_HEAD_BYTES)
-      throw this.#damaged(this.#meta.root, `${JSON.stringify(name)} is not a bucket`);
-    const root = Number(viewOf(value).getBigUint64(0, true));
-    if (root !== 0) return this.#page(root);
+      throw this.#damageError(this.#meta.root, `${JSON.stringify(name)} is not a bucket`);
+    const root = Number(toDataView(value).getBigUint64(0, true));
+    if (root !== 0) return this.#readPage(root);
     const bytes = value.subarray(BUCKET_HEAD_BYTES);
     if (bytes.length < PAGE_HEAD_BYTES)
-      throw this.#damaged(this.#meta.root, `the bucket ${JSON.stringify(name)} has no page`);
+      throw this.#damageError(this.#meta.root, `the bucket ${JSON.stringify(name)} has no page`);
     return { id: this.#meta.root, head: readPageHead(bytes), bytes };
   }
 
   #find(root: Page, key: Uint8Array): Element | undefined {
     let page = root;
     for (let depth = 0; depth < DEPTH_MAX; depth += 1) {
-      const elements = [...this.#elements(page)];
+      const elements = [...this.#readElements(page)];
       if (page.head.flag === PageFlag.leaf)
         return elements.find((element) => compareBytes(element.key, key) === 0);
       const below = elements.findLast((element) => compareBytes(element.key, key) <= 0);
       if (below === undefined) return undefined;
-      page = this.#page(below.child);
+      page = this.#readPage(below.child);
     }
-    throw this.#damaged(page.id, "the tree is too deep");
+    throw this.#damageError(page.id, "the tree is too deep");
   }
 
   /** Yields the elements of all leaves. Keys must increase strictly, so the walk ends even if pages form a cycle. */
   *#walk(root: Page): Generator<Element> {
     let last: Uint8Array | undefined;
-    const path = [{ page: root, elements: this.#elements(root) }];
+    const path = [{ page: root, elements: this.#readElements(root) }];
     for (let at = path.at(-1); at !== undefined; at = path.at(-1)) {
       const { page, elements } = at;
       const step = elements.next();
@@ -139,87 +139,88 @@ export class BboltDatabase {
       }
       const element = step.value;
       if (last !== undefined && compareBytes(element.key, last) <= 0)
-        throw this.#damaged(page.id, "its keys are not in order");
+        throw this.#damageError(page.id, "its keys are not in order");
       if (page.head.flag === PageFlag.leaf) {
         last = element.key;
         yield element;
         continue;
       }
-      const below = this.#page(element.child);
-      if (path.length > DEPTH_MAX) throw this.#damaged(below.id, "the tree is too deep");
-      if (below.head.count === 0) throw this.#damaged(below.id, "it is empty");
-      path.push({ page: below, elements: this.#elements(below) });
+      const below = this.#readPage(element.child);
+      if (path.length > DEPTH_MAX) throw this.#damageError(below.id, "the tree is too deep");
+      if (below.head.count === 0) throw this.#damageError(below.id, "it is empty");
+      path.push({ page: below, elements: this.#readElements(below) });
     }
   }
 
-  *#elements({ id, head, bytes }: Page): Generator<Element> {
+  *#readElements({ id, head, bytes }: Page): Generator<Element> {
     if (head.flag !== PageFlag.leaf && head.flag !== PageFlag.branch)
-      throw this.#damaged(id, `expected a leaf or branch, found type ${head.flag}`);
-    const view = viewOf(bytes);
-    const part = (from: number, length: number): Uint8Array => {
+      throw this.#damageError(id, `expected a leaf or branch, found type ${head.flag}`);
+    const view = toDataView(bytes);
+    const slice = (from: number, length: number): Uint8Array => {
       if (from + length > bytes.length)
-        throw this.#damaged(id, "an element extends past the end of the page");
+        throw this.#damageError(id, "an element extends past the end of the page");
       return bytes.subarray(from, from + length);
     };
-    part(PAGE_HEAD_BYTES, head.count * ELEMENT_BYTES);
+    slice(PAGE_HEAD_BYTES, head.count * ELEMENT_BYTES);
     for (let i = 0; i < head.count; i += 1) {
       const at = PAGE_HEAD_BYTES + i * ELEMENT_BYTES;
       if (head.flag === PageFlag.branch) {
-        const key = part(at + view.getUint32(at, true), view.getUint32(at + 4, true));
+        const key = slice(at + view.getUint32(at, true), view.getUint32(at + 4, true));
         const child = Number(view.getBigUint64(at + 8, true));
         yield { flags: 0, key, value: bytes.subarray(0, 0), child };
       } else {
         const keyAt = at + view.getUint32(at + 4, true);
         const keyBytes = view.getUint32(at + 8, true);
-        const value = part(keyAt + keyBytes, view.getUint32(at + 12, true));
-        yield { flags: view.getUint32(at, true), key: part(keyAt, keyBytes), value, child: 0 };
+        const value = slice(keyAt + keyBytes, view.getUint32(at + 12, true));
+        yield { flags: view.getUint32(at, true), key: slice(keyAt, keyBytes), value, child: 0 };
       }
     }
   }
 
-  #page(id: number): Page {
+  #readPage(id: number): Page {
     const { pageSize, highWater } = this.#meta;
-    if (id < 2 || id >= highWater) throw this.#damaged(id, `valid pages are 2 to ${highWater - 1}`);
-    const first = this.#bytes(id * pageSize, pageSize);
+    if (id < 2 || id >= highWater) throw this.#damageError(id, `valid pages are 2 to ${highWater - 1}`);
+    const first = this.#readBytes(id * pageSize, pageSize);
     const head = readPageHead(first);
-    if (head.id !== id) throw this.#damaged(id, `its header has page ID ${head.id}`);
-    if (id + head.overflow >= highWater) throw this.#damaged(id, "it extends past the end of the file");
-    const bytes = head.overflow === 0 ? first : this.#bytes(id * pageSize, (head.overflow + 1) * pageSize);
+    if (head.id !== id) throw this.#damageError(id, `its header has page ID ${head.id}`);
+    if (id + head.overflow >= highWater) throw this.#damageError(id, "it extends past the end of the file");
+    const bytes =
+      head.overflow === 0 ? first : this.#readBytes(id * pageSize, (head.overflow + 1) * pageSize);
     return { id, head, bytes };
   }
 
-  #newestMeta(): Meta {
-    const first = this.#metaAt(0);
+  #readNewestMeta(): BboltMeta {
+    const first = this.#readMetaAt(0);
     // If the first meta page is valid, look for the second one only at that page size. Something that looks like a meta
     // page at another offset could be a value that a client stored.
-    let second: Meta | undefined;
-    for (const at of first === undefined ? PAGE_SIZES : [first.pageSize]) second ??= this.#metaAt(at);
+    let second: BboltMeta | undefined;
+    for (const at of first === undefined ? PAGE_SIZES : [first.pageSize]) second ??= this.#readMetaAt(at);
     const newest = (second?.txid ?? -1n) > (first?.txid ?? -1n) ? second : first;
     if (newest === undefined)
-      throw this.#damaged(0, "no valid meta page: the file is incomplete or not a bbolt file");
+      throw this.#damageError(0, "no valid meta page: the file is incomplete or not a bbolt file");
     if (newest.highWater * newest.pageSize > this.#source.size)
-      throw this.#damaged(
+      throw this.#damageError(
         0,
         `the file has ${this.#source.size} bytes of ${newest.highWater * newest.pageSize}`,
       );
     return newest;
   }
 
-  #metaAt(at: number): Meta | undefined {
+  #readMetaAt(at: number): BboltMeta | undefined {
     if (at + PAGE_HEAD_BYTES + META_BYTES > this.#source.size) return undefined;
-    const meta = readMeta(this.#bytes(at, PAGE_HEAD_BYTES + META_BYTES));
+    const meta = readMeta(this.#readBytes(at, PAGE_HEAD_BYTES + META_BYTES));
     if (meta === undefined || !PAGE_SIZES.includes(meta.pageSize)) return undefined;
     return at === 0 || at === meta.pageSize ? meta : undefined;
   }
 
-  #bytes(at: number, length: number): Uint8Array {
+  #readBytes(at: number, length: number): Uint8Array {
     const bytes = this.#source.read(at, length);
     if (bytes.length < length)
       throw new RefusedError("bbolt_damaged", `${this.#source.name} became shorter while it was read`);
     return bytes;
   }
 
-  #damaged(page: number, what: string): RefusedError {
+  #damageError(page: number, what: string): RefusedError {
     return new RefusedError(
       "bbolt_damaged",
       `the bbolt file ${this.#source.name} is damaged: page ${page}: ${what}`,

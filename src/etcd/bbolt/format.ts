@@ -25,7 +25,7 @@ const VERSION = 2;
 export const KEY_BYTES_MAX = 32_768;
 export const VALUE_BYTES_MAX = 0x7fff_fffe;
 
-export interface Meta {
+export interface BboltMeta {
   /** In bytes. */
   readonly pageSize: number;
   /** The page of the bucket that holds all buckets. */
@@ -37,9 +37,9 @@ export interface Meta {
 }
 
 /** Encodes a meta page that has no freelist. @param id 0 or 1. */
-export function metaPage(id: number, { pageSize, root, highWater, txid }: Meta): Uint8Array {
+export function encodeMetaPage(id: number, { pageSize, root, highWater, txid }: BboltMeta): Uint8Array {
   const page = new Uint8Array(pageSize);
-  const view = viewOf(page);
+  const view = toDataView(page);
   writePageHead(page, { id, flag: PageFlag.meta, count: 0, overflow: 0 });
   const at = PAGE_HEAD_BYTES;
   view.setUint32(at, MAGIC, true);
@@ -54,8 +54,8 @@ export function metaPage(id: number, { pageSize, root, highWater, txid }: Meta):
 }
 
 /** Decodes a meta page, or returns undefined if it is invalid or torn. @param page At least 80 bytes. */
-export function readMeta(page: Uint8Array): Meta | undefined {
-  const view = viewOf(page);
+export function readMeta(page: Uint8Array): BboltMeta | undefined {
+  const view = toDataView(page);
   const at = PAGE_HEAD_BYTES;
   if (view.getUint32(at, true) !== MAGIC || view.getUint32(at + 4, true) !== VERSION) return undefined;
   if (view.getBigUint64(at + 56, true) !== fnv1a(page.subarray(at, at + 56))) return undefined;
@@ -77,7 +77,7 @@ export interface PageHead {
 }
 
 export function writePageHead(page: Uint8Array, { id, flag, count, overflow }: PageHead): void {
-  const view = viewOf(page);
+  const view = toDataView(page);
   view.setBigUint64(0, BigInt(id), true);
   view.setUint16(8, flag, true);
   view.setUint16(10, count, true);
@@ -85,7 +85,7 @@ export function writePageHead(page: Uint8Array, { id, flag, count, overflow }: P
 }
 
 export function readPageHead(page: Uint8Array): PageHead {
-  const view = viewOf(page);
+  const view = toDataView(page);
   return {
     id: Number(view.getBigUint64(0, true)),
     flag: view.getUint16(8, true),
@@ -94,7 +94,7 @@ export function readPageHead(page: Uint8Array): PageHead {
   };
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
+export function toDataView(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 

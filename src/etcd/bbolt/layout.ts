@@ -41,7 +41,7 @@ export interface ElementSize {
   readonly valueBytes: number;
 }
 
-export const pagesFor = (bytes: number): number => Math.ceil(bytes / PAGE_SIZE);
+export const countPages = (bytes: number): number => Math.ceil(bytes / PAGE_SIZE);
 
 /** Distributes the elements over leaf pages, and adds the branch pages above them. @param from The first free page. */
 export function layOutTree(elements: Iterable<ElementSize>, from: number): TreeLayout {
@@ -51,14 +51,14 @@ export function layOutTree(elements: Iterable<ElementSize>, from: number): TreeL
   while (below.length > 1) {
     below = layOutLevel(
       below.map(({ firstKey }) => ({ key: firstKey, valueBytes: 0 })),
-      endOf(below, from),
+      getLevelEnd(below, from),
     );
     const last = below.at(-1);
     // A branch needs at least two children. If the last one has only one, merge it into the previous branch.
-    if (last?.count === 1 && below.length > 1) below = joinLast(below);
+    if (last?.count === 1 && below.length > 1) below = mergeLastPages(below);
     branches.push(below);
   }
-  return { leaves, branches, root: below[0]?.id ?? from, end: endOf(below, from) };
+  return { leaves, branches, root: below[0]?.id ?? from, end: getLevelEnd(below, from) };
 }
 
 function layOutLevel(elements: Iterable<ElementSize>, from: number): PageLayout[] {
@@ -70,7 +70,7 @@ function layOutLevel(elements: Iterable<ElementSize>, from: number): PageLayout[
   let lastKey: Uint8Array | undefined;
   const close = (): void => {
     pages.push({ id, count, bytes, firstKey });
-    id += pagesFor(bytes);
+    id += countPages(bytes);
     count = 0;
     bytes = PAGE_HEAD_BYTES;
   };
@@ -102,7 +102,7 @@ function checkElement(key: Uint8Array, valueBytes: number, last: Uint8Array | un
   );
 }
 
-function joinLast(pages: readonly PageLayout[]): PageLayout[] {
+function mergeLastPages(pages: readonly PageLayout[]): PageLayout[] {
   const joined = [...pages];
   const last = joined.pop();
   const before = joined.pop();
@@ -114,7 +114,7 @@ function joinLast(pages: readonly PageLayout[]): PageLayout[] {
 }
 
 /** Returns the id of the first page after a level. */
-function endOf(pages: readonly PageLayout[], from: number): number {
+function getLevelEnd(pages: readonly PageLayout[], from: number): number {
   const last = pages.at(-1);
-  return last === undefined ? from : last.id + pagesFor(last.bytes);
+  return last === undefined ? from : last.id + countPages(last.bytes);
 }

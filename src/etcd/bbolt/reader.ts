@@ -3,13 +3,13 @@ import { closeSync, existsSync, fstatSync, openSync, readSync, statSync } from "
 import { BboltDatabase } from "./database.ts";
 
 /** A sequential read fetches at least this many bytes, which saves a system call and an allocation for each page. */
-const AHEAD_BYTES = 256 * 1024;
+const READ_AHEAD_BYTES = 256 * 1024;
 
 export class BboltReader extends BboltDatabase {
   readonly #fd: number;
 
   constructor(path: string, fd: number) {
-    super({ name: path, size: fstatSync(fd).size, read: readingAhead(fd) });
+    super({ name: path, size: fstatSync(fd).size, read: createReadAhead(fd) });
     this.#fd = fd;
   }
 
@@ -50,20 +50,20 @@ export function hasBboltData(path: string): boolean {
   return existsSync(path) && statSync(path).size > 0;
 }
 
-function readingAhead(fd: number): (at: number, length: number) => Uint8Array {
+function createReadAhead(fd: number): (at: number, length: number) => Uint8Array {
   let start = 0;
-  let held: Uint8Array = new Uint8Array(0);
+  let buffered: Uint8Array = new Uint8Array(0);
   return (at, length) => {
-    const end = start + held.length;
+    const end = start + buffered.length;
     if (at < start || at + length > end) {
-      held = readFrom(fd, at, at > start && at <= end ? Math.max(length, AHEAD_BYTES) : length);
+      buffered = readRange(fd, at, at > start && at <= end ? Math.max(length, READ_AHEAD_BYTES) : length);
       start = at;
     }
-    return held.subarray(at - start, at - start + length);
+    return buffered.subarray(at - start, at - start + length);
   };
 }
 
-function readFrom(fd: number, at: number, length: number): Uint8Array {
+function readRange(fd: number, at: number, length: number): Uint8Array {
   const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
   let read = 0;
   while (read < length) {

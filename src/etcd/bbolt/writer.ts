@@ -10,18 +10,18 @@ import {
   BUCKET_ELEMENT,
   BUCKET_HEAD_BYTES,
   ELEMENT_BYTES,
-  metaPage,
+  encodeMetaPage,
   PAGE_HEAD_BYTES,
   PageFlag,
-  viewOf,
+  toDataView,
   writePageHead,
 } from "./format.ts";
 import {
+  countPages,
   type ElementSize,
   layOutTree,
   PAGE_SIZE,
   type PageLayout,
-  pagesFor,
   type TreeLayout,
 } from "./layout.ts";
 
@@ -82,10 +82,11 @@ export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile
   const meta = { pageSize: PAGE_SIZE, root: root.root, highWater: root.end };
   function* pages(): Generator<Uint8Array> {
     // The newer meta page comes first, as it does in bbolt's copy of a running database.
-    yield metaPage(0, { ...meta, txid: BigInt(txid) });
-    yield metaPage(1, { ...meta, txid: BigInt(txid - 1) });
-    for (const { bucket, tree } of planned) if (tree !== undefined) yield* treePages(tree, bucket.items(), 0);
-    yield* treePages(
+    yield encodeMetaPage(0, { ...meta, txid: BigInt(txid) });
+    yield encodeMetaPage(1, { ...meta, txid: BigInt(txid - 1) });
+    for (const { bucket, tree } of planned)
+      if (tree !== undefined) yield* encodeTree(tree, bucket.items(), 0);
+    yield* encodeTree(
       root,
       planned.map(({ name, value }) => ({ key: name, value })),
       BUCKET_ELEMENT,
@@ -95,41 +96,41 @@ export function layOutFile(buckets: readonly BboltBucket[], txid = 1): BboltFile
 }
 
 function planBucket(name: Uint8Array, bucket: BboltBucket, next: number): PlannedBucket {
-  const tree = layOutTree(bucket.sizes?.() ?? sizesOf(bucket), next);
+  const tree = layOutTree(bucket.sizes?.() ?? listElementSizes(bucket), next);
   const [only] = tree.leaves;
   if (only === undefined || tree.leaves.length > 1 || only.bytes > INLINE_BYTES_MAX)
-    return { name, bucket, tree, value: bucketHead(tree.root) };
+    return { name, bucket, tree, value: encodeBucketHead(tree.root) };
   const value = new Uint8Array(BUCKET_HEAD_BYTES + only.bytes);
-  fillLeaf(value.subarray(BUCKET_HEAD_BYTES), { ...only, id: 0 }, 0, iteratorOf(bucket.items()), 0);
+  fillLeaf(value.subarray(BUCKET_HEAD_BYTES), { ...only, id: 0 }, 0, toIterator(bucket.items()), 0);
   return { name, bucket, tree: undefined, value };
 }
 
-function* sizesOf(bucket: BboltBucket): Generator<ElementSize> {
+function* listElementSizes(bucket: BboltBucket): Generator<ElementSize> {
   for (const { key, value } of bucket.items()) yield { key, valueBytes: value.length };
 }
 
-function bucketHead(root: number): Uint8Array {
+function encodeBucketHead(root: number): Uint8Array {
   const head = new Uint8Array(BUCKET_HEAD_BYTES);
-  viewOf(head).setBigUint64(0, BigInt(root), true);
+  toDataView(head).setBigUint64(0, BigInt(root), true);
   return head;
 }
 
 /** Yields the pages of a tree in file order. @param elementFlags The flags of every leaf element. */
-function* treePages(
+function* encodeTree(
   tree: TreeLayout,
   items: Iterable<BboltItem>,
   elementFlags: number,
 ): Generator<Uint8Array> {
-  const iterator = iteratorOf(items);
-  yield* chunksOf(tree.leaves, (page, leaf) =>
-    fillLeaf(page, leaf, pagesFor(leaf.bytes) - 1, iterator, elementFlags),
+  const iterator = toIterator(items);
+  yield* fillChunks(tree.leaves, (page, leaf) =>
+    fillLeaf(page, leaf, countPages(leaf.bytes) - 1, iterator, elementFlags),
   );
   assert(iterator.next().done === true, () => "a bucket returned more items the second time");
   let below = tree.leaves;
   for (const level of tree.branches) {
     const children = below;
     let child = 0;
-    yield* chunksOf(level, (page, branch) => {
+    yield* fillChunks(level, (page, branch) => {
       fillBranch(page, branch, children.slice(child, child + branch.count));
       child += branch.count;
     });
@@ -137,7 +138,7 @@ function* treePages(
   }
 }
 
-const iteratorOf = (items: Iterable<BboltItem>): Iterator<BboltItem> => items[Symbol.iterator]();
+const toIterator = (items: Iterable<BboltItem>): Iterator<BboltItem> => items[Symbol.iterator]();
 
 function fillLeaf(
   page: Uint8Array,
@@ -147,7 +148,7 @@ function fillLeaf(
   elementFlags: number,
 ): void {
   writePageHead(page, { id, flag: PageFlag.leaf, count, overflow });
-  const view = viewOf(page);
+  const view = toDataView(page);
   let at = PAGE_HEAD_BYTES;
   let dataAt = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
   for (let i = 0; i < count; i += 1, at += ELEMENT_BYTES) {
@@ -173,8 +174,8 @@ function fillBranch(
   { id, count, bytes }: PageLayout,
   children: readonly PageLayout[],
 ): void {
-  writePageHead(page, { id, flag: PageFlag.branch, count, overflow: pagesFor(bytes) - 1 });
-  const view = viewOf(page);
+  writePageHead(page, { id, flag: PageFlag.branch, count, overflow: countPages(bytes) - 1 });
+  const view = toDataView(page);
   let at = PAGE_HEAD_BYTES;
   let dataAt = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
   for (const child of children) {
@@ -191,7 +192,7 @@ function fillBranch(
  * Fills consecutive pages directly in a shared chunk. Allocating and writing each page on its own would take longer
  * than filling it.
  */
-function* chunksOf(
+function* fillChunks(
   layouts: readonly PageLayout[],
   fill: (page: Uint8Array, layout: PageLayout) => void,
 ): Generator<Uint8Array> {
@@ -199,7 +200,7 @@ function* chunksOf(
   for (const layout of layouts) {
     group.push(layout);
     const first = (group[0] ?? layout).id;
-    const bytes = (layout.id - first + pagesFor(layout.bytes)) * PAGE_SIZE;
+    const bytes = (layout.id - first + countPages(layout.bytes)) * PAGE_SIZE;
     if (bytes < CHUNK_BYTES && layout !== layouts.at(-1)) continue;
     const chunk = new Uint8Array(bytes);
     for (const each of group) fill(chunk.subarray((each.id - first) * PAGE_SIZE), each);

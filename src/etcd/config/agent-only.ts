@@ -1,6 +1,6 @@
 /** Recognizes the settings that only `quorate join` understands, so that a node can say how to use them. */
 import { RefusedError } from "#lib/errors.ts";
-import { variableName } from "#lib/flags/flags.ts";
+import { toVariableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 
@@ -28,7 +28,7 @@ export function looksLikeJoinUrl(url: string): boolean {
  * Checks that a URL is not a join URL, which only the agent can use.
  * @throws RefusedError needs_agent. The message does not quote the URL, because it may contain the secret.
  */
-export function rejectJoinUrl(url: string): void {
+export function checkNotJoinUrl(url: string): void {
   if (looksLikeJoinUrl(url))
     throw new RefusedError("needs_agent", "a member cannot use a join URL by itself", { advice: USE_JOIN });
 }
@@ -38,14 +38,14 @@ export function rejectJoinUrl(url: string): void {
  * @param names Flags without their dashes, or the keys of a configuration file.
  * @throws RefusedError needs_agent
  */
-export function rejectAgentFlags(names: readonly unknown[]): void {
+export function checkNoAgentFlags(names: readonly unknown[]): void {
   const name = AGENT_FLAG_NAMES.find((each) => names.includes(each));
   if (name !== undefined) reject(`--${name}`);
 }
 
 /** Checks that no variable sets a flag of the agent. @throws RefusedError needs_agent */
-export function rejectAgentVariables(environment: Environment, prefix: string): void {
-  const variable = AGENT_FLAG_NAMES.map((name) => variableName(name, prefix)).find(
+export function checkNoAgentVariables(environment: Environment, prefix: string): void {
+  const variable = AGENT_FLAG_NAMES.map((name) => toVariableName(name, prefix)).find(
     (each) => environment[each],
   );
   if (variable !== undefined) reject(variable);

@@ -12,7 +12,7 @@ type Interfaces = NodeJS.Dict<NetworkInterfaceInfo[]>;
  * Linux.
  */
 export function findDefaultHost(): string | undefined {
-  return defaultHost(
+  return chooseDefaultHost(
     readOrEmpty("/proc/net/route"),
     readOrEmpty("/proc/net/ipv6_route"),
     networkInterfaces(),
@@ -24,18 +24,22 @@ export function findDefaultHost(): string | undefined {
  * @param routes4 The content of `/proc/net/route`: interface, destination and gateway in hex, …
  * @param routes6 The content of `/proc/net/ipv6_route`: destination, prefix length, …, interface.
  */
-export function defaultHost(routes4: string, routes6: string, interfaces: Interfaces): string | undefined {
-  const rows = (text: string): string[][] => text.split("\n").map((row) => row.trim().split(/\s+/));
-  const via4 = rows(routes4).find(
+export function chooseDefaultHost(
+  routes4: string,
+  routes6: string,
+  interfaces: Interfaces,
+): string | undefined {
+  const parseRows = (text: string): string[][] => text.split("\n").map((row) => row.trim().split(/\s+/));
+  const via4 = parseRows(routes4).find(
     ([, destination, , , , , , mask]) => destination === ZERO && mask === ZERO,
   )?.[0];
-  const via6 = rows(routes6).find(
+  const via6 = parseRows(routes6).find(
     (row) => /^0{32}$/.test(row[0] ?? "") && row[1] === "00" && row.at(-1) !== "lo",
   );
-  const first = (name: string | undefined, family: "IPv4" | "IPv6"): string | undefined =>
+  const findAddress = (name: string | undefined, family: "IPv4" | "IPv6"): string | undefined =>
     interfaces[name ?? ""]?.find((each) => each.family === family && !each.address.startsWith("fe80:"))
       ?.address;
-  return first(via4, "IPv4") ?? first(via6?.at(-1), "IPv6");
+  return findAddress(via4, "IPv4") ?? findAddress(via6?.at(-1), "IPv6");
 }
 
 const ZERO = "00000000";

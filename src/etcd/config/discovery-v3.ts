@@ -3,7 +3,10 @@ import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import type { NodeSettings } from "./node-flags.ts";
 
 /** Collects the settings of v3 discovery. Returns undefined if no token is set. */
-export function discoveryV3Config(settings: NodeSettings, serverName: string): DiscoveryV3Config | undefined {
+export function buildDiscoveryV3Config(
+  settings: NodeSettings,
+  serverName: string,
+): DiscoveryV3Config | undefined {
   const { discoveryToken: token, discoveryEndpoints: endpoints } = settings;
   if (token === "") return undefined;
   const certFile = settings.discoveryCert;

@@ -4,8 +4,8 @@
  */
 
 import { unreachable } from "#lib/assert.ts";
-import { formatProblem, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
-import { type FlagTable, variablesOf } from "#lib/flags/flags.ts";
+import { formatProblem, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
+import { type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
 import {
   type BadValue,
   type Dialect,
@@ -16,7 +16,7 @@ import {
   withVariables,
 } from "#lib/flags/parse.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { suggestion } from "#lib/suggestion.ts";
+import { suggestName } from "#lib/suggest-name.ts";
 
 export const ETCD_PREFIX = "ETCD_";
 
@@ -67,7 +67,7 @@ export function withEtcdVariables(
   const given = withVariables(flags, commandLine, environment, ETCD_DIALECT);
   const variables = new Map(
     Object.entries(flags).flatMap(([name, flag]) =>
-      variablesOf(name, flag, ETCD_PREFIX).map((variable) => [variable, name] as const),
+      listFlagVariables(name, flag, ETCD_PREFIX).map((variable) => [variable, name] as const),
     ),
   );
   for (const [variable, name] of variables) {
@@ -82,7 +82,7 @@ export function withEtcdVariables(
     }
     note("info", MSG.variableUsed, {
       "variable-name": variable,
-      "variable-value": shownValue(variable, text),
+      "variable-value": redactValue(variable, text),
     });
   }
   for (const [variable, text] of Object.entries(environment)) {
@@ -90,17 +90,17 @@ export function withEtcdVariables(
     // etcd needs this variable on unsupported processors. quorate has no such check.
     if (variable === "ETCD_UNSUPPORTED_ARCH") continue;
     note("warn", "unrecognized environment variable", {
-      "environment-variable": `${variable}=${shownValue(variable, text)}`,
+      "environment-variable": `${variable}=${redactValue(variable, text)}`,
       hint: formatProblem({
         problem: "the variable is ignored",
-        advice: suggestion("", variable, variables.keys()),
+        advice: suggestName("", variable, variables.keys()),
       }),
     });
   }
   return { given, notes };
 }
 
-const shownValue = (variable: string, text: string): string =>
+const redactValue = (variable: string, text: string): string =>
   variable.includes("PASSWORD") ? "SECRET" : text;
 
 function flagError(problem: FlagProblem): RefusedError {
@@ -120,7 +120,7 @@ function flagError(problem: FlagProblem): RefusedError {
 
 function valueError({ name, flag, text, variable, cause }: BadValue): RefusedError {
   const value = JSON.stringify(text);
-  const why = flag.type === "bool" || flag.type === "time.Duration" ? "parse error" : messageOf(cause);
+  const why = flag.type === "bool" || flag.type === "time.Duration" ? "parse error" : getErrorMessage(cause);
   if (variable !== undefined)
     return new RefusedError("variable_bad", `invalid value ${value} for ${variable}: ${why}`, { cause });
   const what = flag.type === "bool" ? `boolean value ${value} for` : `value ${value} for flag`;

@@ -30,7 +30,7 @@ const RENAMED = [
 ];
 
 /** Declares the former names. Each one parses like its successor in `current`. */
-export function formerFlags(current: NodeFlags): NodeFlags {
+export function declareFormerFlags(current: NodeFlags): NodeFlags {
   const flags: Record<string, NodeFlag<unknown>> = {};
   const add = (name: string, flag: NodeFlag<unknown>, successor: string): void => {
     flags[name] = { ...flag, help: `former name of ${successor}`, successor };
@@ -62,7 +62,7 @@ export function withCurrentNames(given: GivenFlags): GivenFlags {
  * @param listed The value of `--feature-gates`.
  * @throws RefusedError flags, with etcd's message.
  */
-export function refuseBothNames(given: GivenFlags, listed: Partial<Features>): void {
+export function checkFormerNameConflicts(given: GivenFlags, listed: Partial<Features>): void {
   const name = RENAMED.find((each) => given.has(each) && given.has(`experimental-${each}`));
   if (name !== undefined)
     throw new RefusedError(

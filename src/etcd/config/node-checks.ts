@@ -1,15 +1,15 @@
 /** Validates a node's settings against each other, in etcd's order and with etcd's messages. */
 
 import { isIP } from "node:net";
-import { type AdviceOptions, messageOf, RefusedError } from "#lib/errors.ts";
+import { type AdviceOptions, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { rejectJoinUrl } from "./agent-only.ts";
-import { refuseBothNames } from "./former-flags.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { checkNotJoinUrl } from "./agent-only.ts";
+import { checkFormerNameConflicts } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
 const ELECTION_MAX_MS = 50_000;
@@ -19,8 +19,8 @@ const JOURNAL = "systemd/journal";
 
 /** Validates the settings. Source: etcd `server/embed/config.go` (Validate). @throws RefusedError flags */
 export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): void {
-  rejectJoinUrl(settings.discovery);
-  refuseBothNames(given, settings.featureGates);
+  checkNotJoinUrl(settings.discovery);
+  checkFormerNameConflicts(given, settings.featureGates);
   checkLog(settings);
   checkListen(settings.listenPeerUrls);
   checkListen(settings.listenClientUrls);
@@ -33,41 +33,45 @@ export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): vo
   checkCompaction(settings);
   checkFeatures(settings, given);
   checkTls(settings);
-  if (settings.maxLearners < 0) refuse(`--max-learners must be >=0 (set to ${settings.maxLearners})`);
+  if (settings.maxLearners < 0) reject(`--max-learners must be >=0 (set to ${settings.maxLearners})`);
   if (settings.enableV2 && settings.v2Deprecation !== "not-yet")
-    refuse(`--enable-v2 and --v2-deprecation=${settings.v2Deprecation} are mutually exclusive`);
-  if (!settings.enableV2 && settings.v2Deprecation === "not-yet" && isAtLeast(settings.clusterVersion, "3.6"))
-    refuse(
+    reject(`--enable-v2 and --v2-deprecation=${settings.v2Deprecation} are mutually exclusive`);
+  if (
+    !settings.enableV2 &&
+    settings.v2Deprecation === "not-yet" &&
+    isVersionAtLeast(settings.clusterVersion, "3.6")
+  )
+    reject(
       `invalid value "not-yet" for flag -v2-deprecation: etcd ${settings.clusterVersion} has no such stage`,
       { advice: "use write-only, or set --enable-v2" },
     );
   if (settings.metrics !== "basic" && settings.metrics !== "extensive")
-    refuse(`unknown --metrics ${JSON.stringify(settings.metrics)}`, {
+    reject(`unknown --metrics ${JSON.stringify(settings.metrics)}`, {
       advice: "expected basic or extensive",
     });
 }
 
-function refuse(problem: string, options?: AdviceOptions): never {
+function reject(problem: string, options?: AdviceOptions): never {
   throw new RefusedError("flags", problem, options);
 }
 
 function checkLog(settings: NodeSettings): void {
   const { logger, logOutputs: outputs, logLevel } = settings;
-  if (logger === "capnslog") refuse("--logger=capnslog is removed in v3.5");
-  if (logger !== "zap") refuse(`unknown logger option ${JSON.stringify(logger)}`);
+  if (logger === "capnslog") reject("--logger=capnslog is removed in v3.5");
+  if (logger !== "zap") reject(`unknown logger option ${JSON.stringify(logger)}`);
   if (!["", ...LOG_FORMATS].includes(settings.logFormat))
-    refuse(`unknown log format: ${settings.logFormat}, supported values json, console, pretty, auto`);
+    reject(`unknown log format: ${settings.logFormat}, supported values json, console, pretty, auto`);
   if (outputs.length > 1 && outputs.includes(DEFAULT_LOG_OUTPUT))
-    refuse(`multi logoutput for "${DEFAULT_LOG_OUTPUT}" is not supported yet`);
+    reject(`multi logoutput for "${DEFAULT_LOG_OUTPUT}" is not supported yet`);
   if (outputs.includes(JOURNAL) && outputs.length > 1) {
-    refuse(
+    reject(
       `running with systemd/journal but other '--log-outputs' values (${JSON.stringify(outputs)}) are configured with ` +
         "'default'",
       { advice: "override 'default' value with something else" },
     );
   }
   if (!LOG_LEVELS.includes(logLevel.toLowerCase()))
-    refuse(`unrecognized level: ${JSON.stringify(logLevel)}`, {
+    reject(`unrecognized level: ${JSON.stringify(logLevel)}`, {
       advice: "expected debug, info, warn, error, panic or fatal",
     });
 }
@@ -76,7 +80,7 @@ function checkLog(settings: NodeSettings): void {
 function checkListen(urls: readonly ListenUrl[]): void {
   for (const { scheme, host, text } of urls) {
     if (scheme === "unix" || scheme === "unixs" || host === "localhost") continue;
-    if (isIP(host) === 0) refuse(`expected IP in URL for binding (${text})`);
+    if (isIP(host) === 0) reject(`expected IP in URL for binding (${text})`);
   }
 }
 
@@ -84,7 +88,7 @@ function checkAdvertise(flag: string, urls: readonly ListenUrl[]): void {
   const empty = urls.find(({ host }) => host === "");
   if (empty !== undefined) {
     const all = urls.map(({ text }) => text).join(",");
-    refuse(`--${flag} ${JSON.stringify(all)} must be "host:port" (unexpected empty host (${empty.text}))`);
+    reject(`--${flag} ${JSON.stringify(all)} must be "host:port" (unexpected empty host (${empty.text}))`);
   }
 }
 
@@ -95,13 +99,13 @@ function checkBootstrap(settings: NodeSettings): void {
   if (ways + (isByEndpoints ? 1 : 0) > 1) {
     // etcd 3.6 always lists this flag in the message, but 3.5 does not have it. So list it only if it is set.
     const third = isByEndpoints ? ', "discovery-endpoints"' : "";
-    refuse(
+    reject(
       `multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery"${third} or "discovery-srv"`,
     );
   }
   checkDiscoveryV3(settings);
   if ([settings.discoveryToken, discoverySrv, ...discoveryEndpoints].some(hasJoinSecret))
-    refuse("a join URL works only with --discovery of `quorate join`");
+    reject("a join URL works only with --discovery of `quorate join`");
 }
 
 function checkDiscoveryV3(settings: NodeSettings): void {
@@ -116,33 +120,33 @@ function checkDiscoveryV3(settings: NodeSettings): void {
     settings.discoveryPassword,
   ].some((text) => text !== "");
   if (settings.discoveryProxy !== "" && given) {
-    refuse(
+    reject(
       "both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (discovery-token, " +
         "discovery-endpoints, discovery-cert, discovery-key, discovery-cacert, discovery-user, discovery-password) are set",
     );
   }
   if ((token !== "") !== endpoints.length > 0)
-    refuse("both --discovery-token and --discovery-endpoints must be set");
+    reject("both --discovery-token and --discovery-endpoints must be set");
   if (endpoints.some((endpoint) => endpoint.trim() === ""))
-    refuse("--discovery-endpoints must not contain empty endpoints");
+    reject("--discovery-endpoints must not contain empty endpoints");
   if (token !== "" && settings.proxy !== "off")
-    refuse("--proxy cannot be used with --discovery-token", {
+    reject("--proxy cannot be used with --discovery-token", {
       advice: "use --discovery or --initial-cluster",
     });
   if ((settings.discoveryCert === "") !== (settings.discoveryKey === ""))
-    refuse("--discovery-cert and --discovery-key must be set together");
+    reject("--discovery-cert and --discovery-key must be set together");
 }
 
 function checkTimes({ heartbeatInterval: heartbeat, electionTimeout: election }: NodeSettings): void {
-  if (heartbeat === 0) refuse("--heartbeat-interval must be >0 (set to 0ms)");
-  if (election === 0) refuse("--election-timeout must be >0 (set to 0ms)");
+  if (heartbeat === 0) reject("--heartbeat-interval must be >0 (set to 0ms)");
+  if (election === 0) reject("--election-timeout must be >0 (set to 0ms)");
   if (5 * heartbeat > election) {
-    refuse(
+    reject(
       `--election-timeout[${election}ms] should be at least as 5 times as --heartbeat-interval[${heartbeat}ms]`,
     );
   }
   if (election > ELECTION_MAX_MS)
-    refuse(`--election-timeout[${election}ms] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
+    reject(`--election-timeout[${election}ms] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
 }
 
 function checkCompaction({
@@ -150,19 +154,19 @@ function checkCompaction({
   autoCompactionRetention: retention,
 }: NodeSettings): void {
   if (!["", "periodic", "revision"].includes(mode))
-    refuse(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
+    reject(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
   if (retention === "" || /^\+?\d+$/.test(retention)) return;
   try {
     parseGoDuration(retention);
   } catch (error) {
-    refuse(`error parsing CompactionRetention: ${messageOf(error)}`);
+    reject(`error parsing CompactionRetention: ${getErrorMessage(error)}`);
   }
 }
 
 /** Checks the settings of features. An error calls a setting by the name that the operator used, former or current. */
 function checkFeatures(settings: NodeSettings, given: GivenFlags): void {
   if (settings.features.LeaseCheckpointPersist && !settings.features.LeaseCheckpoint)
-    refuse(
+    reject(
       given.has("experimental-enable-lease-checkpoint-persist")
         ? "setting experimental-enable-lease-checkpoint-persist requires experimental-enable-lease-checkpoint"
         : "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint",
@@ -170,24 +174,24 @@ function checkFeatures(settings: NodeSettings, given: GivenFlags): void {
   const compactHash = settings.compactHashCheckTime;
   const prefix = given.has("compact-hash-check-time") ? "" : "experimental-";
   if (compactHash <= 0)
-    refuse(`--${prefix}compact-hash-check-time must be >0 (set to ${formatGoDuration(compactHash)})`);
+    reject(`--${prefix}compact-hash-check-time must be >0 (set to ${formatGoDuration(compactHash)})`);
 }
 
 function checkTls(settings: NodeSettings): void {
   const { tlsMinVersion: min, tlsMaxVersion: max } = settings;
   for (const version of [min, max]) {
     if (version !== "" && !TLS_VERSIONS.includes(version))
-      refuse(`unexpected TLS version ${JSON.stringify(version)} (must be one of: TLS1.2, TLS1.3)`);
+      reject(`unexpected TLS version ${JSON.stringify(version)} (must be one of: TLS1.2, TLS1.3)`);
   }
-  if (max !== "" && min > max) refuse(`min version (${min}) is greater than max version (${max})`);
+  if (max !== "" && min > max) reject(`min version (${min}) is greater than max version (${max})`);
   if (min === "TLS1.3" && settings.cipherSuites.length > 0)
-    refuse("cipher suites cannot be configured when only TLS1.3 is enabled");
+    reject("cipher suites cannot be configured when only TLS1.3 is enabled");
   if (settings.enableDistributedTracing) {
     const rate = settings.distributedTracingSamplingRate;
     if (rate < 0)
-      refuse("distributed tracing configurition is not valid: (tracing sampling rate must be positive)");
+      reject("distributed tracing configurition is not valid: (tracing sampling rate must be positive)");
     if (rate > 1_000_000)
-      refuse(
+      reject(
         "distributed tracing configurition is not valid: (tracing sampling rate must be less than 1000000)",
       );
   }
@@ -196,20 +200,20 @@ function checkTls(settings: NodeSettings): void {
 
 /** Every TLS listener needs a certificate. */
 function checkHttps(settings: NodeSettings): void {
-  const https = ({ scheme }: ListenUrl): boolean => scheme === "https" || scheme === "unixs";
+  const isTls = ({ scheme }: ListenUrl): boolean => scheme === "https" || scheme === "unixs";
   const clientCert = settings.autoTls || (settings.certFile !== "" && settings.keyFile !== "");
-  const client = [...settings.listenClientUrls, ...settings.listenClientHttpUrls].find(https);
+  const client = [...settings.listenClientUrls, ...settings.listenClientHttpUrls].find(isTls);
   if (client !== undefined && !clientCert) {
-    refuse(
+    reject(
       `TLS key/cert (--cert-file, --key-file) must be provided for client url ${client.text} with HTTPS scheme`,
     );
   }
-  if (settings.listenMetricsUrls.some(https) && !clientCert)
-    refuse("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
-  const peer = settings.listenPeerUrls.find(https);
+  if (settings.listenMetricsUrls.some(isTls) && !clientCert)
+    reject("client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url");
+  const peer = settings.listenPeerUrls.find(isTls);
   const peerCert = settings.peerAutoTls || (settings.peerCertFile !== "" && settings.peerKeyFile !== "");
   if (peer !== undefined && !peerCert && settings.proxy === "off") {
-    refuse(
+    reject(
       `cannot listen on TLS for ${peer.text}: KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)`,
     );
   }
@@ -217,7 +221,7 @@ function checkHttps(settings: NodeSettings): void {
     settings.listenClientHttpUrls.some((other) => other.text === text),
   );
   if (shared !== undefined)
-    refuse(
+    reject(
       `cannot bind both --client-listen-urls and --client-listen-http-urls on the same url ${shared.text}`,
     );
 }

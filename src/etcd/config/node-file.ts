@@ -6,11 +6,11 @@
 
 import { createRequire } from "node:module";
 import { must, unreachable } from "#lib/assert.ts";
-import { formatProblem, messageOf, RefusedError } from "#lib/errors.ts";
+import { formatProblem, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { type Flag, type FlagTable, text, type ValueType } from "#lib/flags/flags.ts";
 import { goList } from "#lib/flags/go-values.ts";
-import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
-import { suggestion } from "#lib/suggestion.ts";
+import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
+import { suggestName } from "#lib/suggest-name.ts";
 import type { LogNote } from "./etcd-dialect.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 
@@ -42,7 +42,7 @@ interface Section {
 }
 
 /** Maps each key to the flag whose name is `prefix` followed by the key. */
-function prefixed(prefix: string, keys: readonly string[]): Section {
+function withPrefix(prefix: string, keys: readonly string[]): Section {
   return Object.fromEntries(keys.map((key) => [key, prefix + key]));
 }
 
@@ -60,24 +60,24 @@ const TLS_KEYS = [
 const IRREGULAR_KEYS: Section = {
   "experimental-snapshot-catch-up-entries": "experimental-snapshot-catchup-entries",
   "client-transport-security": {
-    ...prefixed("", [...TLS_KEYS, "allowed-cn"]),
+    ...withPrefix("", [...TLS_KEYS, "allowed-cn"]),
     "allowed-hostname": "client-cert-allowed-hostname",
   },
   "peer-transport-security": {
-    ...prefixed("peer-", TLS_KEYS),
-    ...prefixed("peer-cert-", ["allowed-cn", "allowed-hostname"]),
+    ...withPrefix("peer-", TLS_KEYS),
+    ...withPrefix("peer-cert-", ["allowed-cn", "allowed-hostname"]),
     "skip-client-san-verification": "peer-skip-client-san-verification",
   },
-  "socket-options": prefixed("socket-", ["reuse-port", "reuse-address"]),
+  "socket-options": withPrefix("socket-", ["reuse-port", "reuse-address"]),
   // Source: etcd 3.6's `v3discovery.DiscoveryConfig` and `clientv3.ConfigSpec`.
   "discovery-config": {
     token: "discovery-token",
     client: {
       endpoints: "discovery-endpoints",
-      ...prefixed("discovery-", ["dial-timeout", "request-timeout", "keepalive-time", "keepalive-timeout"]),
+      ...withPrefix("discovery-", ["dial-timeout", "request-timeout", "keepalive-time", "keepalive-timeout"]),
       secure: {
-        ...prefixed("discovery-", ["cert", "key", "cacert", "server-name"]),
-        ...prefixed("discovery-", ["insecure-transport", "insecure-skip-tls-verify"]),
+        ...withPrefix("discovery-", ["cert", "key", "cacert", "server-name"]),
+        ...withPrefix("discovery-", ["insecure-transport", "insecure-skip-tls-verify"]),
       },
       auth: { username: "discovery-user", password: "discovery-password" },
     },
@@ -86,7 +86,7 @@ const IRREGULAR_KEYS: Section = {
 
 /** The flags that have no top-level key of the same name. */
 const NOT_KEYS: ReadonlySet<string> = new Set([
-  ...pathsIn(IRREGULAR_KEYS).map(([setting]) => setting),
+  ...listKeyPaths(IRREGULAR_KEYS).map(([setting]) => setting),
   "client-crl-file",
   "peer-crl-file",
   "raft-read-timeout",
@@ -99,14 +99,14 @@ const NOT_KEYS: ReadonlySet<string> = new Set([
 const REGULAR_KEYS = Object.keys(NODE_FLAGS).filter(
   (name) => !NOT_KEYS.has(name) && NODE_FLAGS[name]?.support !== "obsolete",
 );
-const ROOT: Section = { ...prefixed("", REGULAR_KEYS), ...IRREGULAR_KEYS };
+const ROOT: Section = { ...withPrefix("", REGULAR_KEYS), ...IRREGULAR_KEYS };
 
 /** Maps a flag's name to its key. A nested key is written `section: key`. */
-export const FILE_KEYS: ReadonlyMap<string, string> = new Map(pathsIn(ROOT));
+export const FILE_KEYS: ReadonlyMap<string, string> = new Map(listKeyPaths(ROOT));
 
-function pathsIn(section: Section, parent = ""): [setting: string, path: string][] {
+function listKeyPaths(section: Section, parent = ""): [setting: string, path: string][] {
   return Object.entries(section).flatMap(([key, target]) =>
-    typeof target === "string" ? [[target, parent + key]] : pathsIn(target, `${parent}${key}: `),
+    typeof target === "string" ? [[target, parent + key]] : listKeyPaths(target, `${parent}${key}: `),
   );
 }
 
@@ -118,27 +118,27 @@ export function readNodeFile(content: string): FileSettings {
     for (const [key, value] of entries) {
       const path = parent + key;
       const target = Object.hasOwn(section, key) ? section[key] : undefined;
-      if (target === undefined) notes.push(unknownKey(path, section));
+      if (target === undefined) notes.push(describeUnknownKey(path, section));
       // A null value keeps the default.
       if (target === undefined || value === null) continue;
       if (typeof target === "string") {
         const flag = must(SETTINGS[target], () => `${path} sets --${target}, which is not declared`);
         const converted = convert(path, flag, value);
         if (converted !== undefined) given.set(target, converted);
-      } else read(entriesOf(path, value), target, `${path}.`);
+      } else read(toEntries(path, value), target, `${path}.`);
     }
   };
   read(parseYaml(content), ROOT, "");
-  const { allowedCn, discoveryServerName } = valuesOf(FILE_ONLY, given);
+  const { allowedCn, discoveryServerName } = resolveFlagValues(FILE_ONLY, given);
   for (const name of Object.keys(FILE_ONLY)) given.delete(name);
   return { given, fileOnly: { clientAllowedCommonNames: allowedCn, discoveryServerName }, notes };
 }
 
-function unknownKey(key: string, section: Section): LogNote {
+function describeUnknownKey(key: string, section: Section): LogNote {
   const correct = FILE_KEYS.get(key);
   const hint =
     correct === undefined
-      ? formatProblem({ problem: "the key is ignored", advice: suggestion("", key, Object.keys(section)) })
+      ? formatProblem({ problem: "the key is ignored", advice: suggestName("", key, Object.keys(section)) })
       : `use ${correct}`;
   return { level: "warn", msg: "unknown key in the configuration file", fields: { key, hint } };
 }
@@ -161,17 +161,17 @@ function parseYaml(content: string): ReadonlyMap<string, unknown> {
     throw fileError(`error converting YAML to JSON: yaml: ${error.message.split("\n")[0]}`);
   const value: unknown = document.toJS({ maxAliasCount: ALIASES_MAX });
   if (value === null || value === undefined) return new Map();
-  if (jsonType(value) !== "object")
+  if (getJsonType(value) !== "object")
     throw fileError(
-      `error unmarshaling JSON: cannot unmarshal ${jsonType(value)} into the configuration; expected KEY: VALUE`,
+      `error unmarshaling JSON: cannot unmarshal ${getJsonType(value)} into the configuration; expected KEY: VALUE`,
     );
-  return entriesOf("the configuration", value);
+  return toEntries("the configuration", value);
 }
 
 /** Lowercases the keys, because Go's JSON decoder ignores their case. The last duplicate wins. */
-function entriesOf(key: string, value: unknown): ReadonlyMap<string, unknown> {
+function toEntries(key: string, value: unknown): ReadonlyMap<string, unknown> {
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw mismatch(key, value, "object");
+    throw mismatchError(key, value, "object");
   return new Map(Object.entries(value).map(([name, inner]) => [name.toLowerCase(), inner]));
 }
 
@@ -180,22 +180,22 @@ function convert(key: string, flag: Flag<unknown>, value: unknown): unknown {
   const { type } = flag;
   switch (type) {
     case "bool":
-      if (typeof value !== "boolean") throw mismatch(key, value, type);
+      if (typeof value !== "boolean") throw mismatchError(key, value, type);
       return value;
     case "int":
     case "int64":
     case "uint":
     case "uint32":
     case "uint64":
-      return integerOf(key, type, value, flag.parse);
+      return convertInteger(key, type, value, flag.parse);
     case "time.Duration":
-      return Number(integerOf(key, type, value, BigInt)) / NANOSECONDS_IN_MS;
+      return Number(convertInteger(key, type, value, BigInt)) / NANOSECONDS_IN_MS;
     case "string":
-      if (typeof value !== "string") throw mismatch(key, value, type);
-      return value !== "" || isFreeText(flag) ? textOf(key, flag, value) : undefined;
+      if (typeof value !== "string") throw mismatchError(key, value, type);
+      return value !== "" || isFreeText(flag) ? convertText(key, flag, value) : undefined;
     case "[]string":
-      if (!Array.isArray(value)) throw mismatch(key, value, type);
-      for (const item of value) if (typeof item !== "string") throw mismatch(key, item, "string");
+      if (!Array.isArray(value)) throw mismatchError(key, value, type);
+      for (const item of value) if (typeof item !== "string") throw mismatchError(key, item, "string");
       return value;
     default:
       return unreachable(type);
@@ -204,21 +204,26 @@ function convert(key: string, flag: Flag<unknown>, value: unknown): unknown {
 
 const NANOSECONDS_IN_MS = 1e6;
 
-function integerOf(key: string, type: ValueType, value: unknown, read: (digits: string) => unknown): unknown {
+function convertInteger(
+  key: string,
+  type: ValueType,
+  value: unknown,
+  read: (digits: string) => unknown,
+): unknown {
   const whole = typeof value === "bigint" || (typeof value === "number" && Number.isSafeInteger(value));
-  if (!whole) throw mismatch(key, value, type);
+  if (!whole) throw mismatchError(key, value, type);
   try {
     return read(String(value));
   } catch (error) {
-    throw mismatch(key, value, type, error);
+    throw mismatchError(key, value, type, error);
   }
 }
 
-function textOf(key: string, flag: Flag<unknown>, value: string): unknown {
+function convertText(key: string, flag: Flag<unknown>, value: string): unknown {
   try {
     return flag.parse(value);
   } catch (error) {
-    const why = messageOf(error);
+    const why = getErrorMessage(error);
     if (key === "initial-cluster-state")
       throw fileError(`unexpected clusterState ${JSON.stringify(value)}: ${why}`);
     throw fileError(`unexpected error setting up ${key}: ${why}`);
@@ -250,9 +255,14 @@ const EXPECTED: Readonly<Record<ValueType | "object", string>> = {
   object: "nested keys and values",
 };
 
-function mismatch(key: string, value: unknown, type: ValueType | "object", cause?: unknown): RefusedError {
+function mismatchError(
+  key: string,
+  value: unknown,
+  type: ValueType | "object",
+  cause?: unknown,
+): RefusedError {
   const what =
-    jsonType(value) === "number" && type !== "string" ? `number ${String(value)}` : jsonType(value);
+    getJsonType(value) === "number" && type !== "string" ? `number ${String(value)}` : getJsonType(value);
   return fileError(
     `error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ${what} into ${key} of type ${type}; ` +
       `expected ${EXPECTED[type]}`,
@@ -260,7 +270,7 @@ function mismatch(key: string, value: unknown, type: ValueType | "object", cause
   );
 }
 
-function jsonType(value: unknown): string {
+function getJsonType(value: unknown): string {
   if (Array.isArray(value)) return "array";
   if (typeof value === "bigint" || typeof value === "number") return "number";
   return typeof value === "boolean" ? "bool" : typeof value;

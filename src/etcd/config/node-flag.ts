@@ -5,9 +5,9 @@ export interface NodeFlag<T> extends Flag<T> {
   /**
    * Absent for a flag that works as in etcd.
    * - `noEffect`: the value is checked, and the node warns that it changes nothing.
-   * - `refused`: only the default is accepted.
+   * - `defaultOnly`: only the default is accepted.
    * - `obsolete`: a flag from before etcd 3.4, ignored with a warning, as in etcd.
-   * - `extension`: a flag that etcd does not have.
+   * - `extensionFlag`: a flag that etcd does not have.
    */
   readonly support?: "noEffect" | "refused" | "obsolete" | "extension";
   /** The reason for `support`, or another difference from etcd. */
@@ -24,11 +24,11 @@ export function noEffect<T>(flag: Flag<T>, note: string): NodeFlag<T> {
   return { ...flag, support: "noEffect", note };
 }
 
-export function refused<T>(flag: Flag<T>, note: string): NodeFlag<T> {
+export function defaultOnly<T>(flag: Flag<T>, note: string): NodeFlag<T> {
   return { ...flag, support: "refused", note };
 }
 
-export function extension<T>(flag: Flag<T>): NodeFlag<T> {
+export function extensionFlag<T>(flag: Flag<T>): NodeFlag<T> {
   return { ...flag, support: "extension" };
 }
 

@@ -4,16 +4,16 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagValues, flagsOf, text, withChoices } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, mergeFlagGroups, text, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
-import { type GivenFlags, valuesOf } from "#lib/flags/parse.ts";
+import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { LOG_FORMAT_FLAG, LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { USE_JOIN } from "./agent-only.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
-import { formerFlags, withCurrentNames } from "./former-flags.ts";
-import { extension, type NodeFlag, noEffect, OBSOLETE, refused, withNote } from "./node-flag.ts";
+import { declareFormerFlags, withCurrentNames } from "./former-flags.ts";
+import { defaultOnly, extensionFlag, type NodeFlag, noEffect, OBSOLETE, withNote } from "./node-flag.ts";
 
 const FALLBACK_FLAG = goChoice(
   "action to take if the cluster is already full; the default is exit from --cluster-version 3.6 on",
@@ -137,8 +137,8 @@ const GROUPS = {
     "discovery-password": text("password for --discovery-user", "", "PASSWORD"),
     "discovery-srv": text("domain whose SRV records list the initial members", "", "DOMAIN"),
     "discovery-srv-name": text("suffix of the SRV service names", "", "NAME"),
-    "name-server": extension(NAME_SERVER_FLAG),
-    "cluster-version": extension(
+    "name-server": extensionFlag(NAME_SERVER_FLAG),
+    "cluster-version": extensionFlag(
       goChoice(
         "etcd version to act as; auto starts as 3.5 and follows newer members",
         ["auto", "3.4", "3.5", "3.6", "3.7"],
@@ -292,7 +292,7 @@ const GROUPS = {
       "0s",
     ),
     "compact-hash-check-time": goDuration("how often to compare compaction hashes", "1m0s"),
-    "experimental-enable-v2v3": refused(
+    "experimental-enable-v2v3": defaultOnly(
       text("serve the v2 API from v3 keys below a prefix", "", "PREFIX"),
       "use --enable-v2, which keeps v2 keys in a separate store",
     ),
@@ -359,12 +359,12 @@ const GROUPS = {
     "test.outputdir": OBSOLETE,
   },
   "Only in quorate": {
-    "ui-write": extension(boolean("allow editing keys in the web interface at /ui/")),
+    "ui-write": extensionFlag(boolean("allow editing keys in the web interface at /ui/")),
   },
 } as const;
 
-const FLAGS = flagsOf(GROUPS);
-const FORMER_FLAGS = formerFlags(FLAGS);
+const FLAGS = mergeFlagGroups(GROUPS);
+const FORMER_FLAGS = declareFormerFlags(FLAGS);
 /** The flags, grouped under etcd's section titles. `buildNodeHelpGroups` rearranges them for the help. */
 export const NODE_FLAG_GROUPS: Readonly<Record<string, typeof NODE_FLAGS>> = {
   ...GROUPS,
@@ -382,9 +382,9 @@ export type NodeSettings = FlagValues<typeof FLAGS> & {
 };
 
 /** Applies the defaults of the flags that are not in `given`. */
-export function nodeSettings(given: GivenFlags): NodeSettings {
-  const { clusterVersion, enableV2, featureGates, snapshotCount } = valuesOf(FLAGS, given);
-  const defaults = isAtLeast(clusterVersion, "3.6")
+export function resolveNodeSettings(given: GivenFlags): NodeSettings {
+  const { clusterVersion, enableV2, featureGates, snapshotCount } = resolveFlagValues(FLAGS, given);
+  const defaults = isVersionAtLeast(clusterVersion, "3.6")
     ? {
         "snapshot-count": SNAPSHOT_COUNT_SINCE_36,
         "discovery-fallback": "exit",
@@ -393,7 +393,7 @@ export function nodeSettings(given: GivenFlags): NodeSettings {
     : {};
   const all = new Map([...Object.entries(defaults), ...withCurrentNames(given)]);
   return {
-    ...valuesOf(FLAGS, all),
+    ...resolveFlagValues(FLAGS, all),
     features: resolveFeatures(featureGates, given),
     snapshotCountSince36: given.has("snapshot-count") ? snapshotCount : SNAPSHOT_COUNT_SINCE_36,
   };

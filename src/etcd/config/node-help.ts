@@ -26,7 +26,7 @@ const LAST = "Accepted without effect";
  * Groups the flags, adds to each help text how the flag differs from etcd's, and hides flags that are outdated or have
  * no effect.
  */
-export function nodeHelpGroups(): FlagGroups {
+export function buildNodeHelpGroups(): FlagGroups {
   const groups: Record<string, Record<string, NodeFlag<unknown>>> = { [FIRST]: {} };
   const idle: Record<string, NodeFlag<unknown>> = {};
   for (const [title, table] of Object.entries(NODE_FLAG_GROUPS))
@@ -39,13 +39,13 @@ export function nodeHelpGroups(): FlagGroups {
       const section = TO_START.has(name) ? FIRST : title;
       const group = isIdle ? idle : (groups[section] ?? {});
       if (!isIdle) groups[section] = group;
-      group[name] = { ...flag, help: fullHelp(flag), isHidden: isIdle || isOld };
+      group[name] = { ...flag, help: formatHelp(flag), isHidden: isIdle || isOld };
     }
   const all: [string, FlagTable][] = Object.entries({ ...groups, [LAST]: idle });
   return Object.fromEntries(all.map(([title, table]) => [title, withVariablePrefix(ETCD_PREFIX, table)]));
 }
 
-function fullHelp({ help, support, note }: NodeFlag<unknown>): string {
+function formatHelp({ help, support, note }: NodeFlag<unknown>): string {
   if (note === undefined) return help;
   if (support === "noEffect") return `${help}. No effect: ${note}`;
   return support === "refused" ? `${help}. Not supported: ${note}` : `${help}; ${note}`;

@@ -1,6 +1,6 @@
 /** Lets a node read `QUORATE_` variables for the flags that it shares with `quorate join`. Pure. */
 
-import { QUORATE_PREFIX, variableName } from "#lib/flags/flags.ts";
+import { QUORATE_PREFIX, toVariableName } from "#lib/flags/flags.ts";
 import { type Environment, type GivenFlags, QUORATE_DIALECT, withVariables } from "#lib/flags/parse.ts";
 import { AGENT_FLAG_NAMES } from "./agent-only.ts";
 import type { LogNote } from "./etcd-dialect.ts";
@@ -25,7 +25,7 @@ export const AGENT_VARIABLES: ReadonlySet<string> = new Set(
     "discovery-key",
     "dry-run",
     "watchdog",
-  ].map((name) => variableName(name, QUORATE_PREFIX)),
+  ].map((name) => toVariableName(name, QUORATE_PREFIX)),
 );
 
 /** Adds the `QUORATE_` variables of OWN_FLAGS, unless `given` has the flag. @throws UsageError for an invalid value. */

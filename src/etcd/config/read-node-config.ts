@@ -4,8 +4,8 @@
  */
 
 import { readFileSync } from "node:fs";
-import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
-import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
+import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -13,9 +13,9 @@ import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { FLAG_WARNINGS, MSG } from "#lib/log/log-messages.ts";
 import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
 import { ETCD_RELEASES, ETCD_VERSION } from "#wire/proto/etcd-version.ts";
-import { rejectAgentFlags, rejectAgentVariables, rejectJoinUrl } from "./agent-only.ts";
+import { checkNoAgentFlags, checkNoAgentVariables, checkNotJoinUrl } from "./agent-only.ts";
 import { findDefaultHost } from "./default-host.ts";
-import { discoveryV3Config } from "./discovery-v3.ts";
+import { buildDiscoveryV3Config } from "./discovery-v3.ts";
 import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
 import { checkNodeSettings } from "./node-checks.ts";
@@ -28,10 +28,10 @@ import {
   DEFAULT_PEER_URL,
   NODE_FLAGS,
   type NodeSettings,
-  nodeSettings,
+  resolveNodeSettings,
 } from "./node-flags.ts";
 import { withQuorateVariables } from "./quorate-variables.ts";
-import { v3Config } from "./v3-config.ts";
+import { buildV3Config } from "./v3-config.ts";
 
 export type NodeCommand =
   | { readonly type: "help" }
@@ -59,10 +59,10 @@ export function readNodeConfig(
   defaultHost: () => string | undefined = findDefaultHost,
   readFile: (path: string) => string = readConfigFile,
 ): NodeCommand {
-  rejectAgentFlags(argv.map((word) => /^--?([^=]+)/.exec(word)?.[1]));
+  checkNoAgentFlags(argv.map((word) => /^--?([^=]+)/.exec(word)?.[1]));
   const commandLine = readEtcdFlags(NODE_FLAGS, argv);
   if (commandLine === "help") return { type: "help" };
-  const flags = nodeSettings(commandLine);
+  const flags = resolveNodeSettings(commandLine);
   if (flags.version) {
     const pinned = commandLine.has("cluster-version")
       ? flags.clusterVersion
@@ -74,31 +74,35 @@ export function readNodeConfig(
   if (commandLine.has("log-format")) early.useFormat?.(flags.logFormat);
   const file = flags.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : flags.configFile;
   const log = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
-  const settingsOf = (given: GivenFlags): NodeSettings =>
-    nodeSettings(withQuorateVariables(given, environment, log));
+  const resolveSettings = (given: GivenFlags): NodeSettings =>
+    resolveNodeSettings(withQuorateVariables(given, environment, log));
 
   if (file !== "") {
     const { given, fileOnly, notes } = readNodeFile(readFile(file));
-    early.useFormat?.(nodeSettings(given).logFormat);
+    early.useFormat?.(resolveNodeSettings(given).logFormat);
     early.info(
       "loaded server configuration, other configuration command line flags and environment variables will be ignored " +
         "if provided",
       { path: file },
     );
-    rejectAgentFlags(notes.map(({ fields }) => fields["key"]));
+    checkNoAgentFlags(notes.map(({ fields }) => fields["key"]));
     for (const note of notes) log(note);
-    const settings = checked(clearedForDiscovery(settingsOf(given), false), given, early);
-    return { type: "run", config: complete(settings, fileOnly, early, defaultHost) };
+    const settings = validateSettings(
+      clearDefaultInitialCluster(resolveSettings(given), false),
+      given,
+      early,
+    );
+    return { type: "run", config: buildNodeConfig(settings, fileOnly, early, defaultHost) };
   }
   // Reject a join URL before the variables are logged. If its secret is malformed, the log might not redact it.
-  rejectJoinUrl(environment["ETCD_DISCOVERY"] ?? "");
-  rejectAgentVariables(environment, ETCD_PREFIX);
+  checkNotJoinUrl(environment["ETCD_DISCOVERY"] ?? "");
+  checkNoAgentVariables(environment, ETCD_PREFIX);
   const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
   for (const note of notes) log(note);
-  const cleared = clearedForDiscovery(settingsOf(given), given.has("initial-cluster"));
-  const settings = checked(withLongTimeouts(cleared, early), given, early);
+  const cleared = clearDefaultInitialCluster(resolveSettings(given), given.has("initial-cluster"));
+  const settings = validateSettings(withMinimumTimeouts(cleared, early), given, early);
   checkAdvertised(settings, given);
-  return { type: "run", config: complete(settings, NO_FILE, early, defaultHost) };
+  return { type: "run", config: buildNodeConfig(settings, NO_FILE, early, defaultHost) };
 }
 
 /** @throws RefusedError config_file */
@@ -106,12 +110,12 @@ export function readConfigFile(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    const why = codeOf(error) === "ENOENT" ? "no such file or directory" : messageOf(error);
+    const why = getErrorCode(error) === "ENOENT" ? "no such file or directory" : getErrorMessage(error);
     throw new RefusedError("config_file", `open ${file}: ${why}`, { cause: error });
   }
 }
 
-function checked(settings: NodeSettings, given: GivenFlags, early: Logger): NodeSettings {
+function validateSettings(settings: NodeSettings, given: GivenFlags, early: Logger): NodeSettings {
   checkNodeSettings(settings, given);
   reportUnsupported(given, early);
   reportFormerNames(settings, given, early);
@@ -123,7 +127,7 @@ function checked(settings: NodeSettings, given: GivenFlags, early: Logger): Node
  * Clears the default of `--initial-cluster` if discovery is used. Discovery supplies the initial members, so the two
  * would conflict.
  */
-function clearedForDiscovery(settings: NodeSettings, initialClusterGiven: boolean): NodeSettings {
+function clearDefaultInitialCluster(settings: NodeSettings, initialClusterGiven: boolean): NodeSettings {
   const { discovery, discoverySrv, discoverySrvName } = settings;
   const discovers =
     discovery !== "" ||
@@ -145,15 +149,15 @@ function checkAdvertised(settings: NodeSettings, given: GivenFlags): void {
   }
 }
 
-function withLongTimeouts(settings: NodeSettings, early: Logger): NodeSettings {
-  const atLeastMinimum = (name: "raft-read-timeout" | "raft-write-timeout", ms: number): number => {
+function withMinimumTimeouts(settings: NodeSettings, early: Logger): NodeSettings {
+  const raiseToMinimum = (name: "raft-read-timeout" | "raft-write-timeout", ms: number): number => {
     if (ms < RAFT_TIMEOUT_MIN_MS) early.info(`${name} increased to minimum value: 5s`);
     return Math.max(ms, RAFT_TIMEOUT_MIN_MS);
   };
   return {
     ...settings,
-    raftReadTimeout: atLeastMinimum("raft-read-timeout", settings.raftReadTimeout),
-    raftWriteTimeout: atLeastMinimum("raft-write-timeout", settings.raftWriteTimeout),
+    raftReadTimeout: raiseToMinimum("raft-read-timeout", settings.raftReadTimeout),
+    raftWriteTimeout: raiseToMinimum("raft-write-timeout", settings.raftWriteTimeout),
   };
 }
 
@@ -208,13 +212,13 @@ function reportIneffectiveGates({ features }: NodeSettings, early: Logger): void
   }
 }
 
-function complete(
+function buildNodeConfig(
   settings: NodeSettings,
   fileOnly: FileOnly,
   early: Logger,
   defaultHost: () => string | undefined,
 ): NodeConfig {
-  const advertised = advertisedUrls(settings, early, defaultHost);
+  const advertised = resolveAdvertisedUrls(settings, early, defaultHost);
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
   if (settings.dataDir === "") early.warn(MSG.defaultDataDir, { "data-dir": dataDir });
   return {
@@ -244,7 +248,7 @@ function complete(
     advertisePeerUrls: advertised.peers,
     advertiseClientUrls: advertised.clients,
 
-    initialCluster: initialCluster(settings, advertised.peers),
+    initialCluster: resolveInitialCluster(settings, advertised.peers),
     initialClusterState: settings.initialClusterState,
     initialClusterToken: settings.initialClusterToken,
     discovery: settings.discovery,
@@ -253,10 +257,10 @@ function complete(
     discoverySrv: settings.discoverySrv,
     discoverySrvName: settings.discoverySrvName,
     nameServers: settings.nameServer,
-    discoveryTls: discoveryTls(settings),
-    discoveryV3: discoveryV3Config(settings, fileOnly.discoveryServerName),
+    discoveryTls: getDiscoveryTlsFiles(settings),
+    discoveryV3: buildDiscoveryV3Config(settings, fileOnly.discoveryServerName),
 
-    v3: v3Config(settings),
+    v3: buildV3Config(settings),
 
     enableV2: settings.enableV2,
     uiWrite: settings.uiWrite,
@@ -265,12 +269,12 @@ function complete(
     hostWhitelist: settings.hostWhitelist,
     metrics: settings.metrics === "extensive" ? "extensive" : "basic",
 
-    clientTls: clientTls(settings, fileOnly.clientAllowedCommonNames),
-    peerTls: peerTls(settings),
+    clientTls: buildClientTls(settings, fileOnly.clientAllowedCommonNames),
+    peerTls: buildPeerTls(settings),
     selfSignedCertValidityYears: settings.selfSignedCertValidity,
     cipherSuites: settings.cipherSuites,
-    tlsMinVersion: tlsVersion(settings.tlsMinVersion) ?? "TLSv1.2",
-    tlsMaxVersion: tlsVersion(settings.tlsMaxVersion),
+    tlsMinVersion: toNodeTlsVersion(settings.tlsMinVersion) ?? "TLSv1.2",
+    tlsMaxVersion: toNodeTlsVersion(settings.tlsMaxVersion),
     socketReusePort: settings.socketReusePort,
     raftReadTimeoutMs: settings.raftReadTimeout,
     raftWriteTimeoutMs: settings.raftWriteTimeout,
@@ -282,9 +286,9 @@ function complete(
     proxyWriteTimeoutMs: settings.proxyWriteTimeout,
     proxyReadTimeoutMs: settings.proxyReadTimeout,
 
-    logLevel: logLevel(settings),
+    logLevel: resolveLogLevel(settings),
     logFormat: LOG_FORMATS.find((format) => format === settings.logFormat) ?? "json",
-    logOutputs: logOutputs(settings),
+    logOutputs: resolveLogOutputs(settings),
     enableLogRotation: settings.enableLogRotation,
   };
 }
@@ -293,44 +297,44 @@ function complete(
  * Returns the URLs to advertise. If the node listens on all addresses and the URLs are left at their default, it
  * advertises the machine's address instead of localhost.
  */
-function advertisedUrls(
+function resolveAdvertisedUrls(
   settings: NodeSettings,
   early: Logger,
   defaultHost: () => string | undefined,
 ): { readonly peers: readonly string[]; readonly clients: readonly string[] } {
-  const texts = (urls: readonly ListenUrl[]): readonly string[] => urls.map(({ text }) => text);
-  const everywhere = (
+  const toTexts = (urls: readonly ListenUrl[]): readonly string[] => urls.map(({ text }) => text);
+  const needsDefaultHost = (
     listen: readonly ListenUrl[],
     advertised: readonly string[],
     fallback: string,
   ): boolean => listen[0]?.host === "0.0.0.0" && advertised.length === 1 && advertised[0] === fallback;
-  const peers = texts(settings.initialAdvertisePeerUrls);
-  const clients = texts(settings.advertiseClientUrls);
-  const peersMove = everywhere(settings.listenPeerUrls, peers, DEFAULT_PEER_URL);
-  const clientsMove = everywhere(settings.listenClientUrls, clients, DEFAULT_CLIENT_URL);
-  const host = peersMove || clientsMove ? defaultHost() : undefined;
+  const peers = toTexts(settings.initialAdvertisePeerUrls);
+  const clients = toTexts(settings.advertiseClientUrls);
+  const peersNeedHost = needsDefaultHost(settings.listenPeerUrls, peers, DEFAULT_PEER_URL);
+  const clientsNeedHost = needsDefaultHost(settings.listenClientUrls, clients, DEFAULT_CLIENT_URL);
+  const host = peersNeedHost || clientsNeedHost ? defaultHost() : undefined;
   if (host === undefined) {
-    if (peersMove || clientsMove)
+    if (peersNeedHost || clientsNeedHost)
       early.info("failed to detect default host", { error: "could not find default route" });
     return { peers, clients };
   }
   early.info("detected default host for advertise", { host });
-  const at = (listen: ListenUrl | undefined): string => `http://${joinHostPort(host, listen?.port ?? 0)}`;
+  const toUrl = (listen: ListenUrl | undefined): string => `http://${joinHostPort(host, listen?.port ?? 0)}`;
   return {
-    peers: peersMove ? [at(settings.listenPeerUrls[0])] : peers,
-    clients: clientsMove ? [at(settings.listenClientUrls[0])] : clients,
+    peers: peersNeedHost ? [toUrl(settings.listenPeerUrls[0])] : peers,
+    clients: clientsNeedHost ? [toUrl(settings.listenClientUrls[0])] : clients,
   };
 }
 
 /** With `--name` but no `--initial-cluster`, the node forms a single-member cluster under that name. */
-function initialCluster(settings: NodeSettings, peerUrls: readonly string[]): string {
+function resolveInitialCluster(settings: NodeSettings, peerUrls: readonly string[]): string {
   const { name } = settings;
   if (name === DEFAULT_NAME || settings.initialCluster !== `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`)
     return settings.initialCluster;
   return peerUrls.map((url) => `${name === "" ? DEFAULT_NAME : name}=${url}`).join(",");
 }
 
-function clientTls(settings: NodeSettings, allowedCommonNames: readonly string[]): TlsFlags {
+function buildClientTls(settings: NodeSettings, allowedCommonNames: readonly string[]): TlsFlags {
   return {
     certFile: settings.certFile,
     keyFile: settings.keyFile,
@@ -346,7 +350,7 @@ function clientTls(settings: NodeSettings, allowedCommonNames: readonly string[]
   };
 }
 
-function peerTls(settings: NodeSettings): TlsFlags {
+function buildPeerTls(settings: NodeSettings): TlsFlags {
   return {
     certFile: settings.peerCertFile,
     keyFile: settings.peerKeyFile,
@@ -362,20 +366,20 @@ function peerTls(settings: NodeSettings): TlsFlags {
   };
 }
 
-function tlsVersion(given: string): "TLSv1.2" | "TLSv1.3" | undefined {
+function toNodeTlsVersion(given: string): "TLSv1.2" | "TLSv1.3" | undefined {
   return given === "TLS1.3" ? "TLSv1.3" : given === "TLS1.2" ? "TLSv1.2" : undefined;
 }
 
 /**
  * Normalizes the log level. Like etcd's logger, zap, this accepts upper case, `dpanic`, and an empty string for `info`.
  */
-function logLevel({ logLevel: given, debug }: NodeSettings): NodeConfig["logLevel"] {
+function resolveLogLevel({ logLevel: given, debug }: NodeSettings): NodeConfig["logLevel"] {
   if (debug) return "debug";
   const level = given.toLowerCase().replace("dpanic", "panic");
   return LOG_THRESHOLDS.find((each) => each === level) ?? "info";
 }
 
-function logOutputs({ logOutputs: given, logOutput }: NodeSettings): readonly string[] {
+function resolveLogOutputs({ logOutputs: given, logOutput }: NodeSettings): readonly string[] {
   const outputs = logOutput === DEFAULT_LOG_OUTPUT ? given : [logOutput];
   return [...new Set(outputs.map((output) => (output === DEFAULT_LOG_OUTPUT ? "stderr" : output)))];
 }

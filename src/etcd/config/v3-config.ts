@@ -1,7 +1,7 @@
 /** The part of `NodeConfig` for the v3 API and its keyspace. Pure. */
 
 import { parseGoDuration } from "#lib/go/duration.ts";
-import { timerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { Features } from "./feature-gates.ts";
 import type { NodeSettings } from "./node-flags.ts";
 
@@ -61,17 +61,19 @@ export interface V3Config {
   readonly stopGrpcOnDefrag: boolean;
 }
 
-export function v3Config(settings: NodeSettings): V3Config {
+export function buildV3Config(settings: NodeSettings): V3Config {
   const quota = settings.quotaBackendBytes;
   const isHashChecked = settings.features.CompactHashCheck;
   return {
     quotaBytes: quota < 0 ? Number.POSITIVE_INFINITY : quota || QUOTA_DEFAULT_BYTES,
-    batchIntervalMs: timerMs(positive(settings.backendBatchInterval, BATCH_INTERVAL_DEFAULT_MS)),
-    batchLimit: positive(settings.backendBatchLimit, BATCH_LIMIT_DEFAULT),
+    batchIntervalMs: clampTimerMs(withDefault(settings.backendBatchInterval, BATCH_INTERVAL_DEFAULT_MS)),
+    batchLimit: withDefault(settings.backendBatchLimit, BATCH_LIMIT_DEFAULT),
     maxTxnOps: settings.maxTxnOps,
-    autoCompaction: autoCompaction(settings),
-    compactionBatchLimit: positive(settings.compactionBatchLimit, COMPACTION_BATCH_DEFAULT),
-    compactionSleepMs: timerMs(positive(settings.compactionSleepInterval, COMPACTION_SLEEP_DEFAULT_MS)),
+    autoCompaction: parseAutoCompaction(settings),
+    compactionBatchLimit: withDefault(settings.compactionBatchLimit, COMPACTION_BATCH_DEFAULT),
+    compactionSleepMs: clampTimerMs(
+      withDefault(settings.compactionSleepInterval, COMPACTION_SLEEP_DEFAULT_MS),
+    ),
     enableGrpcGateway: settings.enableGrpcGateway,
     maxConcurrentStreams: settings.maxConcurrentStreams || Number.POSITIVE_INFINITY,
     grpcKeepaliveMinTimeMs: settings.grpcKeepaliveMinTime,
@@ -81,13 +83,13 @@ export function v3Config(settings: NodeSettings): V3Config {
     authTokenTtlSeconds: settings.authTokenTtl,
     bcryptCost: settings.bcryptCost,
     initialCorruptCheck: settings.features.InitialCorruptCheck,
-    corruptCheckMs: timerMs(settings.corruptCheckTime),
-    compactHashCheckMs: isHashChecked ? timerMs(settings.compactHashCheckTime) : 0,
+    corruptCheckMs: clampTimerMs(settings.corruptCheckTime),
+    compactHashCheckMs: isHashChecked ? clampTimerMs(settings.compactHashCheckTime) : 0,
     leaseCheckpoint: settings.features.LeaseCheckpoint,
     leaseCheckpointPersist: settings.features.LeaseCheckpointPersist,
     watchProgressMs: settings.watchProgressNotifyInterval,
-    downgradeCheckMs: timerMs(settings.downgradeCheckTime),
-    slowCallMs: positive(settings.warningUnaryRequestDuration, SLOW_CALL_DEFAULT_MS),
+    downgradeCheckMs: clampTimerMs(settings.downgradeCheckTime),
+    slowCallMs: withDefault(settings.warningUnaryRequestDuration, SLOW_CALL_DEFAULT_MS),
     features: settings.features,
     warningApplyMs: settings.warningApplyDuration,
     bootstrapDefragThresholdMb: settings.bootstrapDefragThresholdMegabytes,
@@ -99,7 +101,7 @@ export function v3Config(settings: NodeSettings): V3Config {
  * Parses the retention. A plain number means hours in periodic mode, and revisions in revision mode. Source: etcd
  * `server/embed/etcd.go` (parseCompactionRetention).
  */
-function autoCompaction(settings: NodeSettings): AutoCompaction | undefined {
+function parseAutoCompaction(settings: NodeSettings): AutoCompaction | undefined {
   const { autoCompactionMode: mode, autoCompactionRetention: retention } = settings;
   const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
@@ -112,4 +114,4 @@ function autoCompaction(settings: NodeSettings): AutoCompaction | undefined {
   return periodMs > 0 ? { mode: "periodic", periodMs } : undefined;
 }
 
-const positive = (given: number, fallback: number): number => (given > 0 ? given : fallback);
+const withDefault = (given: number, fallback: number): number => (given > 0 ? given : fallback);

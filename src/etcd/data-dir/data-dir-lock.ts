@@ -8,8 +8,8 @@
 import { type BigIntStats, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import Database from "better-sqlite3";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 
 export interface DataDirLock {
@@ -30,8 +30,8 @@ export function lockDataDir(dataDir: string, walDir?: string): DataDirLock {
   try {
     const log = resolve(walDir ?? join(dataDir, "member/wal"));
     if (log !== resolve(dataDir, "member/wal")) locks.push(lockLog(log));
-    const holder = lockedFile([...filesEnding(".wal", log), join(dataDir, "member/snap/db")]);
-    if (holder !== undefined) throw inUse(dataDir, holder);
+    const holder = describeLockHolder([...listFilesWithSuffix(".wal", log), join(dataDir, "member/snap/db")]);
+    if (holder !== undefined) throw inUseError(dataDir, holder);
   } catch (error) {
     release();
     throw error;
@@ -44,7 +44,7 @@ function lockLog(log: string): Database.Database {
   try {
     makeDirectory(dirname(path));
   } catch (error) {
-    throw notLockable(log, path, error);
+    throw lockError(log, path, error);
   }
   return lockFile(log, path);
 }
@@ -64,17 +64,17 @@ export function lockFile(directory: string, path: string): Database.Database {
   } catch (error) {
     database?.close();
     if (error instanceof Database.SqliteError && error.code.startsWith("SQLITE_BUSY"))
-      throw inUse(directory, `another process holds ${path}`, error);
-    throw notLockable(directory, path, error);
+      throw inUseError(directory, `another process holds ${path}`, error);
+    throw lockError(directory, path, error);
   }
 }
 
-function notLockable(directory: string, path: string, cause: unknown): EnvironmentError {
-  const text = messageOf(cause);
+function lockError(directory: string, path: string, cause: unknown): EnvironmentError {
+  const text = getErrorMessage(cause);
   return new EnvironmentError("data_dir_lock", `cannot lock ${directory} with ${path}: ${text}`, { cause });
 }
 
-function inUse(directory: string, why: string, cause?: unknown): EnvironmentError {
+function inUseError(directory: string, why: string, cause?: unknown): EnvironmentError {
   return new EnvironmentError("data_dir_in_use", `the data directory ${directory} is in use: ${why}`, {
     advice: "stop that process, or choose another directory (--data-dir, --wal-dir)",
     cause,
@@ -82,17 +82,17 @@ function inUse(directory: string, why: string, cause?: unknown): EnvironmentErro
 }
 
 /** Describes the holder of a flock on any of the files. Returns undefined if no holder is known. */
-function lockedFile(paths: readonly string[]): string | undefined {
-  const holders = flocks();
+function describeLockHolder(paths: readonly string[]): string | undefined {
+  const holders = readFlocks();
   for (const path of paths) {
-    const pid = holders.get(fileKey(statSync(path, { bigint: true, throwIfNoEntry: false })));
+    const pid = holders.get(formatFileKey(statSync(path, { bigint: true, throwIfNoEntry: false })));
     if (pid !== undefined) return `process ${pid} (possibly etcd) has locked ${path}`;
   }
   return undefined;
 }
 
 /** Returns the ID of the process that holds each flock, keyed by the file's `major:minor:inode`. */
-function flocks(): ReadonlyMap<string, string> {
+function readFlocks(): ReadonlyMap<string, string> {
   let text: string;
   try {
     text = readFileSync("/proc/locks", "utf8");
@@ -110,7 +110,7 @@ function flocks(): ReadonlyMap<string, string> {
 }
 
 /** Identifies a file as `major:minor:inode`. The device number is split as in glibc's `gnu_dev_major`. */
-function fileKey(stats: BigIntStats | undefined): string {
+function formatFileKey(stats: BigIntStats | undefined): string {
   if (stats === undefined) return "";
   const { dev, ino } = stats;
   const major = ((dev >> 8n) & 0xfffn) | ((dev >> 32n) & ~0xfffn);

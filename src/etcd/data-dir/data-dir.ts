@@ -5,7 +5,7 @@
 
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -27,7 +27,7 @@ const PERMISSIONS = 0o700;
  * @throws EnvironmentError data_dir if it is unusable, or holds both a member's and a proxy's data.
  */
 export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
-  const names = listOrMake(dataDir, logger);
+  const names = listOrCreate(dataDir, logger);
   for (const filename of names.filter((name) => !KNOWN.has(name) && !name.startsWith("aside-")))
     logger.warn("found invalid file under data directory", { filename, "data-dir": dataDir });
   const member = names.includes("member");
@@ -46,22 +46,26 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
  * Removes the `proxy` folder, so that a former proxy can become a member. The folder only caches peer URLs.
  * @throws EnvironmentError data_dir
  */
-export function forgetProxy(dataDir: string): void {
+export function removeProxyFolder(dataDir: string): void {
   try {
     rmSync(join(dataDir, "proxy"), { recursive: true, force: true });
   } catch (error) {
-    throw inaccessible(error);
+    throw dataDirAccessError(error);
   }
 }
 
 /** Wraps a file system error as EnvironmentError data_dir. */
-export function inaccessible(cause: unknown): EnvironmentError {
-  return new EnvironmentError("data_dir", `cannot access data directory: ${messageOf(cause)} (--data-dir)`, {
-    cause,
-  });
+export function dataDirAccessError(cause: unknown): EnvironmentError {
+  return new EnvironmentError(
+    "data_dir",
+    `cannot access data directory: ${getErrorMessage(cause)} (--data-dir)`,
+    {
+      cause,
+    },
+  );
 }
 
-function listOrMake(dataDir: string, logger: Logger): readonly string[] {
+function listOrCreate(dataDir: string, logger: Logger): readonly string[] {
   try {
     makeDirectory(dataDir, PERMISSIONS);
     const mode = statSync(dataDir).mode & 0o777;
@@ -74,6 +78,6 @@ function listOrMake(dataDir: string, logger: Logger): readonly string[] {
     }
     return readdirSync(dataDir);
   } catch (error) {
-    throw inaccessible(error);
+    throw dataDirAccessError(error);
   }
 }

@@ -1,6 +1,6 @@
 /** The paths in a member's data directory, in etcd's layout (`server/storage/datadir`). */
 import { join } from "node:path";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
@@ -12,7 +12,7 @@ export interface DataPaths {
 }
 
 /** Returns the paths for a data directory. An empty `walDir` means `member/wal`. */
-export function dataPaths({ dataDir, walDir }: Pick<NodeConfig, "dataDir" | "walDir">): DataPaths {
+export function getDataPaths({ dataDir, walDir }: Pick<NodeConfig, "dataDir" | "walDir">): DataPaths {
   const member = join(dataDir, "member");
   return { member, wal: walDir === "" ? join(member, "wal") : walDir, snapshots: join(member, "snap") };
 }
@@ -22,7 +22,7 @@ export function makeDataFolder(folder: string): void {
   try {
     makeDirectory(folder);
   } catch (cause) {
-    const message = `cannot create the data directory ${folder}: ${messageOf(cause)}`;
+    const message = `cannot create the data directory ${folder}: ${getErrorMessage(cause)}`;
     throw new EnvironmentError("data_dir", message, { cause });
   }
 }

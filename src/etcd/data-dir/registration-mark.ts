@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RegistrationMark } from "#client/registration/token-protocol.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -16,7 +16,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 const FILE = "discovery-registration";
 
 /** Gives access to the marker for an open token. Its `put` throws EnvironmentError data_dir. */
-export function registrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
+export function openRegistrationMark(dataDir: string, tokenUrl: string, memberId: bigint): RegistrationMark {
   const text = `${formatId(memberId)} ${tokenUrl}\n`;
   return { exists: () => read(dataDir) === text, put: () => write(dataDir, text) };
 }
@@ -25,7 +25,7 @@ export function registrationMark(dataDir: string, tokenUrl: string, memberId: bi
  * Gives access to the marker for a signed token. It holds the nonce of the machine's registration, so it stays valid if
  * the machine's name or address changes.
  */
-export function nonceMark(
+export function openNonceMark(
   dataDir: string,
   token: string,
 ): { read(): string | undefined; create(): string; remove(): void } {
@@ -55,7 +55,7 @@ function write(dataDir: string, text: string): void {
     writeFileSync(join(dataDir, FILE), text, { mode: 0o600, flush: true });
     syncPath(dataDir);
   } catch (cause) {
-    const message = `cannot write to data directory: ${messageOf(cause)} (--data-dir)`;
+    const message = `cannot write to data directory: ${getErrorMessage(cause)} (--data-dir)`;
     throw new EnvironmentError("data_dir", message, { cause });
   }
 }

@@ -4,9 +4,9 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import { confChangeV1 } from "#raft/conf.ts";
-import { confChangeProposal } from "#raft/conf-entry.ts";
+import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import type { Entry } from "#raft/message.ts";
-import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeClusterId, computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "./member.ts";
 import { compareMembers, encodeMemberContext } from "./member-json.ts";
 
@@ -30,7 +30,7 @@ export function foundCluster(
 ): FoundedCluster {
   const founded = new Map<bigint, Member>();
   for (const [name, urls] of members) {
-    const id = memberId(urls, clusterToken);
+    const id = computeMemberId(urls, clusterToken);
     const other = founded.get(id);
     if (id === 0n || other !== undefined) {
       throw new RefusedError(
@@ -41,22 +41,29 @@ export function foundCluster(
     }
     founded.set(id, { id, peerUrls: urls.toSorted(), isLearner: false, name, clientUrls: [] });
   }
-  return { id: clusterId([...founded.keys()]), members: [...founded.values()].toSorted(compareMembers) };
+  return {
+    id: computeClusterId([...founded.keys()]),
+    members: [...founded.values()].toSorted(compareMembers),
+  };
 }
 
 /**
  * Returns the entries that start every founding member's log, byte for byte: one addition per member, sorted by id.
  * They are all committed, so the hard state has term 1 and commits the last index.
  */
-export function foundingEntries(members: readonly Member[]): Entry[] {
+export function buildFoundingEntries(members: readonly Member[]): Entry[] {
   return members.toSorted(compareMembers).map((member, at) => ({
-    ...confChangeProposal(confChangeV1("addNode", member.id, encodeMemberContext(member))),
+    ...toConfChangeEntry(confChangeV1("addNode", member.id, encodeMemberContext(member))),
     term: FOUNDING_TERM,
     index: at + 1,
   }));
 }
 
 /** Creates a member for a running cluster. Its id depends only on its URLs and the time. */
-export function addedMember(peerUrls: readonly string[], isLearner: boolean, nowSeconds: number): Member {
-  return { id: memberId(peerUrls, "", nowSeconds), peerUrls, isLearner, name: "", clientUrls: [] };
+export function createAddedMember(
+  peerUrls: readonly string[],
+  isLearner: boolean,
+  nowSeconds: number,
+): Member {
+  return { id: computeMemberId(peerUrls, "", nowSeconds), peerUrls, isLearner, name: "", clientUrls: [] };
 }

@@ -4,8 +4,8 @@
  */
 
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { orRefusal, RefusedError } from "#lib/errors.ts";
-import { goString } from "#lib/go/json.ts";
+import { catchRejection, RefusedError } from "#lib/errors.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { compareIds } from "#raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
@@ -36,8 +36,8 @@ export function compareMembers(a: Member, b: Member): number {
 }
 
 function renderMember(member: Member): string {
-  const own = attributeFields(member);
-  return `{"id":${member.id},${raftAttributeFields(member)}${own === "" ? "" : `,${own}`}}`;
+  const own = renderAttributeFields(member);
+  return `{"id":${member.id},${renderRaftAttributeFields(member)}${own === "" ? "" : `,${own}`}}`;
 }
 
 /** Encodes the context of a change that adds a member or updates its peer URLs. */
@@ -51,26 +51,26 @@ export function encodePromoteContext(id: bigint): Uint8Array {
 }
 
 export function renderRaftAttributes(attributes: RaftAttributes): string {
-  return `{${raftAttributeFields(attributes)}}`;
+  return `{${renderRaftAttributeFields(attributes)}}`;
 }
 
 /** Renders the value that a member publishes at `/0/members/<id>/attributes`. */
 export function renderAttributes(attributes: Attributes): string {
-  return `{${attributeFields(attributes)}}`;
+  return `{${renderAttributeFields(attributes)}}`;
 }
 
-function raftAttributeFields({ peerUrls, isLearner }: RaftAttributes): string {
+function renderRaftAttributeFields({ peerUrls, isLearner }: RaftAttributes): string {
   return `"peerURLs":${renderStrings(peerUrls)}${isLearner ? ',"isLearner":true' : ""}`;
 }
 
-function attributeFields({ name, clientUrls }: Attributes): string {
+function renderAttributeFields({ name, clientUrls }: Attributes): string {
   const fields: string[] = [];
-  if (name !== "") fields.push(`"name":${goString(name)}`);
+  if (name !== "") fields.push(`"name":${toGoJsonString(name)}`);
   if (clientUrls.length > 0) fields.push(`"clientURLs":${renderStrings(clientUrls)}`);
   return fields.join(",");
 }
 
-const renderStrings = (texts: readonly string[]): string => `[${texts.map(goString).join(",")}]`;
+const renderStrings = (texts: readonly string[]): string => `[${texts.map(toGoJsonString).join(",")}]`;
 
 /** Returns undefined for malformed input. */
 export function parseMembers(text: string): Member[] | undefined {
@@ -97,7 +97,7 @@ export function parseAttributes(text: string): Attributes | undefined {
 
 function parse<T>(bytes: Uint8Array, read: (json: JsonReader) => T): T | undefined {
   const json = new JsonReader(bytes);
-  const result = orRefusal(() => {
+  const result = catchRejection(() => {
     const value = read(json);
     json.end();
     return value;

@@ -31,7 +31,7 @@ export function decodeSnapFile(bytes: Uint8Array): Snapshot {
     else reader.skip();
   }
   // etcd treats empty data or a zero checksum as an unfinished file.
-  if (data === undefined || data.length === 0 || crc === 0) throw reader.refused("it is empty");
+  if (data === undefined || data.length === 0 || crc === 0) throw reader.createError("it is empty");
   const actual = crc32c(data);
   if (actual !== crc) throw new RefusedError("snap_crc", `the checksum is ${actual} and should be ${crc}`);
   return decodeSnapshot(data);

@@ -5,8 +5,8 @@
  */
 import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
+import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { type FileCheck, TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -69,7 +69,7 @@ export class SnapshotFolder {
         if (name.startsWith(TEMPORARY_PREFIX) || name.startsWith(DEFRAG_PREFIX))
           await rm(join(directory, name), { force: true });
     } catch (error) {
-      throw unreadable(directory, error);
+      throw openError(directory, error);
     }
     return new SnapshotFolder(directory, logger, metrics);
   }
@@ -79,7 +79,7 @@ export class SnapshotFolder {
    * @throws EnvironmentError snap_write
    */
   async save(snapshot: Snapshot): Promise<void> {
-    const name = `${paddedHex(snapshot.term)}-${paddedHex(snapshot.index)}${SNAPSHOT_SUFFIX}`;
+    const name = `${toPaddedHex(snapshot.term)}-${toPaddedHex(snapshot.index)}${SNAPSHOT_SUFFIX}`;
     const start = performance.now();
     const content = encodeSnapFile(snapshot);
     this.#metrics?.snapshotMarshalled(secondsSince(start));
@@ -94,7 +94,7 @@ export class SnapshotFolder {
   async loadNewest(
     marks: readonly { readonly index: number; readonly term: number }[],
   ): Promise<Snapshot | undefined> {
-    for (const name of (await this.#names(SNAPSHOT_SUFFIX)).toReversed()) {
+    for (const name of (await this.#listFiles(SNAPSHOT_SUFFIX)).toReversed()) {
       const snapshot = await this.#read(name);
       if (snapshot === undefined) continue;
       const { index, term } = snapshot;
@@ -115,7 +115,7 @@ export class SnapshotFolder {
    * @throws EnvironmentError snap_write, or any error from `body`.
    */
   saveDatabase(index: number, body: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#saveReceived(`${paddedHex(index)}${DATABASE_SUFFIX}`, body);
+    return this.#saveReceived(`${toPaddedHex(index)}${DATABASE_SUFFIX}`, body);
   }
 
   /**
@@ -123,7 +123,7 @@ export class SnapshotFolder {
    * once `check` has resolved.
    */
   savePrepared(index: number, body: AsyncIterable<Uint8Array>, check: FileCheck): Promise<void> {
-    return this.#saveReceived(`${paddedHex(index)}${PREPARED_SUFFIX}`, body, check);
+    return this.#saveReceived(`${toPaddedHex(index)}${PREPARED_SUFFIX}`, body, check);
   }
 
   async #saveReceived(file: string, body: AsyncIterable<Uint8Array>, check?: FileCheck): Promise<void> {
@@ -132,7 +132,9 @@ export class SnapshotFolder {
     await writeFileDurably(join(this.#directory, file), DATABASE_MODE, body, { onSync, check });
     this.#metrics?.databaseSaved(secondsSince(start));
     for (const suffix of [DATABASE_SUFFIX, PREPARED_SUFFIX]) {
-      const waiting = (await this.#names(suffix)).filter((name) => indexIn(name) > this.#newestRecorded);
+      const waiting = (await this.#listFiles(suffix)).filter(
+        (name) => parseIndex(name) > this.#newestRecorded,
+      );
       await this.#removeOldest(waiting, WAITING_MAX);
     }
   }
@@ -144,7 +146,9 @@ export class SnapshotFolder {
   async purge(keep: number): Promise<void> {
     if (keep === 0) return;
     for (const suffix of [SNAPSHOT_SUFFIX, DATABASE_SUFFIX, PREPARED_SUFFIX]) {
-      const names = (await this.#names(suffix)).filter((name) => indexIn(name) <= this.#newestRecorded);
+      const names = (await this.#listFiles(suffix)).filter(
+        (name) => parseIndex(name) <= this.#newestRecorded,
+      );
       // A prepared database that is still here was never installed, and never will be.
       await this.#removeOldest(names, suffix === PREPARED_SUFFIX ? 0 : keep);
     }
@@ -163,12 +167,12 @@ export class SnapshotFolder {
   }
 
   /** Lists the files with a suffix. The names are fixed-width numbers, so sorting puts the oldest first. */
-  async #names(suffix: string): Promise<string[]> {
+  async #listFiles(suffix: string): Promise<string[]> {
     try {
       const names = await readdir(this.#directory);
       return names.filter((name) => name.endsWith(suffix)).toSorted();
     } catch (error) {
-      throw unreadable(this.#directory, error);
+      throw openError(this.#directory, error);
     }
   }
 
@@ -178,7 +182,7 @@ export class SnapshotFolder {
       const bytes = await readFile(path);
       return decodeSnapFile(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
     } catch (error) {
-      if (!(error instanceof RefusedError)) throw unreadable(path, error);
+      if (!(error instanceof RefusedError)) throw openError(path, error);
       const broken = `${path}.broken`;
       this.#logger.warn("failed to read a snap file; moved it aside", {
         path,
@@ -192,11 +196,11 @@ export class SnapshotFolder {
 }
 
 /** Parses `TERM-INDEX.snap`, `INDEX.snap.db` or `INDEX.snap.sqlite`. Other names give NaN and are never purged. */
-function indexIn(name: string): number {
+function parseIndex(name: string): number {
   return Number.parseInt(/([0-9a-f]{16})\.snap(?:\.db|\.sqlite)?$/.exec(name)?.[1] ?? "", 16);
 }
 
-function unreadable(path: string, error: unknown): EnvironmentError {
-  const text = messageOf(error);
+function openError(path: string, error: unknown): EnvironmentError {
+  const text = getErrorMessage(error);
   return new EnvironmentError("snap_open", `cannot use ${path}: ${text}`, { cause: error });
 }

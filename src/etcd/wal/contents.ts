@@ -7,7 +7,7 @@ import { Slab } from "#wire/proto/slab.ts";
 import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import type { SnapshotMark, WalContents } from "./ports.ts";
 import { decodeMark, RecordType } from "./record.ts";
-import { corrupt, mismatch } from "./wal-error.ts";
+import { walCorruptError, walMismatchError } from "./wal-error.ts";
 
 /** The position of the loaded snapshot, or index 0 and term 0. */
 export type WalStart = Pick<SnapshotMark, "index" | "term">;
@@ -33,24 +33,24 @@ export function readContents(directory: string, start: WalStart): ReadLog {
     const record = step.value;
     switch (record.type) {
       case RecordType.metadata:
-        metadata = sameMetadata(metadata, decoded(record, decodeMetadata), record);
+        metadata = checkSameMetadata(metadata, decodeRecordData(record, decodeMetadata), record);
         break;
       case RecordType.entry: {
-        const entry = decoded(record, decodeEntry);
+        const entry = decodeRecordData(record, decodeEntry);
         // Terms never decrease along a log, so an entry of an earlier term was superseded by a leader's snapshot.
         if (entry.index > start.index && entry.term >= start.term)
-          put(entries, start.index, { ...entry, data: slab.copy(entry.data) }, record);
+          appendEntry(entries, start.index, { ...entry, data: slab.copy(entry.data) }, record);
         break;
       }
       case RecordType.state:
-        hardState = nextState(hardState, record);
+        hardState = decodeNextState(hardState, record);
         break;
       case RecordType.snapshot: {
-        const mark = decoded(record, decodeMark);
+        const mark = decodeRecordData(record, decodeMark);
         if (mark.index > start.index) later.push(mark);
         if (mark.index !== start.index) break;
         if (mark.term !== start.term)
-          throw mismatch(
+          throw walMismatchError(
             directory,
             `the snapshot of index ${start.index} has term ${start.term}, but the log records term ${mark.term} (wal: snapshot mismatch)`,
           );
@@ -64,15 +64,15 @@ export function readContents(directory: string, start: WalStart): ReadLog {
     }
   }
   if (!found)
-    throw mismatch(
+    throw walMismatchError(
       directory,
       `it does not record the snapshot of index ${start.index} and term ${start.term} (wal: snapshot not found)`,
     );
-  if (metadata === undefined) throw mismatch(directory, "it has no member metadata");
+  if (metadata === undefined) throw walMismatchError(directory, "it has no member metadata");
   const isInLog = ({ index, term }: SnapshotMark): boolean => entries[index - start.index - 1]?.term === term;
   const gap = later.find((mark) => mark.index <= hardState.commit && !isInLog(mark));
   if (gap !== undefined)
-    throw mismatch(
+    throw walMismatchError(
       directory,
       `it continues from the snapshot of index ${gap.index} and term ${gap.term}, which is missing or unreadable`,
     );
@@ -80,17 +80,17 @@ export function readContents(directory: string, start: WalStart): ReadLog {
 }
 
 /** Appends an entry, replacing all entries at its index and after it. */
-function put(entries: Entry[], startIndex: number, entry: Entry, record: LocatedRecord): void {
+function appendEntry(entries: Entry[], startIndex: number, entry: Entry, record: LocatedRecord): void {
   const position = entry.index - startIndex - 1;
   if (position > entries.length)
-    throw corrupt(
+    throw walCorruptError(
       record.path,
       record.offset,
       `entry ${entry.index} follows entry ${startIndex + entries.length} (wal: slice bounds out of range)`,
     );
   const termBefore = entries[position - 1]?.term ?? 1;
   if (entry.term < termBefore)
-    throw corrupt(
+    throw walCorruptError(
       record.path,
       record.offset,
       `entry ${entry.index} of term ${entry.term} follows one of term ${termBefore}`,
@@ -104,10 +104,10 @@ function put(entries: Entry[], startIndex: number, entry: Entry, record: Located
  * record's type, and an entry without data also decodes as a hard state. This check catches most records whose type was
  * damaged.
  */
-export function nextState(before: HardState, record: LocatedRecord): HardState {
-  const now = decoded(record, decodeHardState);
+export function decodeNextState(before: HardState, record: LocatedRecord): HardState {
+  const now = decodeRecordData(record, decodeHardState);
   if (now.term < before.term || now.commit < before.commit)
-    throw corrupt(
+    throw walCorruptError(
       record.path,
       record.offset,
       `the state goes back from term ${before.term} and commit ${before.commit} to ${now.term} and ${now.commit}`,
@@ -115,19 +115,23 @@ export function nextState(before: HardState, record: LocatedRecord): HardState {
   return now;
 }
 
-function sameMetadata(before: Metadata | undefined, now: Metadata, record: LocatedRecord): Metadata {
+function checkSameMetadata(before: Metadata | undefined, now: Metadata, record: LocatedRecord): Metadata {
   if (before !== undefined && (before.nodeId !== now.nodeId || before.clusterId !== now.clusterId))
-    throw corrupt(record.path, record.offset, "it belongs to a different member than the previous segment");
+    throw walCorruptError(
+      record.path,
+      record.offset,
+      "it belongs to a different member than the previous segment",
+    );
   return now;
 }
 
 /** Decodes a record's data. The checksum was valid, so a failure means that malformed data was written. */
-export function decoded<T>(record: LocatedRecord, decode: (data: Uint8Array) => T): T {
+export function decodeRecordData<T>(record: LocatedRecord, decode: (data: Uint8Array) => T): T {
   try {
     return decode(record.data);
   } catch (error) {
     if (error instanceof RefusedError)
-      throw corrupt(record.path, record.offset, error.message, { cause: error });
+      throw walCorruptError(record.path, record.offset, error.message, { cause: error });
     throw error;
   }
 }
@@ -135,12 +139,12 @@ export function decoded<T>(record: LocatedRecord, decode: (data: Uint8Array) => 
 /** Implements `readValidMarks`. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readMarks(directory: string): SnapshotMark[] {
   const first = listSegments(directory)[0];
-  if (first === undefined) throw mismatch(directory, "there are no segments");
+  if (first === undefined) throw walMismatchError(directory, "there are no segments");
   const marks: SnapshotMark[] = [];
   let state = EMPTY_HARD_STATE;
   for (const record of readRecords(directory, selectSegments(directory, first.index))) {
-    if (record.type === RecordType.snapshot) marks.push(decoded(record, decodeMark));
-    else if (record.type === RecordType.state) state = nextState(state, record);
+    if (record.type === RecordType.snapshot) marks.push(decodeRecordData(record, decodeMark));
+    else if (record.type === RecordType.state) state = decodeNextState(state, record);
   }
   return marks.filter(({ index }) => index <= state.commit);
 }
@@ -148,6 +152,6 @@ export function readMarks(directory: string): SnapshotMark[] {
 /** Reads the member's and the cluster's ID, also while the log is in use. @throws EnvironmentError wal_corrupt, wal_mismatch */
 export function readMetadata(directory: string): Metadata {
   for (const record of readRecords(directory, listSegments(directory).slice(-1)))
-    if (record.type === RecordType.metadata) return decoded(record, decodeMetadata);
-  throw mismatch(directory, "the last segment has no metadata");
+    if (record.type === RecordType.metadata) return decodeRecordData(record, decodeMetadata);
+  throw walMismatchError(directory, "the last segment has no metadata");
 }

@@ -1,11 +1,11 @@
 /** Formats WAL records for `quorate ctl wal dump`. Pure. */
 
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { type ConfChange, describeConfig } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -40,7 +40,7 @@ export function describeRecord({ type, crc, data }: WalRecord): string {
       return `snapshot  term=${term} index=${index}${members}`;
     }
     case RecordType.crc:
-      return `crc       ${paddedHex(crc, 8)}`;
+      return `crc       ${toPaddedHex(crc, 8)}`;
     case RecordType.entry:
       return describeEntry(decodeEntry(data), Number.POSITIVE_INFINITY).text;
     default:
@@ -60,7 +60,7 @@ export function describeEntry(entry: Entry, valueChars: number): DescribedEntry 
 
 function describeData(entry: Entry, valueChars: number): { readonly kind: EntryKind; readonly text: string } {
   try {
-    const change = entry.type === EntryType.normal ? undefined : confChangeIn(entry);
+    const change = entry.type === EntryType.normal ? undefined : decodeConfChangeEntry(entry);
     if (change !== undefined) return { kind: "conf", text: describeChange(change) };
     const payload = decodePayload(entry.data);
     switch (payload.type) {
@@ -93,30 +93,30 @@ function describeChange(change: ConfChange): string {
   const changes = change.version === 1 ? [change] : change.changes;
   const what = changes.map(({ type, nodeId }) => `${CHANGES[type]} ${formatId(nodeId)}`).join(", ");
   const how = change.version === 1 ? "" : ` (${change.transition})`;
-  const context = change.context.length === 0 ? "" : ` ${printable(utf8Decode(change.context))}`;
+  const context = change.context.length === 0 ? "" : ` ${toPrintable(utf8Decode(change.context))}`;
   return `${what === "" ? "leave joint configuration" : what}${how}${context}`;
 }
 
 function describeRequest(request: Request, valueChars: number): string {
   const { id, method, path, val, prevValue, prevIndex, prevExist, refresh, expiration, time } = request;
-  const quoted = (text: string): string =>
+  const quote = (text: string): string =>
     text.length <= valueChars
-      ? printable(JSON.stringify(text))
-      : `${printable(JSON.stringify(text.slice(0, valueChars)))}… (${text.length} characters)`;
-  let text = `${method} ${quoted(path)} val=${quoted(val)}`;
-  if (prevValue !== "") text += ` prevValue=${quoted(prevValue)}`;
+      ? toPrintable(JSON.stringify(text))
+      : `${toPrintable(JSON.stringify(text.slice(0, valueChars)))}… (${text.length} characters)`;
+  let text = `${method} ${quote(path)} val=${quote(val)}`;
+  if (prevValue !== "") text += ` prevValue=${quote(prevValue)}`;
   if (prevIndex !== 0) text += ` prevIndex=${prevIndex}`;
   if (prevExist !== undefined) text += ` prevExist=${prevExist}`;
   for (const flag of ["dir", "recursive", "sorted", "quorum", "wait", "stream"] as const)
     if (request[flag]) text += ` ${flag}`;
   if (refresh === true) text += " refresh";
-  if (expiration !== 0n) text += ` expiration=${instant(expiration)}`;
-  if (time !== 0n) text += ` time=${instant(time)}`;
+  if (expiration !== 0n) text += ` expiration=${formatInstant(expiration)}`;
+  if (time !== 0n) text += ` time=${formatInstant(time)}`;
   return `${text} id=${formatId(id)}`;
 }
 
 /** Formats a Unix time in seconds, with nine decimal places. */
-function instant(nanoseconds: bigint): string {
+function formatInstant(nanoseconds: bigint): string {
   const sign = nanoseconds < 0n ? "-" : "";
   const digits = (nanoseconds < 0n ? -nanoseconds : nanoseconds).toString().padStart(10, "0");
   return `${sign}${digits.slice(0, -9)}.${digits.slice(-9)}`;

@@ -3,7 +3,7 @@ import { crc32c } from "@node-rs/crc32";
 import type { Entry, HardState } from "#raft/message.ts";
 import { encodeHardState, writeEntry } from "#raft/raftpb.ts";
 import { Writer } from "#wire/proto/wire.ts";
-import { FRAME_HEAD_BYTES, paddingOf, writeFrameHead } from "./frame.ts";
+import { computePadding, WAL_FRAME_HEAD_BYTES, writeFrameHead } from "./frame.ts";
 import type { SnapshotMark } from "./ports.ts";
 import { encodeMark, RecordType } from "./record.ts";
 
@@ -33,27 +33,27 @@ export class RecordEncoder {
   }
 
   /** Writes a segment header: the running checksum, the metadata and the current hard state. */
-  head(metadata: Uint8Array, state: HardState | undefined): void {
-    this.#reserve(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES);
+  writeHead(metadata: Uint8Array, state: HardState | undefined): void {
+    this.#reserve(WAL_FRAME_HEAD_BYTES + RECORD_HEAD_BYTES);
     const start = this.#length;
-    this.#length += FRAME_HEAD_BYTES;
-    this.#recordHead(RecordType.crc);
-    this.#close(start);
-    this.#record(RecordType.metadata, metadata);
-    if (state !== undefined) this.state(state);
+    this.#length += WAL_FRAME_HEAD_BYTES;
+    this.#writeRecordHead(RecordType.crc);
+    this.#closeFrame(start);
+    this.#writeRecord(RecordType.metadata, metadata);
+    if (state !== undefined) this.writeState(state);
   }
 
-  entry(entry: Entry): void {
+  writeEntry(entry: Entry): void {
     writeEntry(this.#entryWriter, entry);
-    this.#record(RecordType.entry, this.#entryWriter.view());
+    this.#writeRecord(RecordType.entry, this.#entryWriter.view());
   }
 
-  state(state: HardState): void {
-    this.#record(RecordType.state, encodeHardState(state));
+  writeState(state: HardState): void {
+    this.#writeRecord(RecordType.state, encodeHardState(state));
   }
 
-  mark(mark: SnapshotMark): void {
-    this.#record(RecordType.snapshot, encodeMark(mark));
+  writeMark(mark: SnapshotMark): void {
+    this.#writeRecord(RecordType.snapshot, encodeMark(mark));
   }
 
   take(): Uint8Array {
@@ -65,37 +65,37 @@ export class RecordEncoder {
     return taken;
   }
 
-  #record(type: RecordType, data: Uint8Array): void {
+  #writeRecord(type: RecordType, data: Uint8Array): void {
     this.#crc = crc32c(data, this.#crc);
-    this.#reserve(FRAME_HEAD_BYTES + RECORD_HEAD_BYTES + data.length + FRAME_HEAD_BYTES);
+    this.#reserve(WAL_FRAME_HEAD_BYTES + RECORD_HEAD_BYTES + data.length + WAL_FRAME_HEAD_BYTES);
     const start = this.#length;
-    this.#length += FRAME_HEAD_BYTES;
-    this.#recordHead(type);
+    this.#length += WAL_FRAME_HEAD_BYTES;
+    this.#writeRecordHead(type);
     this.#bytes[this.#length++] = 0x1a;
-    this.#varint(data.length);
+    this.#writeVarint(data.length);
     this.#bytes.set(data, this.#length);
     this.#length += data.length;
-    this.#close(start);
+    this.#closeFrame(start);
   }
 
-  #recordHead(type: RecordType): void {
+  #writeRecordHead(type: RecordType): void {
     this.#bytes[this.#length++] = 0x08;
     this.#bytes[this.#length++] = type;
     this.#bytes[this.#length++] = 0x10;
-    this.#varint(this.#crc);
+    this.#writeVarint(this.#crc);
   }
 
   /** Ends the frame that began at `start`. */
-  #close(start: number): void {
-    const recordBytes = this.#length - start - FRAME_HEAD_BYTES;
+  #closeFrame(start: number): void {
+    const recordBytes = this.#length - start - WAL_FRAME_HEAD_BYTES;
     writeFrameHead(this.#bytes, start, recordBytes);
-    const padding = paddingOf(recordBytes);
+    const padding = computePadding(recordBytes);
     this.#bytes.fill(0, this.#length, this.#length + padding);
     this.#length += padding;
   }
 
   /** The value must be below 2^32. */
-  #varint(value: number): void {
+  #writeVarint(value: number): void {
     let rest = value;
     while (rest >= 0x80) {
       this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;

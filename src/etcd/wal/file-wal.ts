@@ -10,12 +10,12 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { type HardState, isEmptyHardState } from "#raft/message.ts";
+import { BlockingSyncPolicy } from "./blocking-sync-policy.ts";
 import { RecordEncoder } from "./encoder.ts";
-import { LoneWrites } from "./lone-writes.ts";
 import type { SnapshotMark, Wal, WalWrite } from "./ports.ts";
 import { SegmentFile } from "./segment-file.ts";
 import { formatSegmentName, type SegmentName } from "./segment-name.ts";
-import { writeFailed } from "./wal-error.ts";
+import { walWriteError } from "./wal-error.ts";
 
 /** Bytes after which a segment is closed (etcd `wal.SegmentSizeBytes`). */
 export const SEGMENT_BYTES = 64_000_000;
@@ -86,7 +86,7 @@ export class FileWal implements Wal {
   #waiting: PromiseWithResolvers<void>[] = [];
   /** The number of entries in the encoder's buffer. */
   #entryCount = 0;
-  readonly #loneWrites = new LoneWrites();
+  readonly #syncPolicy = new BlockingSyncPolicy();
   /** Set while the flush loop runs. */
   #flushing: Promise<void> | undefined;
   /** The timer for UNSYNCED_MS_MAX. */
@@ -109,17 +109,17 @@ export class FileWal implements Wal {
 
   async append(writes: readonly WalWrite[], mustSync: boolean, isAlone = false): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
-    if (!isAlone) this.#loneWrites.interrupt();
+    if (!isAlone) this.#syncPolicy.interrupt();
     for (const write of writes) this.#encode(write);
-    if (mustSync || this.#encoder.length > UNSYNCED_BYTES_MAX) await this.#flushed();
+    if (mustSync || this.#encoder.length > UNSYNCED_BYTES_MAX) await this.#requestFlush();
     else this.#flushTimer ??= setTimeout(() => this.#onFlushTimer(), UNSYNCED_MS_MAX);
   }
 
   async mark(snapshot: SnapshotMark): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
-    this.#encoder.mark(snapshot);
+    this.#encoder.writeMark(snapshot);
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
-    await this.#flushed();
+    await this.#requestFlush();
   }
 
   release(index: number): void {
@@ -150,7 +150,7 @@ export class FileWal implements Wal {
   async close(): Promise<void> {
     clearTimeout(this.#flushTimer);
     const isHealthy = this.#failure === undefined;
-    const last = isHealthy ? this.#flushed() : this.#flushing;
+    const last = isHealthy ? this.#requestFlush() : this.#flushing;
     this.#failure ??= new EnvironmentError("wal_write", `the log in ${this.#options.directory} is closed`);
     try {
       await last;
@@ -165,12 +165,12 @@ export class FileWal implements Wal {
         entry.index <= this.#lastIndex + 1,
         () => `entry ${entry.index} would leave a gap after entry ${this.#lastIndex}`,
       );
-      this.#encoder.entry(entry);
+      this.#encoder.writeEntry(entry);
       this.#lastIndex = entry.index;
     }
     this.#entryCount += entries.length;
     if (hardState !== undefined && !isEmptyHardState(hardState)) {
-      this.#encoder.state(hardState);
+      this.#encoder.writeState(hardState);
       this.#hardState = hardState;
     }
     if (this.#encoder.length - this.#segmentStart >= this.#segmentBytes) this.#cut();
@@ -184,18 +184,18 @@ export class FileWal implements Wal {
     this.#segments.push(begins);
     this.#segmentStart = this.#encoder.length;
     this.#pieces.push({ begins, start: this.#segmentStart });
-    this.#encoder.head(this.#metadata, isEmptyHardState(this.#hardState) ? undefined : this.#hardState);
+    this.#encoder.writeHead(this.#metadata, isEmptyHardState(this.#hardState) ? undefined : this.#hardState);
   }
 
   #onFlushTimer(): void {
     this.#flushTimer = undefined;
     if (this.#failure !== undefined || this.#encoder.length === 0) return;
-    this.#flushed().catch(() => {
+    this.#requestFlush().catch(() => {
       // The next write reports the failure.
     });
   }
 
-  #flushed(): Promise<void> {
+  #requestFlush(): Promise<void> {
     const flushed = Promise.withResolvers<void>();
     this.#waiting.push(flushed);
     this.#flushing ??= this.#flush();
@@ -212,7 +212,7 @@ export class FileWal implements Wal {
       this.#pieces = [{ begins: undefined, start: 0 }];
       this.#segmentStart -= bytes.length;
       const startedAt = performance.now();
-      const mayBlock = this.#loneWrites.begin(this.#entryCount, startedAt) && pieces.length === 1;
+      const mayBlock = this.#syncPolicy.begin(this.#entryCount, startedAt) && pieces.length === 1;
       this.#entryCount = 0;
       try {
         if (mayBlock) {
@@ -221,13 +221,13 @@ export class FileWal implements Wal {
           await Promise.resolve();
           const syncStartedAt = performance.now();
           this.#file.writeBlocking(bytes);
-          this.#synced(syncStartedAt);
+          this.#recordSync(syncStartedAt);
         } else await this.#write(bytes, pieces);
         const now = performance.now();
-        this.#loneWrites.end(startedAt, now);
+        this.#syncPolicy.end(startedAt, now);
         this.#options.onWrite?.(bytes.length, (now - startedAt) / 1000);
       } catch (error) {
-        this.#fail(writeFailed(this.#options.directory, error), waiting);
+        this.#fail(walWriteError(this.#options.directory, error), waiting);
         break;
       }
       for (const { resolve } of waiting) resolve();
@@ -245,8 +245,8 @@ export class FileWal implements Wal {
   async #write(bytes: Uint8Array, pieces: readonly Piece[]): Promise<void> {
     for (const [i, { begins, start }] of pieces.entries()) {
       const piece = bytes.subarray(start, pieces[i + 1]?.start);
-      if (begins === undefined) await this.#timed(this.#file.write(piece));
-      else await this.#begin(begins, piece);
+      if (begins === undefined) await this.#measureSync(this.#file.write(piece));
+      else await this.#beginSegment(begins, piece);
     }
   }
 
@@ -254,28 +254,28 @@ export class FileWal implements Wal {
    * Closes the segment and starts the next one. The new file gets its final name only when it is durable, so a reader
    * never finds it after an incomplete segment.
    */
-  async #begin(name: SegmentName, bytes: Uint8Array): Promise<void> {
+  async #beginSegment(name: SegmentName, bytes: Uint8Array): Promise<void> {
     await this.#file.truncate();
-    await this.#timed(this.#file.sync());
+    await this.#measureSync(this.#file.sync());
     const temporary = join(this.#options.directory, `${name.sequence % 2}.tmp`);
     const next = await SegmentFile.create(temporary, this.#segmentBytes, !this.#options.unsafeNoFsync);
     const old = this.#file;
     this.#file = next;
     await old.close();
-    await this.#timed(next.write(bytes));
+    await this.#measureSync(next.write(bytes));
     const path = join(this.#options.directory, formatSegmentName(name));
     await rename(temporary, path);
     if (!this.#options.unsafeNoFsync) await syncDirectory(this.#options.directory);
     this.#logger.info("created a new WAL segment", { path });
   }
 
-  async #timed(durable: Promise<void>): Promise<void> {
+  async #measureSync(durable: Promise<void>): Promise<void> {
     const start = performance.now();
     await durable;
-    this.#synced(start);
+    this.#recordSync(start);
   }
 
-  #synced(startedAt: number): void {
+  #recordSync(startedAt: number): void {
     if (this.#options.unsafeNoFsync) return;
     const seconds = (performance.now() - startedAt) / 1000;
     this.#options.onSync?.(seconds);

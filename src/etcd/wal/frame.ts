@@ -5,7 +5,7 @@
  */
 import { RecordType } from "./record.ts";
 
-export const FRAME_HEAD_BYTES = 8;
+export const WAL_FRAME_HEAD_BYTES = 8;
 
 /** The unit that a disk writes atomically. A power failure may drop any sector of a write. */
 export const SECTOR_BYTES = 512;
@@ -16,7 +16,7 @@ export interface FrameHead {
   readonly padBytes: number;
 }
 
-export const paddingOf = (recordBytes: number): number => (8 - (recordBytes % 8)) % 8;
+export const computePadding = (recordBytes: number): number => (8 - (recordBytes % 8)) % 8;
 
 /** Writes eight bytes: the record's length in the first seven, little-endian, and the padding in the last. */
 export function writeFrameHead(bytes: Uint8Array, at: number, recordBytes: number): void {
@@ -25,7 +25,7 @@ export function writeFrameHead(bytes: Uint8Array, at: number, recordBytes: numbe
     bytes[at + i] = rest & 0xff;
     rest = Math.floor(rest / 256);
   }
-  const padding = paddingOf(recordBytes);
+  const padding = computePadding(recordBytes);
   bytes[at + 7] = padding === 0 ? 0 : 0x80 | padding;
 }
 
@@ -35,7 +35,7 @@ export function readFrameHead(bytes: Uint8Array, at: number): FrameHead | "free"
   for (let i = 6; i >= 0; i -= 1) recordBytes = recordBytes * 256 + (bytes[at + i] ?? 0);
   const top = bytes[at + 7] ?? 0;
   if (recordBytes === 0 && top === 0) return "free";
-  const padBytes = paddingOf(recordBytes);
+  const padBytes = computePadding(recordBytes);
   const expected = padBytes === 0 ? 0 : 0x80 | padBytes;
   if (top !== expected || recordBytes === 0 || !Number.isSafeInteger(recordBytes)) return "damaged";
   return { recordBytes, padBytes };
@@ -52,7 +52,7 @@ export function readFrameHead(bytes: Uint8Array, at: number): FrameHead | "free"
  */
 export function isTorn(head: FrameHead, body: Uint8Array, bodyAt: number): boolean {
   const wanted = head.recordBytes + head.padBytes;
-  const claimed = claimedRecordBytes(body.subarray(0, SECTOR_BYTES - (bodyAt % SECTOR_BYTES)));
+  const claimed = deriveRecordBytes(body.subarray(0, SECTOR_BYTES - (bodyAt % SECTOR_BYTES)));
   if (claimed !== undefined && claimed !== head.recordBytes) return false;
   if (body.length < wanted) return true;
   for (let at = 0; at < body.length; ) {
@@ -68,13 +68,13 @@ export function isTorn(head: FrameHead, body: Uint8Array, bodyAt: number): boole
  * crc. Returns undefined if `body` does not show the length.
  * @param body The part of the record in its first sector.
  */
-function claimedRecordBytes(body: Uint8Array): number | undefined {
+function deriveRecordBytes(body: Uint8Array): number | undefined {
   // 08 TYPE 10 CRC 1a LENGTH
   if (body[0] !== 0x08 || body[2] !== 0x10) return undefined;
-  const crcEnd = varintEnd(body, 3);
+  const crcEnd = findVarintEnd(body, 3);
   if (crcEnd === undefined) return undefined;
   if (body[1] === RecordType.crc) return crcEnd;
-  const lengthEnd = body[crcEnd] === 0x1a ? varintEnd(body, crcEnd + 1) : undefined;
+  const lengthEnd = body[crcEnd] === 0x1a ? findVarintEnd(body, crcEnd + 1) : undefined;
   if (lengthEnd === undefined) return undefined;
   let length = 0;
   for (let at = lengthEnd - 1; at > crcEnd; at -= 1) length = length * 128 + ((body[at] ?? 0) & 0x7f);
@@ -82,7 +82,7 @@ function claimedRecordBytes(body: Uint8Array): number | undefined {
 }
 
 /** Returns the offset after the varint at `from`. */
-function varintEnd(bytes: Uint8Array, from: number): number | undefined {
+function findVarintEnd(bytes: Uint8Array, from: number): number | undefined {
   for (let at = from; at < Math.min(from + 10, bytes.length); at += 1)
     if ((bytes[at] ?? 0) < 0x80) return at + 1;
   return undefined;

@@ -5,12 +5,12 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@node-rs/crc32";
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
-import { codeOf, RefusedError } from "#lib/errors.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
+import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { decodeRecord, RecordType, type WalRecord } from "./record.ts";
-import { formatSegmentName, parseSegmentName, type SegmentName, segmentsFrom } from "./segment-name.ts";
+import { formatSegmentName, parseSegmentName, type SegmentName, sliceSegments } from "./segment-name.ts";
 import { type Frame, SegmentReader } from "./segment-reader.ts";
-import { corrupt, mismatch } from "./wal-error.ts";
+import { walCorruptError, walMismatchError } from "./wal-error.ts";
 
 export interface LocatedRecord extends WalRecord {
   readonly path: string;
@@ -38,7 +38,7 @@ export function listSegments(directory: string): SegmentName[] {
   try {
     names = readdirSync(directory);
   } catch (error) {
-    if (codeOf(error) === "ENOENT") return [];
+    if (getErrorCode(error) === "ENOENT") return [];
     throw error;
   }
   return names
@@ -49,13 +49,16 @@ export function listSegments(directory: string): SegmentName[] {
 
 /** Selects the segments needed to read from `index`. @throws EnvironmentError wal_mismatch if one is missing. */
 export function selectSegments(directory: string, index: number): readonly SegmentName[] {
-  const segments = segmentsFrom(listSegments(directory), index);
+  const segments = sliceSegments(listSegments(directory), index);
   if (segments === undefined)
-    throw mismatch(directory, `there is no segment that could hold the entry at index ${index}`);
+    throw walMismatchError(directory, `there is no segment that could hold the entry at index ${index}`);
   for (const [i, segment] of segments.entries()) {
     const expected = (segments[0]?.sequence ?? 0) + i;
     if (segment.sequence !== expected)
-      throw mismatch(directory, `segment ${expected} is missing before ${formatSegmentName(segment)}`);
+      throw walMismatchError(
+        directory,
+        `segment ${expected} is missing before ${formatSegmentName(segment)}`,
+      );
   }
   return segments;
 }
@@ -77,10 +80,14 @@ export function* readRecords(
       for (;;) {
         const frame = reader.next();
         if (frame === undefined) break;
-        const record = frame === "torn" ? undefined : recordIn(reader, frame, crc);
+        const record = frame === "torn" ? undefined : verifyRecord(reader, frame, crc);
         if (frame === "torn" || record === undefined) {
           if (!isLast)
-            throw corrupt(reader.path, reader.offset, "it ends within a record, and another segment follows");
+            throw walCorruptError(
+              reader.path,
+              reader.offset,
+              "it ends within a record, and another segment follows",
+            );
           torn = true;
           break;
         }
@@ -93,26 +100,29 @@ export function* readRecords(
     }
     if (isLast) return { segment, path: reader.path, offset: reader.offset, size: reader.size, crc, torn };
   }
-  throw mismatch(directory, "there are no segments");
+  throw walMismatchError(directory, "there are no segments");
 }
 
 /** Decodes a frame and verifies that its checksum continues `crc`. Returns undefined for a torn frame. */
-function recordIn(reader: SegmentReader, frame: Frame, crc: number): WalRecord | undefined {
-  const problem = (what: string, options?: ErrorOptions): undefined => {
-    if (!reader.isTorn(frame)) throw corrupt(reader.path, frame.offset, what, options);
+function verifyRecord(reader: SegmentReader, frame: Frame, crc: number): WalRecord | undefined {
+  const throwUnlessTorn = (what: string, options?: ErrorOptions): undefined => {
+    if (!reader.isTorn(frame)) throw walCorruptError(reader.path, frame.offset, what, options);
   };
   const { recordBytes, padBytes } = frame.head;
-  if (frame.body.length < recordBytes + padBytes) return problem("a record extends past the end of the file");
+  if (frame.body.length < recordBytes + padBytes)
+    return throwUnlessTorn("a record extends past the end of the file");
   let record: WalRecord;
   try {
     record = decodeRecord(frame.body.subarray(0, recordBytes));
   } catch (error) {
     if (!(error instanceof RefusedError)) throw error;
-    return problem(error.message, { cause: error });
+    return throwUnlessTorn(error.message, { cause: error });
   }
   // A segment's first record carries the running checksum. A reader that starts at that segment has no checksum of its
   // own yet, so it accepts the record's.
   const expected = record.type === RecordType.crc ? crc : crc32c(record.data, crc);
   if (record.crc === expected || (record.type === RecordType.crc && crc === 0)) return record;
-  return problem(`the checksum is ${paddedHex(record.crc, 8)} and should be ${paddedHex(expected, 8)}`);
+  return throwUnlessTorn(
+    `the checksum is ${toPaddedHex(record.crc, 8)} and should be ${toPaddedHex(expected, 8)}`,
+  );
 }

@@ -31,7 +31,7 @@ export function decodeRecord(bytes: Uint8Array): WalRecord {
     else if (reader.field === 3) data = reader.bytes();
     else reader.skip();
   }
-  if (!isRecordType(type)) throw reader.refused(`unknown type ${type}`);
+  if (!isRecordType(type)) throw reader.createError(`unknown type ${type}`);
   return { type, crc, data };
 }
 

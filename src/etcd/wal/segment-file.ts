@@ -3,7 +3,7 @@
 import { close, constants, fdatasync, fdatasyncSync, ftruncate, open, writev, writevSync } from "node:fs";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -15,7 +15,7 @@ const writeBuffers = promisify(writev);
  * Zeros written ahead of the log. Syncing a write into allocated blocks needs no metadata update. A 4 KB write with
  * fdatasync then takes 0.13 ms, against 0.22 ms into a hole or reserved space (ext4, virtual disk).
  */
-const AHEAD: Uint8Array = new Uint8Array(64 * 1024);
+const ZEROS_AHEAD: Uint8Array = new Uint8Array(64 * 1024);
 
 /**
  * On Linux, O_DSYNC saves a round trip to the thread pool: 0.14 ms instead of 0.18 ms for 8 KB. Other systems need a
@@ -45,7 +45,7 @@ export class SegmentFile {
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC;
     const fd = await openFile(path, isDurable ? flags | SYNC_FLAG : flags, 0o600);
     const file = new SegmentFile(fd, 0, reserved, isDurable);
-    await file.#orClose(truncateFile(fd, reserved).then(() => file.#acquireLock(path)));
+    await file.#closeOnError(truncateFile(fd, reserved).then(() => file.#acquireLock(path)));
     return file;
   }
 
@@ -64,7 +64,7 @@ export class SegmentFile {
       await truncateFile(fd, Math.max(offset, reserved));
       await syncFile(fd);
     };
-    await file.#orClose(cut());
+    await file.#closeOnError(cut());
     return file;
   }
 
@@ -114,7 +114,7 @@ export class SegmentFile {
   #withZeros(bytes: Uint8Array): Uint8Array[] {
     const end = this.#offset + bytes.length;
     const isFilling = end > this.#filled && end < this.#reserved;
-    return isFilling ? [bytes, AHEAD.subarray(0, this.#reserved - end)] : [bytes];
+    return isFilling ? [bytes, ZEROS_AHEAD.subarray(0, this.#reserved - end)] : [bytes];
   }
 
   /**
@@ -125,10 +125,10 @@ export class SegmentFile {
     if (written === 0) throw new Error("the system wrote nothing");
     this.#offset += written;
     this.#filled = Math.max(this.#filled, this.#offset);
-    return after(buffers, written);
+    return skipBytes(buffers, written);
   }
 
-  async #orClose(work: Promise<void>): Promise<void> {
+  async #closeOnError(work: Promise<void>): Promise<void> {
     try {
       await work;
     } catch (error) {
@@ -139,7 +139,7 @@ export class SegmentFile {
 }
 
 /** Drops the first `count` bytes of `buffers`. */
-function after(buffers: readonly Uint8Array[], count: number): Uint8Array[] {
+function skipBytes(buffers: readonly Uint8Array[], count: number): Uint8Array[] {
   let rest = count;
   const left: Uint8Array[] = [];
   for (const buffer of buffers) {
@@ -163,7 +163,7 @@ export function lockSegment(path: string): Database.Database {
     database.pragma("locking_mode = EXCLUSIVE");
     database.prepare("SELECT 1 FROM sqlite_master").get();
   } catch (error) {
-    if (codeOf(error).startsWith("SQLITE_BUSY")) {
+    if (getErrorCode(error).startsWith("SQLITE_BUSY")) {
       database.close();
       throw new Error(`another process (possibly etcd) has locked ${path}; stop it first`, { cause: error });
     }

@@ -1,6 +1,6 @@
 /** Segment names: `%016x-%016x.wal`, with the sequence number and the first index the segment may hold. Pure. */
 
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 
 export interface SegmentName {
   /** Counts the segments of a log from 0, without gaps. */
@@ -13,7 +13,7 @@ const PATTERN = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
 
 /** Returns `SEQUENCE-INDEX.wal`, each with 16 hex digits, as in etcd. */
 export function formatSegmentName({ sequence, index }: SegmentName): string {
-  return `${paddedHex(sequence)}-${paddedHex(index)}.wal`;
+  return `${toPaddedHex(sequence)}-${toPaddedHex(index)}.wal`;
 }
 
 /** Returns undefined for other files, such as `0.tmp` and `*.broken`. */
@@ -28,7 +28,7 @@ export function parseSegmentName(name: string): SegmentName | undefined {
 /**
  * Drops the segments before the one that may hold the entry at `index`. Returns undefined if that segment is missing.
  */
-export function segmentsFrom(
+export function sliceSegments(
   names: readonly SegmentName[],
   index: number,
 ): readonly SegmentName[] | undefined {

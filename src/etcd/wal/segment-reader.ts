@@ -1,8 +1,8 @@
 /** Reads the frames of one segment through a sliding window, to bound memory use. */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { FRAME_HEAD_BYTES, type FrameHead, isGap, isTorn, readFrameHead, SECTOR_BYTES } from "./frame.ts";
-import { corrupt } from "./wal-error.ts";
+import { type FrameHead, isGap, isTorn, readFrameHead, SECTOR_BYTES, WAL_FRAME_HEAD_BYTES } from "./frame.ts";
+import { walCorruptError } from "./wal-error.ts";
 
 const WINDOW_BYTES = 1024 * 1024;
 /** No valid record is longer, because a peer message has at most 512 MiB. */
@@ -50,31 +50,31 @@ export class SegmentReader {
   next(): Frame | "torn" | undefined {
     const left = this.size - this.#at;
     if (left === 0) return undefined;
-    if (left < FRAME_HEAD_BYTES) return "torn";
-    const head = readFrameHead(this.#bytes(this.#at, FRAME_HEAD_BYTES), 0);
+    if (left < WAL_FRAME_HEAD_BYTES) return "torn";
+    const head = readFrameHead(this.#readBytes(this.#at, WAL_FRAME_HEAD_BYTES), 0);
     if (head === "free") {
-      if (isGap(this.#bytes(this.#at, SECTOR_BYTES), this.#at))
-        throw corrupt(this.path, this.#at, "a record's length was overwritten by zeros");
+      if (isGap(this.#readBytes(this.#at, SECTOR_BYTES), this.#at))
+        throw walCorruptError(this.path, this.#at, "a record's length was overwritten by zeros");
       return undefined;
     }
     if (head === "damaged" || head.recordBytes > RECORD_BYTES_MAX)
-      throw corrupt(this.path, this.#at, "invalid record length");
-    const bodyAt = this.#at + FRAME_HEAD_BYTES;
-    const body = this.#bytes(bodyAt, head.recordBytes + head.padBytes);
+      throw walCorruptError(this.path, this.#at, "invalid record length");
+    const bodyAt = this.#at + WAL_FRAME_HEAD_BYTES;
+    const body = this.#readBytes(bodyAt, head.recordBytes + head.padBytes);
     return { offset: this.#at, head, body };
   }
 
   /** Advances past a frame. */
   accept({ head }: Frame): void {
-    this.#at += FRAME_HEAD_BYTES + head.recordBytes + head.padBytes;
+    this.#at += WAL_FRAME_HEAD_BYTES + head.recordBytes + head.padBytes;
   }
 
   isTorn({ offset, head, body }: Frame): boolean {
-    return isTorn(head, body, offset + FRAME_HEAD_BYTES);
+    return isTorn(head, body, offset + WAL_FRAME_HEAD_BYTES);
   }
 
   /** Reads `length` bytes at `at`, or fewer at the end of the file. */
-  #bytes(at: number, length: number): Uint8Array {
+  #readBytes(at: number, length: number): Uint8Array {
     const wanted = Math.min(length, this.size - at);
     if (at < this.#windowAt || at + wanted > this.#windowAt + this.#windowBytes) this.#load(at, wanted);
     return this.#window.subarray(at - this.#windowAt, at - this.#windowAt + wanted);
@@ -88,7 +88,7 @@ export class SegmentReader {
     while (this.#windowBytes < wanted) {
       const from = at + this.#windowBytes;
       const read = readSync(this.#fd, this.#window, this.#windowBytes, wanted - this.#windowBytes, from);
-      if (read === 0) throw corrupt(this.path, from, "the file became shorter while it was read");
+      if (read === 0) throw walCorruptError(this.path, from, "the file became shorter while it was read");
       this.#windowBytes += read;
     }
   }

@@ -1,12 +1,12 @@
 /** WAL errors, each with advice for the operator. */
-import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 
 /** The advice for a member that has lost its log. */
 const REPLACE =
   "restore the data directory from a backup, or remove this member from the cluster and add it again with an empty data directory";
 
 /** The error for damage that a power failure cannot explain. Nothing after the damage can be trusted. */
-export function corrupt(
+export function walCorruptError(
   file: string,
   offset: number,
   what: string,
@@ -19,16 +19,16 @@ export function corrupt(
 }
 
 /** The error for segments that do not match each other or the snapshot. */
-export function mismatch(directory: string, what: string): EnvironmentError {
+export function walMismatchError(directory: string, what: string): EnvironmentError {
   return new EnvironmentError("wal_mismatch", `the log in ${directory} cannot be used: ${what}`, {
     advice: `check --data-dir and --wal-dir first; ${REPLACE}`,
   });
 }
 
 /** The error for a failure to open or create the log. */
-export function unusable(directory: string, error: unknown): EnvironmentError {
+export function walOpenError(directory: string, error: unknown): EnvironmentError {
   if (error instanceof EnvironmentError) return error;
-  const text = messageOf(error);
+  const text = getErrorMessage(error);
   const advice = isFull(error)
     ? "the disk is full: free some space there, then start this member again"
     : undefined;
@@ -39,8 +39,8 @@ export function unusable(directory: string, error: unknown): EnvironmentError {
 }
 
 /** The error for a failed write. It is fatal, because the state of the disk is unknown. */
-export function writeFailed(directory: string, error: unknown): EnvironmentError {
-  const text = messageOf(error);
+export function walWriteError(directory: string, error: unknown): EnvironmentError {
+  const text = getErrorMessage(error);
   const advice = isFull(error) ? "the disk is full: free some space there" : "check the disk";
   return new EnvironmentError("wal_write", `cannot write the log in ${directory}: ${text}`, {
     advice: `${advice}, then start this member again: no acknowledged data was lost`,
@@ -49,5 +49,5 @@ export function writeFailed(directory: string, error: unknown): EnvironmentError
 }
 
 function isFull(error: unknown): boolean {
-  return ["ENOSPC", "EDQUOT"].includes(codeOf(error));
+  return ["ENOSPC", "EDQUOT"].includes(getErrorCode(error));
 }

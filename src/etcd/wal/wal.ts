@@ -14,7 +14,7 @@ import { type LogEnd, listSegments } from "./log-reader.ts";
 import type { SnapshotMark, Wal, WalContents, WalWrite } from "./ports.ts";
 import { SegmentFile } from "./segment-file.ts";
 import { formatSegmentName } from "./segment-name.ts";
-import { unusable } from "./wal-error.ts";
+import { walOpenError } from "./wal-error.ts";
 
 /**
  * Whether the folder holds segments, which means that the member has started before.
@@ -24,7 +24,7 @@ export function walExists(directory: string): boolean {
   try {
     return listSegments(directory).length > 0;
   } catch (error) {
-    throw unusable(directory, error);
+    throw walOpenError(directory, error);
   }
 }
 
@@ -45,8 +45,8 @@ export async function createWal(
   const first = { sequence: 0, index: 0 };
   const encodedMetadata = encodeMetadata(metadata);
   const encoder = new RecordEncoder(0);
-  encoder.head(encodedMetadata, undefined);
-  encoder.mark({ index: 0, term: 0, confState: undefined });
+  encoder.writeHead(encodedMetadata, undefined);
+  encoder.writeMark({ index: 0, term: 0, confState: undefined });
   try {
     await rm(temporary, { recursive: true, force: true });
     makeDirectory(temporary);
@@ -77,7 +77,7 @@ export async function createWal(
     }
     return wal;
   } catch (error) {
-    throw unusable(options.directory, error);
+    throw walOpenError(options.directory, error);
   }
 }
 
@@ -118,7 +118,7 @@ export async function openWal(
     });
     return { wal, contents };
   } catch (error) {
-    throw unusable(directory, error);
+    throw walOpenError(directory, error);
   }
 }
 
@@ -127,11 +127,11 @@ export async function openWal(
  * Changes no file. Source: etcd `wal.ValidSnapshotEntries`.
  * @throws EnvironmentError wal_corrupt, wal_mismatch, wal_open
  */
-export function validMarks(directory: string): SnapshotMark[] {
+export function readValidMarks(directory: string): SnapshotMark[] {
   try {
     return readMarks(directory);
   } catch (error) {
-    throw unusable(directory, error);
+    throw walOpenError(directory, error);
   }
 }
 

@@ -3,7 +3,7 @@
  * the alphabet. Pure. Source: RFC 4648 §4.
  */
 
-import { bytesOfLatin1 } from "./latin1.ts";
+import { encodeLatin1 } from "./latin1.ts";
 
 /**
  * Declared here because pure files compile without platform types. `atob` accepts spaces and missing padding, so the
@@ -15,5 +15,5 @@ declare const atob: (digits: string) => string;
 export function decodeBase64(text: string): Uint8Array | undefined {
   const digits = text.replaceAll(/[\r\n]/g, "");
   if (digits.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(digits)) return undefined;
-  return bytesOfLatin1(atob(digits));
+  return encodeLatin1(atob(digits));
 }

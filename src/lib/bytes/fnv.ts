@@ -14,7 +14,7 @@ export function fnvFinish(hash: number): number {
 }
 
 /** Hashes UTF-16 code units. The result is unsigned. */
-export function fnvOfText(text: string, seed: number): number {
+export function fnvHashText(text: string, seed: number): number {
   let hash = seed;
   for (let at = 0; at < text.length; at++) hash = fnvStep(hash, text.charCodeAt(at));
   return fnvFinish(hash);

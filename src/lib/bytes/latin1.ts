@@ -10,7 +10,7 @@ const CHUNK = 4096;
 const SHORT = 64;
 
 /** `String.fromCharCode`, typed to accept indexed reads. All indexes here are in range. */
-const characters = String.fromCharCode as (...codes: readonly (number | undefined)[]) => string;
+const fromCharCodes = String.fromCharCode as (...codes: readonly (number | undefined)[]) => string;
 
 /**
  * Converts `bytes[from, to)` to a string with one character per byte.
@@ -18,7 +18,7 @@ const characters = String.fromCharCode as (...codes: readonly (number | undefine
  * Short input is converted sixteen bytes at a time, so that it needs few concatenations. V8 keeps a concatenation of 13
  * or more characters as a rope, and has to copy the rope when the string is hashed, which happens to every key.
  */
-export function latin1Of(bytes: Uint8Array, from = 0, to = bytes.length): string {
+export function decodeLatin1(bytes: Uint8Array, from = 0, to = bytes.length): string {
   let text = "";
   let at = from;
   if (to - from > SHORT) {
@@ -28,14 +28,14 @@ export function latin1Of(bytes: Uint8Array, from = 0, to = bytes.length): string
     }
     return text;
   }
-  for (; at + 16 <= to; at += 16) text += sixteen(bytes, at);
-  for (; at + 4 <= to; at += 4) text += characters(bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]);
-  for (; at < to; at += 1) text += characters(bytes[at]);
+  for (; at + 16 <= to; at += 16) text += decodeSixteenBytes(bytes, at);
+  for (; at + 4 <= to; at += 4) text += fromCharCodes(bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]);
+  for (; at < to; at += 1) text += fromCharCodes(bytes[at]);
   return text;
 }
 
-function sixteen(b: Uint8Array, at: number): string {
-  return characters(
+function decodeSixteenBytes(b: Uint8Array, at: number): string {
+  return fromCharCodes(
     b[at],
     b[at + 1],
     b[at + 2],
@@ -56,7 +56,7 @@ function sixteen(b: Uint8Array, at: number): string {
 }
 
 /** Converts a string to one byte per character. A character above U+00FF is cut to its lowest eight bits. */
-export function bytesOfLatin1(text: string): Uint8Array {
+export function encodeLatin1(text: string): Uint8Array {
   const { length } = text;
   const bytes = new Uint8Array(length);
   for (let at = 0; at < length; at += 1) bytes[at] = text.charCodeAt(at);

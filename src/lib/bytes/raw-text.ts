@@ -12,7 +12,7 @@ const ESCAPED = /(?<![\ud800-\udbff])[\udc80-\udcff]/;
 const CHUNK_UNITS = 4096;
 
 /** Decodes `bytes[start, end)`. Different bytes always yield different strings. */
-export function textOfRaw(bytes: Uint8Array, start = 0, end = bytes.length): string {
+export function decodeRawText(bytes: Uint8Array, start = 0, end = bytes.length): string {
   const text = utf8Decode(bytes, start, end);
   if (!text.includes(REPLACEMENT)) return text;
   return decodeReplacing(bytes, start, end, (byte) => ESCAPE + byte);
@@ -41,8 +41,8 @@ function decodeReplacing(
     const units: number[] = [];
     while (at < end && units.length < CHUNK_UNITS) {
       const first = bytes[at] ?? 0;
-      const length = lengthOf(first);
-      const code = at + length <= end ? characterAt(bytes, at, length) : undefined;
+      const length = getSequenceLength(first);
+      const code = at + length <= end ? decodeCodePoint(bytes, at, length) : undefined;
       if (code === undefined || code <= 0xffff) units.push(code ?? replace(first));
       else units.push(0xd7c0 + (code >> 10), 0xdc00 + (code & 0x3ff));
       at += code === undefined ? 1 : length;
@@ -52,14 +52,14 @@ function decodeReplacing(
   return text;
 }
 
-/** The inverse of `textOfRaw`. A lone surrogate that is not an escape becomes U+FFFD. */
-export function rawOfText(text: string): Uint8Array {
+/** The inverse of `decodeRawText`. A lone surrogate that is not an escape becomes U+FFFD. */
+export function encodeRawText(text: string): Uint8Array {
   const bytes = utf8Encode(text);
   if (text.search(ESCAPED) === -1) return bytes;
   // Each escape was encoded as the three bytes of U+FFFD. Replace them in place.
   let length = 0;
   for (let at = 0, unit = 0; at < bytes.length; ) {
-    const size = lengthOf(bytes[at] ?? 0);
+    const size = getSequenceLength(bytes[at] ?? 0);
     const code = text.charCodeAt(unit);
     if (code >= ESCAPE + 0x80 && code <= ESCAPE + 0xff) bytes[length++] = code - ESCAPE;
     else for (let next = at; next < at + size; next += 1) bytes[length++] = bytes[next] ?? 0;
@@ -70,7 +70,7 @@ export function rawOfText(text: string): Uint8Array {
 }
 
 /** Returns the length of the UTF-8 sequence that starts with this byte, assuming that it is valid. */
-function lengthOf(first: number): number {
+function getSequenceLength(first: number): number {
   if (first < 0xc0) return 1;
   if (first < 0xe0) return 2;
   return first < 0xf0 ? 3 : 4;
@@ -83,7 +83,7 @@ const CODE_POINT_MIN = [0, 0, 0x80, 0x800, 0x10000];
  * Decodes one UTF-8 sequence, or returns undefined if it is invalid. Calling TextDecoder for each sequence would be too
  * slow, because a client may send a million invalid bytes.
  */
-function characterAt(bytes: Uint8Array, at: number, length: number): number | undefined {
+function decodeCodePoint(bytes: Uint8Array, at: number, length: number): number | undefined {
   const first = bytes[at] ?? 0;
   if (length === 1) return first < 0x80 ? first : undefined;
   if (first > 0xf7) return undefined;

@@ -1,6 +1,6 @@
 /** Translates SQLite and file system errors into messages that tell the operator what to do. */
 import type { ErrorCode } from "../error-codes.ts";
-import { codeOf, type Problem } from "../errors.ts";
+import { getErrorCode, type Problem } from "../errors.ts";
 
 /** The codes are prefixes, because SQLite extends them: `SQLITE_IOERR_FSYNC`. */
 const FAILURES = [
@@ -38,7 +38,7 @@ export function explainSqliteError(
   error: unknown,
   advice: SqliteAdvice,
 ): (Problem & { readonly code: ErrorCode }) | undefined {
-  const cause = codeOf(error);
+  const cause = getErrorCode(error);
   for (const [kind, prefixes, problem, sharedAdvice = ""] of FAILURES) {
     if (advice[kind] === undefined || !prefixes.some((prefix) => cause.startsWith(prefix))) continue;
     const { code, detail = "", advice: ownAdvice = "" } = advice[kind];

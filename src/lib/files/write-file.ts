@@ -2,7 +2,7 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
-import { EnvironmentError, messageOf } from "../errors.ts";
+import { EnvironmentError, getErrorMessage } from "../errors.ts";
 import { syncDirectory } from "./sync-directory.ts";
 
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
@@ -11,7 +11,7 @@ export const TEMPORARY_PREFIX = "tmp";
 /**
  * Returns the final name that a temporary file was going to get, or undefined if `name` is not a temporary file's name.
  */
-export const temporaryTarget = (name: string): string | undefined => /^tmp[\w-]{8}-(.+)$/.exec(name)?.[1];
+export const parseTemporaryName = (name: string): string | undefined => /^tmp[\w-]{8}-(.+)$/.exec(name)?.[1];
 
 /** Large files are synced in steps, so that one long final sync does not stall the WAL. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
@@ -42,23 +42,23 @@ export async function writeFileDurably(
 ): Promise<void> {
   const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${nanoid(8)}-${basename(path)}`);
   try {
-    const file = await attempt(path, open(temporary, "wx", mode));
+    const file = await wrapWriteError(path, open(temporary, "wx", mode));
     try {
       await writeAll(path, file, chunks);
       const start = performance.now();
-      await attempt(path, file.sync());
+      await wrapWriteError(path, file.sync());
       onSync?.((performance.now() - start) / 1000);
     } finally {
       await file.close();
     }
     await check?.(temporary);
-    await attempt(path, rename(temporary, path));
+    await wrapWriteError(path, rename(temporary, path));
   } catch (error) {
     // Report the original error. The next start removes any leftover.
     await rm(temporary, { force: true }).catch(() => undefined);
     throw error;
   }
-  await attempt(path, syncDirectory(dirname(path)));
+  await wrapWriteError(path, syncDirectory(dirname(path)));
 }
 
 async function writeAll(
@@ -70,12 +70,12 @@ async function writeAll(
   let syncing: Promise<void> | undefined;
   for await (const chunk of joinChunks(chunks)) {
     // Unlike `write`, `appendFile` continues after a short write.
-    await attempt(path, file.appendFile(chunk));
+    await wrapWriteError(path, file.appendFile(chunk));
     unsynced += chunk.length;
     if (unsynced < SYNC_EVERY_BYTES) continue;
     // Do not wait for the new sync, so that the disk can work on it while more data arrives.
     await syncing;
-    syncing = attempt(path, file.datasync());
+    syncing = wrapWriteError(path, file.datasync());
     // A failure is thrown by the next wait for `syncing`, and must not count as unhandled until then.
     syncing.catch(() => undefined);
     unsynced = 0;
@@ -106,11 +106,11 @@ async function* joinChunks(
   if (length > 0) yield joined.subarray(0, length);
 }
 
-async function attempt<T>(path: string, work: Promise<T>): Promise<T> {
+async function wrapWriteError<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    const text = messageOf(error);
+    const text = getErrorMessage(error);
     throw new EnvironmentError("snap_write", `cannot write ${path}: ${text}`, {
       advice: "check the free space and the directory's permissions",
       cause: error,

@@ -17,7 +17,9 @@ export type DiscoveryTlsValues = FlagValues<typeof DISCOVERY_TLS_FLAGS>;
  * Returns the paths of the TLS files. A path is empty if its flag is not set.
  * @throws UsageError if only one of the certificate and the key is set.
  */
-export function discoveryTls(values: DiscoveryTlsValues): Record<"caFile" | "certFile" | "keyFile", string> {
+export function getDiscoveryTlsFiles(
+  values: DiscoveryTlsValues,
+): Record<"caFile" | "certFile" | "keyFile", string> {
   const { discoveryCacert: caFile, discoveryCert: certFile, discoveryKey: keyFile } = values;
   if ((certFile === "") !== (keyFile === ""))
     throw new UsageError("--discovery-cert and --discovery-key must be set together");

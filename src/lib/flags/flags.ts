@@ -71,7 +71,7 @@ export type MergedGroups<G> = { [K in keyof G]: (table: G[K]) => void }[keyof G]
   : never;
 
 /** Merges the groups into one table. */
-export function flagsOf<G extends FlagGroups>(groups: G): MergedGroups<G> {
+export function mergeFlagGroups<G extends FlagGroups>(groups: G): MergedGroups<G> {
   return Object.assign({}, ...Object.values(groups)) as MergedGroups<G>;
 }
 
@@ -81,14 +81,14 @@ export function isSwitch(flag: Flag<unknown>): boolean {
 }
 
 /** Maps `max-size` to `QUORATE_MAX_SIZE`. */
-export function variableName(flag: string, prefix: string): string {
+export function toVariableName(flag: string, prefix: string): string {
   return prefix + flag.toUpperCase().replaceAll("-", "_");
 }
 
 /** Returns the variables that set a flag, in order of precedence. */
-export function variablesOf(name: string, flag: Flag<unknown>, prefix = QUORATE_PREFIX): string[] {
+export function listFlagVariables(name: string, flag: Flag<unknown>, prefix = QUORATE_PREFIX): string[] {
   const names = flag.hasNoVariable ? [] : [name, ...(flag.formerNames ?? [])];
-  return names.map((each) => variableName(each, flag.variablePrefix ?? prefix));
+  return names.map((each) => toVariableName(each, flag.variablePrefix ?? prefix));
 }
 
 // ---- kinds of flags
@@ -122,7 +122,7 @@ export function withAlias<T>(alias: string, flag: Flag<T>): Flag<T> {
 }
 
 /** Keeps a renamed flag working under its old name and variable. */
-export function formerly<T>(formerName: string, flag: Flag<T>): Flag<T> {
+export function withFormerName<T>(formerName: string, flag: Flag<T>): Flag<T> {
   return { ...flag, formerNames: [formerName, ...(flag.formerNames ?? [])] };
 }
 
@@ -223,11 +223,11 @@ export function choice<const T extends string>(
   help: string,
   options: readonly T[],
   fallback: T,
-  refusal: (given: string) => string = () => "",
+  describeInvalid: (given: string) => string = () => "",
 ): Flag<T> {
   const parse = (given: string): T => {
     const found = options.find((option) => option === given);
-    if (found === undefined) throw new Error(`${refusal(given)}expected ${options.join(" or ")}`);
+    if (found === undefined) throw new Error(`${describeInvalid(given)}expected ${options.join(" or ")}`);
     return found;
   };
   return { ...text(help, fallback, options.join("|")), fallback, choices: options, parse };
@@ -250,20 +250,20 @@ export function describeFlags(groups: FlagGroups, prefix = QUORATE_PREFIX, shows
       const hasDefault = shown !== "" && (fallback !== false || showsFalse);
       const remarks = [
         ...(hasDefault ? [`default ${shown}`] : []),
-        ...variablesOf(name, flag, prefix).slice(0, 1),
+        ...listFlagVariables(name, flag, prefix).slice(0, 1),
       ];
-      const sentence = remarks.length === 0 ? help : `${help} (${remarks.join("; ")})`;
+      const description = remarks.length === 0 ? help : `${help} (${remarks.join("; ")})`;
       lines.push(`  ${flag.short === undefined ? "" : `-${flag.short}, `}--${name} ${placeholder}`.trimEnd());
-      lines.push(...wrap(sentence, HELP_WIDTH - 8).map((part) => `        ${part}`));
+      lines.push(...wrap(description, HELP_WIDTH - 8).map((part) => `        ${part}`));
     }
   }
   return lines.slice(1).join("\n");
 }
 
-function wrap(sentence: string, width: number): string[] {
+function wrap(description: string, width: number): string[] {
   const lines: string[] = [];
   let line = "";
-  for (const word of sentence.split(" ")) {
+  for (const word of description.split(" ")) {
     if (line !== "" && line.length + 1 + word.length > width) {
       lines.push(line);
       line = word;

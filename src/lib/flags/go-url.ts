@@ -3,7 +3,7 @@
  * that text must match etcd's exactly. Pure. Source: etcd `client/pkg/types/{urls,urlsmap}.go`.
  */
 
-import { rawOfText } from "../bytes/raw-text.ts";
+import { encodeRawText } from "../bytes/raw-text.ts";
 import { decodeZone } from "../ipv6-zone.ts";
 
 /** A URL to listen on or to advertise, as etcd reads it. */
@@ -25,7 +25,7 @@ export function parseUrls(list: string): readonly ListenUrl[] {
 
 /** Parses one URL to listen on or to advertise. @throws Error with etcd's message. */
 export function parseUrl(given: string): ListenUrl {
-  const { scheme, host, path, text } = split(given);
+  const { scheme, host, path, text } = splitUrl(given);
   if (scheme === "unix" || scheme === "unixs") return { scheme, host: `${host}${path}`, port: 0, text };
   if (scheme !== "http" && scheme !== "https")
     throw new Error(`URL scheme must be http, https, unix, or unixs: ${given}`);
@@ -44,7 +44,7 @@ interface UrlParts {
 }
 
 /** Implements the part of Go's `url.Parse` that etcd's checks depend on. */
-function split(given: string): UrlParts {
+function splitUrl(given: string): UrlParts {
   const fail = (why: string): never => {
     throw new Error(`parse ${JSON.stringify(given)}: ${why}`);
   };
@@ -57,7 +57,7 @@ function split(given: string): UrlParts {
     return { scheme: "", host: "", path: given, text: given };
   }
   const [, scheme = "", rest = ""] = match;
-  const text = `${scheme.toLowerCase()}:${rest.replace(/^[^?#]*/, escaped)}`;
+  const text = `${scheme.toLowerCase()}:${rest.replace(/^[^?#]*/, escapeNonAscii)}`;
   const authority = /^\/\/([^/?#]*)([^?#]*)/.exec(rest);
   if (authority === null) return { scheme: scheme.toLowerCase(), host: "", path: rest, text };
   const [, user = "", host = ""] = /^(.*@)?(.*)$/s.exec(authority[1] ?? "") ?? [];
@@ -75,9 +75,9 @@ function split(given: string): UrlParts {
   return { scheme: scheme.toLowerCase(), host, path: authority[2] ?? "", text };
 }
 
-function escaped(text: string): string {
+function escapeNonAscii(text: string): string {
   return text.replaceAll(/[^\0-\u007f]+/g, (some) =>
-    Array.from(rawOfText(some), (byte) => `%${byte.toString(16).toUpperCase()}`).join(""),
+    Array.from(encodeRawText(some), (byte) => `%${byte.toString(16).toUpperCase()}`).join(""),
   );
 }
 

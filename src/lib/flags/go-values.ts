@@ -1,6 +1,6 @@
 /** Kinds of flags that accept the same values as etcd and etcdctl, and fail with the same error messages. Pure. */
 import { parseGoDuration } from "../go/duration.ts";
-import { quoted } from "../go/quote.ts";
+import { goQuote } from "../go/quote.ts";
 import { choice, type Flag, type IntegerType, text } from "./flags.ts";
 import { type ListenUrl, parseUrls } from "./go-url.ts";
 
@@ -57,7 +57,7 @@ export function parseGoDecimal(given: string): number {
   const isDecimal = /^[+-]?\d+$/.test(given);
   if (isDecimal && Number.isSafeInteger(Number(given))) return Number(given);
   throw new Error(
-    `strconv.ParseInt: parsing ${quoted(given)}: ${isDecimal ? RANGE_ERROR : "invalid syntax"}`,
+    `strconv.ParseInt: parsing ${goQuote(given)}: ${isDecimal ? RANGE_ERROR : "invalid syntax"}`,
   );
 }
 
@@ -75,9 +75,9 @@ export function goChoice<const T extends string>(
   help: string,
   options: readonly T[],
   fallback: T,
-  refusal: (given: string) => string = () => "invalid value",
+  describeInvalid: (given: string) => string = () => "invalid value",
 ): Flag<T> {
-  return choice(help, options, fallback, (given) => `${refusal(given)}; `);
+  return choice(help, options, fallback, (given) => `${describeInvalid(given)}; `);
 }
 
 /** A comma-separated list whose items are not trimmed. `unique` sorts them and removes duplicates. */

@@ -7,19 +7,19 @@
  */
 
 import { must, unreachable } from "../assert.ts";
-import { messageOf, UsageError } from "../errors.ts";
+import { getErrorMessage, UsageError } from "../errors.ts";
 import { hasJoinSecret } from "../hide-secrets.ts";
-import { suggestion } from "../suggestion.ts";
+import { suggestName } from "../suggest-name.ts";
 import {
   type Flag,
   type FlagGroups,
   type FlagTable,
   type FlagValues,
-  flagsOf,
   isSwitch,
+  listFlagVariables,
   type MergedGroups,
+  mergeFlagGroups,
   QUORATE_PREFIX,
-  variablesOf,
 } from "./flags.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -100,7 +100,7 @@ export function readCommandLine(flags: FlagTable, argv: readonly string[], diale
       if (dialect.isSequential) break;
       continue;
     }
-    for (const occurrence of flagsIn(argument, flags, dialect)) {
+    for (const occurrence of parseFlagArgument(argument, flags, dialect)) {
       const { name, flag } = occurrence;
       const text = occurrence.text ?? (isSwitch(flag) ? "true" : unread.shift());
       if (text === undefined) throw dialect.error({ type: "missingValue", ...occurrence });
@@ -114,7 +114,7 @@ export function readCommandLine(flags: FlagTable, argv: readonly string[], diale
   return { given, args: [...args, ...unread], afterDashes, isHelp: false };
 }
 
-function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
+function parseFlagArgument(argument: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
   const [, dashes, name = "", text] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
   if (flag !== undefined) return [{ name, flag, text }];
@@ -122,13 +122,13 @@ function flagsIn(argument: string, flags: FlagTable, dialect: Dialect): Occurren
     ([, { formerNames, alias }]) => formerNames?.includes(name) || alias === name,
   );
   if (renamed !== undefined) return [{ name: renamed[0], flag: renamed[1], text }];
-  if (dialect.hasShortFlags && dashes === "-") return shortFlagsIn(argument.slice(1), flags, dialect);
+  if (dialect.hasShortFlags && dashes === "-") return parseShortFlags(argument.slice(1), flags, dialect);
   if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });
-  throw dialect.error({ type: "unknownFlag", name, hint: suggestion("--", name, Object.keys(flags)) });
+  throw dialect.error({ type: "unknownFlag", name, hint: suggestName("--", name, Object.keys(flags)) });
 }
 
 /** Splits `iwjson` into `-i` and `-w json`: the first flag that needs a value takes the remaining letters. */
-function shortFlagsIn(letters: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
+function parseShortFlags(letters: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
   const letter = letters.slice(0, 1);
   const rest = letters.slice(1);
   const entry = Object.entries(flags).findLast(([, { short }]) => short === letter);
@@ -136,7 +136,7 @@ function shortFlagsIn(letters: string, flags: FlagTable, dialect: Dialect): Occu
   const [name, flag] = entry;
   if (rest === "") return [{ name, flag, text: undefined, letters }];
   if (rest.startsWith("=") || !isSwitch(flag)) return [{ name, flag, text: rest.replace(/^=/, "") }];
-  return [{ name, flag, text: undefined }, ...shortFlagsIn(rest, flags, dialect)];
+  return [{ name, flag, text: undefined }, ...parseShortFlags(rest, flags, dialect)];
 }
 
 function parseValue(
@@ -176,7 +176,7 @@ export function withVariables(
 ): GivenFlags {
   const all = new Map(given);
   for (const [name, flag] of Object.entries(flags)) {
-    const variables = variablesOf(name, flag, dialect.variablePrefix);
+    const variables = listFlagVariables(name, flag, dialect.variablePrefix);
     const variable = variables.find((each) => environment[each]) ?? variables[0];
     if (variable === undefined) continue;
     const text = environment[variable];
@@ -189,7 +189,7 @@ export function withVariables(
 }
 
 /** Returns each flag's given value or its default, under the flag's name in camelCase. */
-export function valuesOf<F extends FlagTable>(flags: F, given: GivenFlags): FlagValues<F> {
+export function resolveFlagValues<F extends FlagTable>(flags: F, given: GivenFlags): FlagValues<F> {
   const values = Object.entries(flags).map(([name, { fallback }]) => [
     name.replaceAll(/[-.]([a-z0-9])/g, (_match, letter: string) => letter.toUpperCase()),
     given.has(name) ? given.get(name) : fallback,
@@ -202,7 +202,7 @@ export function valuesOf<F extends FlagTable>(flags: F, given: GivenFlags): Flag
 export const QUORATE_DIALECT: Dialect = {
   variablePrefix: QUORATE_PREFIX,
   flagPattern: /^--?[A-Za-z0-9]/,
-  error: usageError,
+  error: toUsageError,
 };
 
 export interface ParsedFlags<G extends FlagGroups> extends Pick<CommandLine, "afterDashes"> {
@@ -226,13 +226,19 @@ export function parseFlags<G extends FlagGroups>(
   variablePrefix = QUORATE_PREFIX,
 ): ParsedFlags<G> {
   const dialect: Dialect = { ...QUORATE_DIALECT, variablePrefix };
-  const flags = flagsOf(groups);
+  const flags = mergeFlagGroups(groups);
   const { given, args, afterDashes, isHelp } = readCommandLine(flags, argv, dialect);
   const all = isHelp ? given : withVariables(flags, given, environment, dialect);
-  return { values: valuesOf(flags, all), given: new Set(all.keys()), rest: args, afterDashes, help: isHelp };
+  return {
+    values: resolveFlagValues(flags, all),
+    given: new Set(all.keys()),
+    rest: args,
+    afterDashes,
+    help: isHelp,
+  };
 }
 
-function usageError(problem: FlagProblem): UsageError {
+function toUsageError(problem: FlagProblem): UsageError {
   switch (problem.type) {
     case "badSyntax":
       return new UsageError(`bad flag syntax: ${problem.argument}`);
@@ -247,7 +253,7 @@ function usageError(problem: FlagProblem): UsageError {
     case "badValue": {
       const { name, text, variable, cause } = problem;
       const source = variable ?? `--${name}`;
-      return new UsageError(`bad value ${JSON.stringify(text)} for ${source}: ${messageOf(cause)}`, {
+      return new UsageError(`bad value ${JSON.stringify(text)} for ${source}: ${getErrorMessage(cause)}`, {
         cause,
       });
     }
@@ -257,7 +263,7 @@ function usageError(problem: FlagProblem): UsageError {
 }
 
 /** @throws UsageError if there is any positional argument. */
-export function refuseArguments([extra]: readonly string[]): void {
+export function checkNoArguments([extra]: readonly string[]): void {
   if (extra !== undefined)
     throw new UsageError(`unexpected argument ${JSON.stringify(extra)}`, {
       advice: hasJoinSecret(extra)

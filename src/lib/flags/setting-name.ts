@@ -10,4 +10,4 @@ export function useFlagNames(): void {
   isCommand = true;
 }
 
-export const settingName = (flag: string, option: string): string => (isCommand ? flag : option);
+export const getSettingName = (flag: string, option: string): string => (isCommand ? flag : option);

@@ -4,8 +4,8 @@
  */
 
 import { formatProblem } from "../errors.ts";
-import { suggestion } from "../suggestion.ts";
-import { type FlagGroups, QUORATE_PREFIX, variablesOf } from "./flags.ts";
+import { suggestName } from "../suggest-name.ts";
+import { type FlagGroups, listFlagVariables, QUORATE_PREFIX } from "./flags.ts";
 import type { Environment } from "./parse.ts";
 import { SECRET_VARIABLES } from "./secret-flags.ts";
 
@@ -20,12 +20,12 @@ export const SERVICE_LINK_VARIABLE =
  * Returns the variables that start with `prefix` but set no flag.
  * @param tables The flags of all commands that may share the environment.
  */
-export function unknownVariables(
+export function findUnknownVariables(
   environment: Environment,
   tables: readonly FlagGroups[],
   prefix = QUORATE_PREFIX,
 ): readonly string[] {
-  const known = namesOf(tables, prefix);
+  const known = listKnownVariables(tables, prefix);
   return Object.entries(environment)
     .filter(([name, value]) => name.startsWith(prefix) && value !== undefined && value !== "")
     .map(([name]) => name)
@@ -33,18 +33,18 @@ export function unknownVariables(
 }
 
 /** Returns the warning for an unknown variable. It suggests a known variable if one is spelt almost the same. */
-export function unknownVariableWarning(
+export function describeUnknownVariable(
   name: string,
   tables: readonly FlagGroups[],
   prefix = QUORATE_PREFIX,
 ): string {
   return formatProblem({
     problem: `ignoring unknown variable ${name}`,
-    advice: suggestion("", name, [...namesOf(tables, prefix), ...SECRET_VARIABLES]),
+    advice: suggestName("", name, [...listKnownVariables(tables, prefix), ...SECRET_VARIABLES]),
   });
 }
 
-function namesOf(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {
+function listKnownVariables(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {
   const flags = tables.flatMap((groups) => Object.values(groups)).flatMap((table) => Object.entries(table));
-  return new Set(flags.flatMap(([name, flag]) => variablesOf(name, flag, prefix)));
+  return new Set(flags.flatMap(([name, flag]) => listFlagVariables(name, flag, prefix)));
 }

@@ -3,7 +3,7 @@
 const UNITS = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
 
 /** Returns text such as `20 kB` or `1.2 MB`. */
-export function humanBytes(bytes: number): string {
+export function formatHumanBytes(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
   const power = Math.min(UNITS.length - 1, Math.floor(Math.log10(bytes) / 3));
   const value = Math.floor((bytes / 1000 ** power) * 10 + 0.5) / 10;

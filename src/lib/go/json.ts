@@ -21,13 +21,14 @@ const SHORT: Readonly<Record<string, string>> = {
  * written that way, because it usually stands for an invalid UTF-8 byte, and Go would keep that byte and write it as
  * `\ufffd`.
  */
-export function goString(text: string): string {
+export function toGoJsonString(text: string): string {
   if (!SPECIAL.test(text)) return `"${text}"`;
   const whole = text.toWellFormed();
-  return `"${whole.length < LONG_TEXT ? whole.replace(ESCAPED, escapeOf) : escapeLong(whole)}"`;
+  return `"${whole.length < LONG_TEXT ? whole.replace(ESCAPED, escapeCharacter) : escapeLong(whole)}"`;
 }
 
-const escapeOf = (c: string): string => SHORT[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
+const escapeCharacter = (c: string): string =>
+  SHORT[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
 /** From this length on, a callback for each escaped character could block the event loop. */
 const LONG_TEXT = 16_384;
@@ -35,12 +36,12 @@ const LONG_TEXT = 16_384;
 /**
  * Like `toGoJsonString`, but yields the result lazily in pieces, because escaping can make a text six times as long.
  */
-export function* goStringPieces(text: string): Generator<string, void, void> {
+export function* toGoJsonStringPieces(text: string): Generator<string, void, void> {
   yield '"';
   for (let from = 0; from < text.length; ) {
     const splitsPair = (text.codePointAt(from + LONG_TEXT - 1) ?? 0) > 0xffff;
     const to = from + LONG_TEXT + (splitsPair ? 1 : 0);
-    yield goString(text.slice(from, to)).slice(1, -1);
+    yield toGoJsonString(text.slice(from, to)).slice(1, -1);
     from = to;
   }
   yield '"';
@@ -49,7 +50,7 @@ export function* goStringPieces(text: string): Generator<string, void, void> {
 /** Escapes a long text by copying its UTF-8 bytes and looking up the escapes in a table. */
 function escapeLong(text: string): string {
   const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code)).map((c) =>
-    SPECIAL.test(c) ? utf8Encode(escapeOf(c)) : undefined,
+    SPECIAL.test(c) ? utf8Encode(escapeCharacter(c)) : undefined,
   );
   const wide = new Map([
     [0xe280a8, utf8Encode("\\u2028")],
@@ -76,7 +77,7 @@ function escapeLong(text: string): string {
 const SECOND = 1_000_000_000n;
 
 /** Formats nanoseconds since 1970 in UTC, without trailing zeros (Go's `time.RFC3339Nano`). */
-export function goTime(at: bigint): string {
+export function formatGoTime(at: bigint): string {
   let seconds = at / SECOND;
   let nanoseconds = at % SECOND;
   if (nanoseconds < 0n) {

@@ -1,7 +1,7 @@
 /** Quotes and unquotes text like Go's `%q` (`strconv.Quote`). Pure. */
 
-import { paddedHex } from "../bytes/padded-hex.ts";
-import { rawOfText, textOfRaw } from "../bytes/raw-text.ts";
+import { toPaddedHex } from "../bytes/padded-hex.ts";
+import { decodeRawText, encodeRawText } from "../bytes/raw-text.ts";
 
 const SHORT: Readonly<Record<string, string>> = {
   '"': '\\"',
@@ -22,17 +22,17 @@ const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
  * Returns the text as a Go string literal in double quotes.
  * @param text Holds invalid UTF-8 bytes as U+DC80 to U+DCFF (see `raw-text.ts`).
  */
-export function quoted(text: string): string {
+export function goQuote(text: string): string {
   if (PLAIN.test(text)) return `"${text}"`;
   let out = "";
   for (const character of text) {
     const code = character.codePointAt(0) ?? 0;
     const short = SHORT[character];
     if (short !== undefined) out += short;
-    else if (code >= 0xdc80 && code <= 0xdcff) out += `\\x${paddedHex(code - 0xdc00, 2)}`;
+    else if (code >= 0xdc80 && code <= 0xdcff) out += `\\x${toPaddedHex(code - 0xdc00, 2)}`;
     else if (PRINTABLE.test(character)) out += character;
-    else if (code < 0x20 || code === 0x7f) out += `\\x${paddedHex(code, 2)}`;
-    else out += code > 0xffff ? `\\U${paddedHex(code, 8)}` : `\\u${paddedHex(code, 4)}`;
+    else if (code < 0x20 || code === 0x7f) out += `\\x${toPaddedHex(code, 2)}`;
+    else out += code > 0xffff ? `\\U${toPaddedHex(code, 8)}` : `\\u${toPaddedHex(code, 4)}`;
   }
   return `"${out}"`;
 }
@@ -43,7 +43,7 @@ const QUOTED =
   /^"(?:[^"\\\n]|\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}|[abfnrtv"\\]))*"$/;
 
 /** Parses a Go string literal in double quotes or backquotes. Returns undefined if it is invalid. */
-export function unquoted(text: string): string | undefined {
+export function goUnquote(text: string): string | undefined {
   if (/^`[^`]*`$/.test(text)) return text.slice(1, -1);
   if (!QUOTED.test(text)) return undefined;
   const escaped = text.slice(1, -1).replaceAll(ESCAPES, (escape, byte, octal, short, long) => {
@@ -56,5 +56,5 @@ export function unquoted(text: string): string | undefined {
     return String.fromCharCode(code < 0x80 ? code : 0xdc00 + code);
   });
   // Separately escaped bytes may combine into one character.
-  return textOfRaw(rawOfText(escaped));
+  return decodeRawText(encodeRawText(escaped));
 }

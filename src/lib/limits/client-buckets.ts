@@ -40,20 +40,23 @@ export class ClientBuckets {
    * @returns 0 if a token was spent, and otherwise the whole seconds until one is available.
    */
   take(ip: string, now: number): number {
-    const seconds = this.secondsUntil(ip, now);
+    const seconds = this.getWaitSeconds(ip, now);
     if (seconds === 0) this.spend(ip, now, 1);
     return seconds;
   }
 
   /** Returns the whole seconds until both the address and its network have a token, or 0 if they have one now. */
-  secondsUntil(ip: string, now: number): number {
+  getWaitSeconds(ip: string, now: number): number {
     const { address, network } = identifyClient(ip);
-    return Math.max(this.#addresses.secondsUntil(address, now), this.#networks.secondsUntil(network, now));
+    return Math.max(
+      this.#addresses.getWaitSeconds(address, now),
+      this.#networks.getWaitSeconds(network, now),
+    );
   }
 
   /** Returns whether it is the address or the network that has run out of tokens, so that the error can say which. */
   findEmptyLevel(ip: string, now: number): ClientLevel {
-    return this.#addresses.secondsUntil(identifyClient(ip).address, now) > 0 ? "address" : "network";
+    return this.#addresses.getWaitSeconds(identifyClient(ip).address, now) > 0 ? "address" : "network";
   }
 
   /** Spends tokens even if the client has too few. It then waits longer for the next one. */
@@ -75,8 +78,8 @@ class Buckets {
     this.#buckets = new LRUCache({ maxSize: quota.clientsMax, sizeCalculation: () => 1 });
   }
 
-  secondsUntil(name: string, now: number): number {
-    const left = this.#buckets.get(name)?.tokensAt(now) ?? 1;
+  getWaitSeconds(name: string, now: number): number {
+    const left = this.#buckets.get(name)?.getTokens(now) ?? 1;
     if (left >= 1) return 0;
     return Math.max(0, Math.ceil((1 - left) / this.#quota.perSecond - TOLERANCE_SECONDS));
   }

@@ -64,14 +64,14 @@ export class FairQueue<T extends FairUser> {
   /**
    * The number of waiting users that currently compete for time: those with credit, or all of them if none has credit.
    */
-  get rivals(): number {
+  get competitors(): number {
     return this.#withCredit.size || this.size;
   }
 
   /** Does nothing if the user is already waiting. */
   add(user: T): void {
     if (user.heapIndex !== -1) return;
-    user.usedMs = this.#positionOf(user);
+    user.usedMs = this.#getPosition(user);
     user.arrival = this.#arrivals++;
     if (this.#trustsNewcomers && user.usedMs < this.#clockMs) this.#withCredit.add(user);
     this.#waiting.set(user);
@@ -97,7 +97,7 @@ export class FairQueue<T extends FairUser> {
 
   charge(user: T, ms: number): void {
     const isWaiting = user.heapIndex !== -1;
-    user.usedMs = this.#positionOf(user) + ms;
+    user.usedMs = this.#getPosition(user) + ms;
     if (isWaiting) this.#waiting.set(user);
     if (user.usedMs >= this.#clockMs) this.#withCredit.delete(user);
     // Users that all began with full credit would keep it forever if the clock advanced as fast as they do.
@@ -106,7 +106,7 @@ export class FairQueue<T extends FairUser> {
     else this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));
   }
 
-  #positionOf({ usedMs }: T): number {
+  #getPosition({ usedMs }: T): number {
     return usedMs === undefined
       ? this.#clockMs - this.#newcomerCreditMs
       : Math.max(usedMs, this.#clockMs - this.#creditMs);

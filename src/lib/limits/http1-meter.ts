@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { http } from "../node-http.ts";
-import type { Account, Meter } from "./slow-client-budget.ts";
+import type { BudgetAccount, Meter } from "./slow-client-budget.ts";
 
 /** Unsent output of this size or more is measured at once. Anything smaller is left to the budget's periodic sweep. */
 const URGENT_BYTES_MIN = 16_384;
@@ -17,7 +17,7 @@ interface Counters {
 const meters = new WeakMap<object, Http1Meter>();
 
 export class Http1Meter {
-  readonly account: Account;
+  readonly account: BudgetAccount;
   readonly #meter: Meter;
   readonly #socket: Counters;
   #consumedBytes = 0;
@@ -25,7 +25,7 @@ export class Http1Meter {
   heldBytes: (() => number) | undefined;
 
   /** Returns a socket's meter, or undefined if the connection does not belong to a budget. */
-  static of(socket: object): Http1Meter | undefined {
+  static find(socket: object): Http1Meter | undefined {
     return meters.get(socket);
   }
 
@@ -33,22 +33,22 @@ export class Http1Meter {
    * Starts metering a socket. If `socket` ends before the connection that `account` belongs to, the caller must close
    * the returned meter.
    */
-  static attach(socket: Counters, account: Account): Meter {
+  static attach(socket: Counters, account: BudgetAccount): Meter {
     const attached = new Http1Meter(socket, account);
     meters.set(socket, attached);
     return attached.#meter;
   }
 
-  constructor(socket: Counters, account: Account) {
+  constructor(socket: Counters, account: BudgetAccount) {
     this.account = account;
     this.#socket = socket;
-    this.#meter = account.meter(
+    this.#meter = account.addMeter(
       () => socket.writableLength + socket.bytesRead - this.#consumedBytes + (this.heldBytes?.() ?? 0),
     );
   }
 
   /** Stops charging for what has been received so far. Handlers of endless request bodies call this as they read. */
-  consumed(): void {
+  markConsumed(): void {
     this.#consumedBytes = this.#socket.bytesRead;
   }
 
@@ -56,7 +56,7 @@ export class Http1Meter {
    * Call this after a write. If a lot of output is waiting, it is measured at once, because a single turn of the event
    * loop can write gigabytes.
    */
-  wrote(): void {
+  recordWrite(): void {
     if (this.#socket.writableLength >= URGENT_BYTES_MIN) this.#meter.update();
   }
 }
@@ -71,7 +71,7 @@ export class MeteredResponse<Request extends IncomingMessage> extends BaseRespon
     done?: (error: Error | null | undefined) => void,
   ): boolean {
     const hasRoom = super.write(chunk, encoding as BufferEncoding, done);
-    if (this.socket !== null) meters.get(this.socket)?.wrote();
+    if (this.socket !== null) meters.get(this.socket)?.recordWrite();
     return hasRoom;
   }
 
@@ -80,8 +80,8 @@ export class MeteredResponse<Request extends IncomingMessage> extends BaseRespon
     super.end(chunk, encoding as BufferEncoding, done);
     if (meter !== undefined) {
       meter.heldBytes = undefined;
-      meter.consumed();
-      meter.wrote();
+      meter.markConsumed();
+      meter.recordWrite();
     }
     return this;
   }

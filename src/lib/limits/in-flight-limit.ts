@@ -4,7 +4,7 @@
  */
 
 /** A network with this much work in flight cannot use the reserve. */
-const MODEST_MAX = 16;
+const RESERVE_PER_NETWORK_MAX = 16;
 
 export class InFlightLimit {
   readonly #max: number;
@@ -18,7 +18,7 @@ export class InFlightLimit {
   /** Returns false if the work must be rejected. Otherwise, call `release` once when it has ended. */
   take(network: string): boolean {
     const own = this.#byNetwork.get(network) ?? 0;
-    if (this.#total >= (own < MODEST_MAX ? 2 * this.#max : this.#max)) return false;
+    if (this.#total >= (own < RESERVE_PER_NETWORK_MAX ? 2 * this.#max : this.#max)) return false;
     this.#byNetwork.set(network, own + 1);
     this.#total++;
     return true;

@@ -22,8 +22,12 @@ const latestInNetwork = new WeakMap<object, Promise<void>[]>();
  * Starts slow work after the client's earlier slow work has ended, and charges it in advance. Quick work starts at once.
  * @param ms The estimated time for the work.
  */
-export function oneAtATime<T>(lane: Lane, ms: number, start: (hasWaited: boolean) => Promise<T>): Promise<T> {
-  return ms < SLOW_MS ? start(false) : afterEarlierWork(lane, ms, start);
+export function runOneAtATime<T>(
+  lane: Lane,
+  ms: number,
+  start: (hasWaited: boolean) => Promise<T>,
+): Promise<T> {
+  return ms < SLOW_MS ? start(false) : runAfterEarlierWork(lane, ms, start);
 }
 
 interface Request {
@@ -36,8 +40,8 @@ interface Request {
  * afterwards, for the time that the work took.
  * @throws the reason of `signal`, if it is aborted before the work starts.
  */
-export function rareWork<T>({ lane, signal }: Request, start: () => Promise<T>): Promise<T> {
-  return afterEarlierWork(lane, 0, async () => {
+export function runRareWork<T>({ lane, signal }: Request, start: () => Promise<T>): Promise<T> {
+  return runAfterEarlierWork(lane, 0, async () => {
     signal?.throwIfAborted();
     const startedAt = performance.now();
     try {
@@ -48,7 +52,7 @@ export function rareWork<T>({ lane, signal }: Request, start: () => Promise<T>):
   });
 }
 
-async function afterEarlierWork<T>(
+async function runAfterEarlierWork<T>(
   lane: Lane,
   ms: number,
   start: (hasWaited: true) => Promise<T>,

@@ -35,7 +35,7 @@ export class Overhead<Payer> {
    * @param busyMs The thread's total busy time.
    * @param isChargedFirst If this is true for some clients, all of the time is divided among those clients.
    */
-  divide(busyMs: number, paysFirst: (payer: Payer) => boolean): [payer: Payer, ms: number][] {
+  divide(busyMs: number, isChargedFirst: (payer: Payer) => boolean): [payer: Payer, ms: number][] {
     const unmeasuredMs = busyMs - this.#lastBusyMs - this.#measuredMs;
     this.#lastBusyMs = busyMs;
     this.#measuredMs = 0;
@@ -45,7 +45,7 @@ export class Overhead<Payer> {
       else this.#recent.delete(payer);
     }
     if (unmeasuredMs <= 0) return [];
-    const first = all.filter(([payer]) => paysFirst(payer));
+    const first = all.filter(([payer]) => isChargedFirst(payer));
     const payers = first.length > 0 ? first : all;
     const factor = Math.min(unmeasuredMs / payers.reduce((sum, [, ms]) => sum + ms, 0), FACTOR_MAX);
     return payers.map(([payer, ms]) => [payer, ms * factor]);

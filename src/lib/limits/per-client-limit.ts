@@ -21,7 +21,7 @@ export class PerClientLimit {
     this.#max = { address, network: networkFactor * address };
   }
 
-  of(ip: string): ClientSlots {
+  getSlots(ip: string): ClientSlots {
     return new Slots(identifyClient(ip), this.#taken, this.#max);
   }
 }

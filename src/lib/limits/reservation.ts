@@ -2,8 +2,8 @@
  * Accounts for the memory of one call's response, from before the response is built until it is handed to the
  * transport. All protocols use this.
  */
-import { SMALL_BYTES, type Waiter } from "./response-room.ts";
-import type { Account, Meter } from "./slow-client-budget.ts";
+import { type RoomWaiter, SMALL_BYTES } from "./response-room.ts";
+import type { BudgetAccount, Meter } from "./slow-client-budget.ts";
 
 /** A shorter response is part of a call's fixed cost, so it is neither reserved nor delayed. */
 export const TINY_BYTES = 1024;
@@ -13,7 +13,7 @@ export const USUAL_BYTES = 4096;
 const CALL_BYTES = 4096;
 
 export class Reservation {
-  readonly #account: Account;
+  readonly #account: BudgetAccount;
   #bytes = 0;
   /**
    * The size of the previous reservation. A call that has outgrown its reservation may still hold that much memory
@@ -21,11 +21,11 @@ export class Reservation {
    */
   #replacedBytes = 0;
   #built: Meter | undefined;
-  #waiter: Waiter | undefined;
+  #waiter: RoomWaiter | undefined;
   /** True when `ResponseRoom` has just resumed this call, which then no longer queues behind others. */
   #isChosen = false;
 
-  constructor(account: Account) {
+  constructor(account: BudgetAccount) {
     this.#account = account;
   }
 
@@ -82,7 +82,7 @@ export class Reservation {
    * Counts a stream's message as soon as it is written, because a thousand other streams may write in the same turn of
    * the event loop.
    */
-  wrote(bytes: number): void {
+  recordWrite(bytes: number): void {
     if (bytes >= TINY_BYTES) this.#account.measure();
   }
 
@@ -98,7 +98,7 @@ export class Reservation {
       return;
     }
     this.#set(0);
-    this.#built = this.#account.meter(() => bytes);
+    this.#built = this.#account.addMeter(() => bytes);
     this.#built.update();
   }
 
@@ -118,9 +118,9 @@ export class Reservation {
 
   #isAdmitted(bytes: number): boolean {
     const { room } = this.#account.budget;
-    if (!this.#isChosen || bytes < SMALL_BYTES) return room.admits(this.#account, bytes);
+    if (!this.#isChosen || bytes < SMALL_BYTES) return room.canAdmit(this.#account, bytes);
     this.#isChosen = false;
-    return room.fits(this.#account, bytes);
+    return room.hasRoomFor(this.#account, bytes);
   }
 
   #set(bytes: number): void {

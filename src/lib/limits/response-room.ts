@@ -28,14 +28,14 @@ const SMALL_SHARE = 0.75;
  */
 const OVERRUN_SHARE = 1.125;
 
-export interface Holder {
+export interface RoomHolder {
   readonly client: Client;
   /** The connection's debt and reservations. Only `ResponseRoom` changes it. */
   heldBytes: number;
 }
 
-export interface Waiter {
-  readonly holder: Holder;
+export interface RoomWaiter {
+  readonly holder: RoomHolder;
   /** The size of the response. */
   readonly bytes: number;
   /** The memory that the request holds while it waits. */
@@ -49,7 +49,7 @@ export class ResponseRoom {
   readonly #held = new ClientTally();
   readonly #waitingRequests = new ClientTally();
   /** The waiting responses of each connection. Connections are served round-robin, in the order of this map. */
-  readonly #queues = new Map<Holder, Set<Waiter>>();
+  readonly #queues = new Map<RoomHolder, Set<RoomWaiter>>();
   #isScheduled = false;
 
   constructor(roomBytes: number) {
@@ -61,7 +61,7 @@ export class ResponseRoom {
     return this.#held.total;
   }
 
-  record(holder: Holder, change: number): void {
+  record(holder: RoomHolder, change: number): void {
     if (change === 0) return;
     holder.heldBytes += change;
     this.#held.add(holder.client, change);
@@ -69,22 +69,22 @@ export class ResponseRoom {
   }
 
   /** Whether a response may be built now. It does not overtake its client's waiting responses, unless it is small. */
-  admits(holder: Holder, bytes: number): boolean {
-    if (bytes < SMALL_BYTES) return this.fits(holder, bytes);
+  canAdmit(holder: RoomHolder, bytes: number): boolean {
+    if (bytes < SMALL_BYTES) return this.hasRoomFor(holder, bytes);
     const waiting = this.#waitingRequests;
     const isOverrun = waiting.total > this.#roomBytes * OVERRUN_SHARE;
-    return !isOverrun && waiting.get(holder.client, "address") === 0 && this.fits(holder, bytes);
+    return !isOverrun && waiting.get(holder.client, "address") === 0 && this.hasRoomFor(holder, bytes);
   }
 
   /**
    * Whether one more of the client's requests may wait. Waiting requests have a separate memory limit, which has the
    * size of the room and is shared by the same rule.
    */
-  mayWait({ client }: Holder): boolean {
+  mayWait({ client }: RoomHolder): boolean {
     return this.#waitingRequests.total + this.#getSpareBytes(this.#waitingRequests, client) < this.#roomBytes;
   }
 
-  hasWaitersBeside(holder: Holder): boolean {
+  hasOtherWaiters(holder: RoomHolder): boolean {
     return this.#queues.size > (this.#queues.has(holder) ? 1 : 0);
   }
 
@@ -92,7 +92,7 @@ export class ResponseRoom {
    * Returns a function that tells whether a connection is crowding out a waiting one. That is the case if its network
    * holds more than a waiting network, or if its address holds more than a waiting address in the same network.
    */
-  crowdsOut(): (holder: Holder) => boolean {
+  createContentionCheck(): (holder: RoomHolder) => boolean {
     const held = this.#held;
     let leastOfNetworks = Number.POSITIVE_INFINITY;
     const leastInNetwork = new Map<string, number>();
@@ -105,14 +105,14 @@ export class ResponseRoom {
       held.get(client, "network") > leastOfNetworks || held.get(client, "address") > getLeast(client);
   }
 
-  wait(waiter: Waiter): void {
+  wait(waiter: RoomWaiter): void {
     const { holder } = waiter;
     this.#queues.set(holder, (this.#queues.get(holder) ?? new Set()).add(waiter));
     this.#waitingRequests.add(holder.client, waiter.requestBytes);
     this.#schedule();
   }
 
-  cancel(waiter: Waiter): void {
+  cancel(waiter: RoomWaiter): void {
     const { holder } = waiter;
     const queue = this.#queues.get(holder);
     if (queue?.delete(waiter) !== true) return;
@@ -125,7 +125,7 @@ export class ResponseRoom {
    * Whether a response fits into the room. Unlike `canAdmit`, it ignores the queue, so it also serves for a response
    * whose turn has come.
    */
-  fits({ client, heldBytes }: Holder, bytes: number): boolean {
+  hasRoomFor({ client, heldBytes }: RoomHolder, bytes: number): boolean {
     const { total } = this.#held;
     if (bytes < SMALL_BYTES) return heldBytes < SMALL_BYTES || total < this.#roomBytes * SMALL_SHARE;
     // The largest responses would otherwise wait until nobody holds anything.
@@ -157,7 +157,7 @@ export class ResponseRoom {
       const [waiter] = queue;
       if (waiter === undefined || (waiter.bytes >= SMALL_BYTES && blocked.has(holder.client.address)))
         continue;
-      if (!this.fits(holder, waiter.bytes)) {
+      if (!this.hasRoomFor(holder, waiter.bytes)) {
         blocked.add(holder.client.address);
         continue;
       }

@@ -7,8 +7,8 @@ import { performance as hooks } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { type Client, identifyClient } from "./client.ts";
 import { FairUser } from "./fair-queue.ts";
+import { LightClientPriority } from "./light-client-priority.ts";
 import { Overhead } from "./overhead.ts";
-import { RightOfWay } from "./right-of-way.ts";
 import { SteadyClock } from "./steady-clock.ts";
 import { type AddressState, TurnOrder } from "./turn-order.ts";
 
@@ -44,7 +44,7 @@ class Scheduler {
   readonly stats = { waiting: 0, refused: 0, usedMs: 0 };
   readonly #clock = new SteadyClock();
   readonly #order = new TurnOrder<Lane>(() => this.#clock.now());
-  readonly #rightOfWay = new RightOfWay();
+  readonly #priority = new LightClientPriority();
   readonly #overhead = new Overhead<Address>();
   #overheadChargedAt = 0;
   /** The lane that is charged for the time since `#startedAt`. */
@@ -91,7 +91,7 @@ class Scheduler {
   }
 
   charge(lane: Lane, ms: number): void {
-    this.#book(lane, this.#clock.now(), ms);
+    this.#recordCharge(lane, this.#clock.now(), ms);
     this.#overhead.deduct(ms);
     if (this.#running === lane) this.#turnUsedMs += ms;
   }
@@ -137,7 +137,7 @@ class Scheduler {
   #endTurn(next: Address | undefined, now: number): void {
     this.#turn = "none";
     if (next === undefined) this.#turnUsedMs = 0;
-    const restMs = next === undefined ? 0 : this.#rightOfWay.restMs(next.usage, now);
+    const restMs = next === undefined ? 0 : this.#priority.getRestMs(next.usage, now);
     if (restMs > 0) this.#restTimer = setTimeout(() => this.#endRest(now + restMs), restMs);
     else if (next !== undefined || this.#acceptTurns > 0) this.#scheduleTurn();
   }
@@ -149,27 +149,29 @@ class Scheduler {
   }
 
   #mayStart(client: Address, now: number): boolean {
-    return !this.#skipsTurn(client) && this.hasTime(now) && this.#rightOfWay.restMs(client.usage, now) === 0;
+    return (
+      !this.#shouldSkipTurn(client) && this.hasTime(now) && this.#priority.getRestMs(client.usage, now) === 0
+    );
   }
 
   /**
    * Whether the client must skip this turn so that new connections are accepted sooner. In a flood of connections, all
    * clients skip. Otherwise only a heavy client does, and only if no light client could be waiting behind it.
    */
-  #skipsTurn({ usage, network }: Address): boolean {
+  #shouldSkipTurn({ usage, network }: Address): boolean {
     if (this.#isFlooded) return this.#acceptTurns > 0;
     if (this.#acceptTurns === 0 || !usage.isHeavy || this.#order.waitingNetworks > 1) return false;
     return network.addresses.size <= 1 || network.usage.allowance.isSpent;
   }
 
   #start(lane: Lane, now: number): void {
-    if (this.#running === undefined) afterContinuations(() => this.#finish());
+    if (this.#running === undefined) runAfterContinuations(() => this.#finish());
     else this.#stop(this.#running, now);
     this.#running = lane;
     this.#startedAt = now;
     const { usage } = lane.client;
-    if (lane !== ownLane) this.#rightOfWay.began(usage, now);
-    const isShort = this.#acceptTurns > 0 || this.#rightOfWay.yields(usage, now);
+    if (lane !== ownLane) this.#priority.recordStart(usage, now);
+    const isShort = this.#acceptTurns > 0 || this.#priority.mustYield(usage, now);
     this.#turnMs = isShort ? SHORT_TURN_MS : TURN_MS;
   }
 
@@ -186,7 +188,7 @@ class Scheduler {
     this.#turnUsedMs += ms;
     const { client } = lane;
     client.pieceMs += (ms - client.pieceMs) / 16;
-    this.#book(lane, now, ms);
+    this.#recordCharge(lane, now, ms);
     this.#overhead.record(client, ms);
     if (now - this.#overheadChargedAt >= TURN_MS) this.#chargeOverhead(now);
   }
@@ -201,13 +203,13 @@ class Scheduler {
     return Math.min(measuredMs, Math.max(TURN_MS, shareMs));
   }
 
-  #book(lane: Lane, now: number, ms: number): void {
+  #recordCharge(lane: Lane, now: number, ms: number): void {
     const { client } = lane;
     // Cap the lane's charge too. All other lanes of the address would get as much time first, so with 100 connections,
     // a garbage collection would stall one of them for a second.
     client.lanes.charge(lane, Math.min(ms, CHARGE_MS_MAX / (client.lanes.size + 1)));
     this.#order.charge(client, ms);
-    this.#rightOfWay.used(client.usage, now, ms);
+    this.#priority.recordWork(client.usage, now, ms);
     this.stats.usedMs += ms;
   }
 
@@ -215,11 +217,14 @@ class Scheduler {
     this.#overheadChargedAt = now;
     // While heavy clients rest, they are charged for all overhead. Otherwise the light client would be charged for
     // their writes.
-    const paysFirst = ({ usage }: Address): boolean => this.#rightOfWay.yields(usage, now);
-    for (const [client, partMs] of this.#overhead.divide(hooks.eventLoopUtilization().active, paysFirst)) {
+    const isChargedFirst = ({ usage }: Address): boolean => this.#priority.mustYield(usage, now);
+    for (const [client, partMs] of this.#overhead.divide(
+      hooks.eventLoopUtilization().active,
+      isChargedFirst,
+    )) {
       const ms = this.#limitCharge(partMs);
       this.#order.charge(client, ms);
-      this.#rightOfWay.caused(client.usage, now, ms);
+      this.#priority.recordOverhead(client.usage, now, ms);
       this.stats.usedMs += ms;
     }
   }
@@ -234,8 +239,8 @@ class Scheduler {
  * resolves, such as the end of the body. With only one, the next lane would be charged for everything that the handler
  * does with its body.
  */
-function afterContinuations(then: Work, rounds = 2): void {
-  const next = rounds === 1 ? then : () => afterContinuations(then, rounds - 1);
+function runAfterContinuations(then: Work, rounds = 2): void {
+  const next = rounds === 1 ? then : () => runAfterContinuations(then, rounds - 1);
   void Promise.resolve().then(() => process.nextTick(next));
 }
 
@@ -269,17 +274,17 @@ export class Lane extends FairUser {
   /** Runs `work` now if it is this lane's turn, and otherwise later. Either way, the lane's work starts in order. */
   run(work: Work): void {
     if (this.#fresh.length === 0 && this.takeTurn()) work();
-    else this.later(work);
+    else this.runLater(work);
   }
 
   /** Like `run`, but never runs `work` before returning. */
-  later(work: Work): void {
+  runLater(work: Work): void {
     this.#enqueue(this.#fresh, work);
   }
 
   /** Waits for the lane's next turn. The caller's work from then until its next I/O is charged to this lane. */
   nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.later(resolve));
+    return new Promise((resolve) => this.runLater(resolve));
   }
 
   /**
@@ -295,7 +300,7 @@ export class Lane extends FairUser {
    * @returns The result itself if it is this lane's turn and one slice is enough, and otherwise a promise. Accordingly,
    * an exception is either thrown at once or rejects the promise.
    */
-  inSlices<T>(steps: Generator<void, T>): T | Promise<T> {
+  runInSlices<T>(steps: Generator<void, T>): T | Promise<T> {
     const hasStarted = this.takeTurn();
     const first = hasStarted ? runSlice(steps) : undefined;
     if (first?.done === true) return first.value;
@@ -369,10 +374,10 @@ type LaneOwner = { readonly remoteAddress?: string | undefined } | { readonly so
 const lanes = new WeakMap<object, Lane>();
 
 /** Returns the lane of a socket or a request. */
-export function laneOf(owner: LaneOwner): Lane {
+export function getLane(owner: LaneOwner): Lane {
   let lane = lanes.get(owner);
   if (lane !== undefined) return lane;
-  if ("socket" in owner) return laneOf(owner.socket);
+  if ("socket" in owner) return getLane(owner.socket);
   lane = new Lane(owner.remoteAddress ?? "");
   lanes.set(owner, lane);
   return lane;
@@ -387,7 +392,7 @@ export function assignLane(owner: object, lane: Lane): void {
  * Returns the lane that all requests from an address share. It is for clients behind a proxy, whose own connections are
  * not visible.
  */
-export function laneOfAddress(ip: string): Lane {
+export function getAddressLane(ip: string): Lane {
   const client = scheduler.find(identifyClient(ip));
   client.sharedLane ??= new Lane(ip);
   return client.sharedLane;
@@ -398,6 +403,6 @@ export function laneOfAddress(ip: string): Lane {
  * burst would wait through many long turns. Until the burst has been accepted, the scheduler therefore keeps turns
  * short and makes heavy clients skip them.
  */
-export function connectionAccepted(): void {
+export function noteNewConnection(): void {
   scheduler.noteConnection();
 }

@@ -6,10 +6,10 @@
  */
 import type { Socket } from "node:net";
 import type { Logger } from "../log/logger.ts";
-import { throttledLog } from "../log/throttled-log.ts";
+import { createThrottledLog } from "../log/throttled-log.ts";
 import { type Client, type ClientLevel, identifyClient } from "./client.ts";
 import { ResponseRoom, SMALL_BYTES } from "./response-room.ts";
-import { transferredBytes } from "./transferred-bytes.ts";
+import { getTransferredBytes } from "./transferred-bytes.ts";
 
 export interface BudgetLimits {
   /** Above this total, stalled connections are closed. */
@@ -63,13 +63,13 @@ const STALLED_SHARE_MAX = 0.25;
  */
 const LOW_WATER = 0.75;
 
-const accounts = new WeakMap<object, Account>();
+const accounts = new WeakMap<object, BudgetAccount>();
 
 /**
  * Returns a connection's account, or undefined if the connection does not belong to a budget, as is the case between
  * members.
  */
-export function accountOf(socket: object): Account | undefined {
+export function getBudgetAccount(socket: object): BudgetAccount | undefined {
   return accounts.get(socket);
 }
 
@@ -77,7 +77,7 @@ export function accountOf(socket: object): Account | undefined {
  * Lets `getBudgetAccount` find a connection's account by one of its streams, because node:http2 hides the socket from
  * handlers.
  */
-export function shareAccount(socket: object, stream: object): Account | undefined {
+export function shareAccount(socket: object, stream: object): BudgetAccount | undefined {
   const account = accounts.get(socket);
   if (account !== undefined) accounts.set(stream, account);
   return account;
@@ -86,8 +86,8 @@ export function shareAccount(socket: object, stream: object): Account | undefine
 export class SlowClientBudget {
   readonly room: ResponseRoom;
   readonly #limits: BudgetLimits;
-  readonly #warn: ReturnType<typeof throttledLog>;
-  readonly #accounts = new Set<Account>();
+  readonly #warn: ReturnType<typeof createThrottledLog>;
+  readonly #accounts = new Set<BudgetAccount>();
   #bytes = 0;
   #sweeps = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -95,7 +95,7 @@ export class SlowClientBudget {
   constructor(limits: BudgetLimits, logger: Logger) {
     this.#limits = limits;
     this.room = new ResponseRoom(limits.hardBytes / 2);
-    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
   }
 
   /** The total debt, as last measured. */
@@ -104,8 +104,8 @@ export class SlowClientBudget {
   }
 
   /** Opens the account of a connection. It closes with the socket. */
-  open(socket: Socket): Account {
-    const account = new Account(this, socket);
+  open(socket: Socket): BudgetAccount {
+    const account = new BudgetAccount(this, socket);
     accounts.set(socket, account);
     this.#accounts.add(account);
     this.#timer ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
@@ -117,7 +117,7 @@ export class SlowClientBudget {
   }
 
   /** Records a change in the debt of an account. Only meters call this. */
-  record(account: Account, change: number, takesRoom: boolean): void {
+  record(account: BudgetAccount, change: number, takesRoom: boolean): void {
     if (!this.#accounts.has(account)) return;
     if (takesRoom) this.room.record(account, change);
     account.bytes += change;
@@ -133,34 +133,34 @@ export class SlowClientBudget {
     this.#dropLargest([...this.#accounts], hardBytes);
   }
 
-  #weightOf(debtBytes: number): number {
+  #getStalledWeight(debtBytes: number): number {
     return Math.min(debtBytes, this.#limits.softBytes * STALLED_SHARE_MAX);
   }
 
   #sweep(): void {
     const { softBytes } = this.#limits;
-    const stalled: Account[] = [];
-    const overdue: Account[] = [];
-    const crowdsOut = this.room.crowdsOut();
+    const stalled: BudgetAccount[] = [];
+    const overdue: BudgetAccount[] = [];
+    const isCrowdingOut = this.room.createContentionCheck();
     const stride = Math.ceil(this.#accounts.size / SWEPT_SMALL_MAX);
     let position = this.#sweeps++;
     for (const account of this.#accounts) {
       const isDue = position++ % stride === 0;
       if (isDue || account.bytes >= SMALL_BYTES) account.measure();
-      const isContended = account.bytes >= SMALL_BYTES && crowdsOut(account);
+      const isContended = account.bytes >= SMALL_BYTES && isCrowdingOut(account);
       const sweeps = account.countIdleSweep(isContended ? CONTENDED_PROGRESS_SHARE : 0);
       if (sweeps < STALLED_SWEEPS) continue;
       stalled.push(account);
-      if (sweeps >= (this.room.hasWaitersBeside(account) ? CONTENDED_SWEEPS : PATIENT_SWEEPS))
+      if (sweeps >= (this.room.hasOtherWaiters(account) ? CONTENDED_SWEEPS : PATIENT_SWEEPS))
         overdue.push(account);
     }
-    const stalledBytes = stalled.reduce((sum, { bytes }) => sum + this.#weightOf(bytes), 0);
+    const stalledBytes = stalled.reduce((sum, { bytes }) => sum + this.#getStalledWeight(bytes), 0);
     if (this.#bytes > softBytes) this.#dropLargest(stalledBytes > softBytes ? stalled : overdue, softBytes);
     this.enforce();
   }
 
-  #dropLargest(candidates: readonly Account[], limitBytes: number): void {
-    for (const account of largestFirst(candidates)) {
+  #dropLargest(candidates: readonly BudgetAccount[], limitBytes: number): void {
+    for (const account of sortLargestFirst(candidates)) {
       if (this.#bytes <= limitBytes * LOW_WATER) return;
       this.#warn("closed the connection of a slow client to free memory", {
         "remote-addr": account.socket.remoteAddress,
@@ -172,7 +172,7 @@ export class SlowClientBudget {
     }
   }
 
-  #close(account: Account): void {
+  #close(account: BudgetAccount): void {
     account.clear();
     this.#accounts.delete(account);
     if (this.#accounts.size > 0) return;
@@ -185,13 +185,13 @@ export class SlowClientBudget {
  * Sorts connections into the order in which to close them. The next one is always the largest connection of the largest
  * address of the largest remaining network.
  */
-function largestFirst(candidates: readonly Account[]): Account[] {
+function sortLargestFirst(candidates: readonly BudgetAccount[]): BudgetAccount[] {
   const bySize = candidates.filter(({ bytes }) => bytes > 0).toSorted((a, b) => a.bytes - b.bytes);
   return sortByRunningDebt(sortByRunningDebt(bySize, "address"), "network").toReversed();
 }
 
 /** Sorts connections by their own debt plus that of the earlier connections of the same address or network. */
-function sortByRunningDebt(ordered: readonly Account[], level: ClientLevel): Account[] {
+function sortByRunningDebt(ordered: readonly BudgetAccount[], level: ClientLevel): BudgetAccount[] {
   const debts = new Map<string, number>();
   return ordered
     .map((account) => {
@@ -216,7 +216,7 @@ export interface Meter {
 }
 
 /** The debt of one connection. */
-export class Account {
+export class BudgetAccount {
   readonly budget: SlowClientBudget;
   readonly socket: Socket;
   bytes = 0;
@@ -243,7 +243,7 @@ export class Account {
    * @param takesRoom Whether the bytes also count against the `ResponseRoom`. Pass false for unfinished requests that
    * are queued behind earlier ones, because the earlier ones need that room to finish.
    */
-  meter(read: () => number, takesRoom = true): Meter {
+  addMeter(read: () => number, takesRoom = true): Meter {
     this.#readings.set(read, { bytes: 0, takesRoom });
     return {
       update: () => {
@@ -271,7 +271,7 @@ export class Account {
    */
   countIdleSweep(debtShare: number): number {
     if (this.bytes >= SMALL_BYTES) {
-      const transferred = transferredBytes(this.socket);
+      const transferred = getTransferredBytes(this.socket);
       const progressBytes = Math.max(PROGRESS_BYTES, this.bytes * debtShare);
       if (transferred - this.#transferredBytes < progressBytes) return ++this.#idleSweeps;
       this.#transferredBytes = transferred;

@@ -28,7 +28,7 @@ export class StepMeter {
    * Records the work on one item like `add`, and returns true if that fills the step. The caller must then yield, and
    * the meter starts a new step.
    */
-  ends(bytes = 0): boolean {
+  shouldYield(bytes = 0): boolean {
     this.add(bytes);
     if (!this.isFull) return false;
     this.#bytes = 0;
@@ -59,7 +59,7 @@ export function* sortInSteps<T>(
       for (let left = at, right = middle; at < end; at += 1) {
         const isLeft = right === end || (left < middle && compare(from[left] as T, from[right] as T) <= 0);
         to[at] = from[isLeft ? left++ : right++] as T;
-        if (meter.ends()) yield;
+        if (meter.shouldYield()) yield;
       }
     }
   return from;
@@ -73,14 +73,14 @@ export function* concatInSteps(pieces: Iterable<Uint8Array>): Steps<Uint8Array> 
   for (const piece of pieces) {
     made.push(piece);
     length += piece.length;
-    if (meter.ends(piece.length)) yield;
+    if (meter.shouldYield(piece.length)) yield;
   }
   const whole = new Uint8Array(length);
   length = 0;
   for (const piece of made) {
     whole.set(piece, length);
     length += piece.length;
-    if (meter.ends(piece.length)) yield;
+    if (meter.shouldYield(piece.length)) yield;
   }
   return whole;
 }

@@ -14,13 +14,13 @@ export class TokenBucket {
   }
 
   /** Returns the tokens that are left. The number is negative if more were taken than there were. */
-  tokensAt(now: number): number {
+  getTokens(now: number): number {
     return Math.min(this.#burst, this.#tokens + (now - this.#updatedAt) * this.#perMs);
   }
 
   /** Takes `cost` tokens, even if the bucket has too few. Returns false in that case. */
   take(now: number, cost = 1): boolean {
-    this.#tokens = this.tokensAt(now) - cost;
+    this.#tokens = this.getTokens(now) - cost;
     this.#updatedAt = now;
     return this.#tokens >= 0;
   }

@@ -12,7 +12,7 @@ interface SocketInternals {
 }
 
 /** Returns the bytes received plus the bytes that the operating system has accepted for sending. */
-export function transferredBytes(socket: Socket & SocketInternals): number {
+export function getTransferredBytes(socket: Socket & SocketInternals): number {
   const handle = (socket._parent ?? socket)._handle;
   return socket.bytesRead + (handle ? handle.bytesWritten - handle.writeQueueSize : 0);
 }

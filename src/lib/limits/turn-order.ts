@@ -5,7 +5,7 @@
  */
 import type { Client } from "./client.ts";
 import { FairQueue, FairUser } from "./fair-queue.ts";
-import { NetworkUsage, Usage } from "./right-of-way.ts";
+import { AddressUsage, NetworkUsage } from "./light-client-priority.ts";
 
 /** When this many addresses are remembered, those without waiting work are forgotten. The same goes for networks. */
 const REMEMBERED_MAX = 10_000;
@@ -13,7 +13,7 @@ const REMEMBERED_MAX = 10_000;
  * A network with more waiting connections than this loses its credit. Otherwise, a flood from a new network would have
  * the same priority as a bootstrapping cluster for several seconds.
  */
-const MODEST_LANES_MAX = 12;
+const CREDIT_LANES_MAX = 12;
 /**
  * While nobody is waiting, networks earn this share of the elapsed time as credit. Otherwise, the regular users of a
  * quiet service would have no credit.
@@ -45,7 +45,7 @@ export class AddressState<Lane extends FairUser> extends FairUser {
   readonly network: NetworkState<Lane>;
   /** The lanes that have waiting work. */
   readonly lanes = new FairQueue<Lane>();
-  readonly usage: Usage;
+  readonly usage: AddressUsage;
   /** The waiting pieces of work in all lanes. */
   pieces = 0;
   /** A moving average of a piece's time. */
@@ -56,7 +56,7 @@ export class AddressState<Lane extends FairUser> extends FairUser {
   constructor(network: NetworkState<Lane>, now: number) {
     super();
     this.network = network;
-    this.usage = new Usage(now, network.usage);
+    this.usage = new AddressUsage(now, network.usage);
   }
 }
 
@@ -114,7 +114,7 @@ export class TurnOrder<Lane extends FairUser> {
     address.lanes.add(lane);
     network.addresses.add(address);
     this.#waiting.add(network);
-    if (network.waitingLanes > MODEST_LANES_MAX) this.#waiting.dropCredit(network);
+    if (network.waitingLanes > CREDIT_LANES_MAX) this.#waiting.dropCredit(network);
   }
 
   remove(address: AddressState<Lane>, lane: Lane): void {
@@ -129,7 +129,7 @@ export class TurnOrder<Lane extends FairUser> {
   /** Charges an address and its network. */
   charge(address: AddressState<Lane>, ms: number): void {
     address.network.addresses.charge(address, ms);
-    const weight = address.network.isUdp ? Math.max(1, this.#waiting.rivals * UDP_WEIGHT) : 1;
+    const weight = address.network.isUdp ? Math.max(1, this.#waiting.competitors * UDP_WEIGHT) : 1;
     this.#waiting.charge(address.network, ms / weight);
   }
 

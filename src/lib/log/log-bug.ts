@@ -2,16 +2,16 @@
 
 import { VERSION } from "../version.ts";
 import type { Logger } from "./logger.ts";
-import { throttledLog } from "./throttled-log.ts";
+import { createThrottledLog } from "./throttled-log.ts";
 
 /** The client gets no details, because they may contain paths or other clients' data. */
 export const INTERNAL_ERROR = "internal error; see the server's log";
 
-const logs = new WeakMap<Logger, ReturnType<typeof throttledLog>>();
+const logs = new WeakMap<Logger, ReturnType<typeof createThrottledLog>>();
 
 /** Writes at most one line a second. @param request The method and path, without values or credentials. */
 export function logBug(logger: Logger, request: string, error: unknown): void {
-  const log = logs.get(logger) ?? throttledLog((msg, fields) => logger.error(msg, fields));
+  const log = logs.get(logger) ?? createThrottledLog((msg, fields) => logger.error(msg, fields));
   logs.set(logger, log);
   log("a request failed unexpectedly; please report it", {
     request,

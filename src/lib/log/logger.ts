@@ -3,7 +3,7 @@
  * etcd keep working. Source: etcd `server/embed/config_logging.go`.
  */
 
-import { printable } from "../terminal/printable.ts";
+import { toPrintable } from "../terminal/printable.ts";
 import { truncate } from "../truncate.ts";
 
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
@@ -41,7 +41,7 @@ let offsetUs = 0;
  * Returns the system time in microseconds since 1970. It combines two clocks, because `Date.now()` is too coarse to
  * order lines and `performance.now()` ignores changes to the system clock.
  */
-export function clockMicroseconds(): number {
+export function nowMicroseconds(): number {
   const wall = Date.now() * 1000;
   const fine = Math.floor((performance.timeOrigin + performance.now()) * 1000) + offsetUs;
   if (Math.abs(fine - wall) <= DRIFT_MAX_US) return fine;
@@ -70,8 +70,8 @@ export function formatTimestamp(microseconds: number, offsetMinutes?: number): s
  */
 let stamp = { second: Number.NaN, head: "", zone: "" };
 
-function timestamp(): string {
-  const microseconds = clockMicroseconds();
+function formatCurrentTime(): string {
+  const microseconds = nowMicroseconds();
   const second = Math.floor(microseconds / 1_000_000);
   if (second !== stamp.second) {
     const [head = "", zone = ""] = formatTimestamp(microseconds).split(/\.\d+/);
@@ -84,25 +84,25 @@ function timestamp(): string {
 export type LineFormat = (level: LogThreshold, caller: string, msg: string, fields?: LogFields) => string;
 
 /** zap's console format: columns separated by tabs. The text is escaped, so that it cannot forge a line. */
-export const consoleLine: LineFormat = (level, caller, msg, fields = {}) => {
-  const text = printable(truncate(msg, FIELD_LENGTH_MAX));
-  const json = printable(JSON.stringify(fields, jsonSafe));
-  return `${timestamp()}\t${level}\t${caller}\t${text}${json === "{}" ? "" : `\t${json}`}\n`;
+export const formatConsoleLine: LineFormat = (level, caller, msg, fields = {}) => {
+  const text = toPrintable(truncate(msg, FIELD_LENGTH_MAX));
+  const json = toPrintable(JSON.stringify(fields, toJsonSafe));
+  return `${formatCurrentTime()}\t${level}\t${caller}\t${text}${json === "{}" ? "" : `\t${json}`}\n`;
 };
 
 /** Returns one JSON object and a newline. A field may replace `level`, `ts`, `caller` or `msg`. */
-export function jsonLine(level: LogThreshold, caller: string, msg: string, fields?: LogFields): string {
-  const record = { level, ts: timestamp(), caller, msg, ...fields };
+export function formatJsonLine(level: LogThreshold, caller: string, msg: string, fields?: LogFields): string {
+  const record = { level, ts: formatCurrentTime(), caller, msg, ...fields };
   // Avoid the replacer if possible. It disables V8's fast path, and the service logs a line for every token.
-  return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, jsonSafe)}\n`;
+  return `${Object.values(record).every(isPlain) ? JSON.stringify(record) : JSON.stringify(record, toJsonSafe)}\n`;
 }
 
 function isPlain(value: unknown): boolean {
-  return typeof value !== "object" && jsonSafe("", value) === value;
+  return typeof value !== "object" && toJsonSafe("", value) === value;
 }
 
 /** Converts errors and bigints to text. JSON.stringify would drop an error's message and throw on a bigint. */
-export function jsonSafe(_key: string, value: unknown): unknown {
+export function toJsonSafe(_key: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   const shown = value instanceof Error ? value.message : value;
   return typeof shown === "string" ? truncate(shown, FIELD_LENGTH_MAX) : shown;
@@ -116,16 +116,18 @@ export function jsonSafe(_key: string, value: unknown): unknown {
 export function createLogger(
   minimum: LogThreshold | (() => LogThreshold) = "info",
   write: (line: string) => void = (text) => process.stderr.write(text),
-  line: LineFormat = jsonLine,
+  line: LineFormat = formatJsonLine,
 ): Logger {
-  return loggerFor(minimum, (level, caller, msg, fields) => write(line(level, caller, msg, fields)));
+  return createLoggerWithSink(minimum, (level, caller, msg, fields) =>
+    write(line(level, caller, msg, fields)),
+  );
 }
 
 /**
  * Like `createLogger`, but leaves the formatting to the caller, who may have several outputs with different formats.
  * @param log Receives the entries that reach the minimum level.
  */
-export function loggerFor(
+export function createLoggerWithSink(
   minimum: LogThreshold | (() => LogThreshold),
   log: (...line: Parameters<LineFormat>) => void,
 ): Logger {

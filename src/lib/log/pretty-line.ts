@@ -1,8 +1,14 @@
 /** Formats log lines for a person: `09:41:07 WARN a sentence: the error key=value`. */
 import { styleText } from "node:util";
-import { printable } from "../terminal/printable.ts";
+import { toPrintable } from "../terminal/printable.ts";
 import { truncate } from "../truncate.ts";
-import { FIELD_LENGTH_MAX, jsonSafe, type LineFormat, type LogFields, type LogThreshold } from "./logger.ts";
+import {
+  FIELD_LENGTH_MAX,
+  type LineFormat,
+  type LogFields,
+  type LogThreshold,
+  toJsonSafe,
+} from "./logger.ts";
 
 /** A line as a person reads it. `error` follows the text after a colon. `hint` and `stacktrace` go below it. */
 export interface Phrase {
@@ -49,7 +55,7 @@ const WARNINGS_MAX = 64;
  * Creates the format for people. It remembers recent warnings in order to hide repeats, so each output needs its own
  * instance.
  */
-export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyOptions): LineFormat {
+export function createPrettyFormat({ hasColor, wording, isDebug = () => false }: PrettyOptions): LineFormat {
   const paint = (color: Color, text: string): string =>
     hasColor ? styleText(color, text, { validateStream: false }) : text;
   const warnedAt = new Map<string, number>();
@@ -62,38 +68,40 @@ export function prettyLine({ hasColor, wording, isDebug = () => false }: PrettyO
   };
   return (ownLevel, caller, msg, fields = {}) => {
     const worded = wording?.(msg, fields, { level: ownLevel, caller });
-    if (worded !== "hidden" && worded?.isBanner) return `${linesOf(worded.text).join("\n")}\n`;
+    if (worded !== "hidden" && worded?.isBanner) return `${toPrintableLines(worded.text).join("\n")}\n`;
     const phrase: Phrase | "hidden" = worded === undefined || isDebug() ? { text: msg, fields } : worded;
     if (phrase === "hidden") return "";
     const { level = ownLevel, text, fields: { error, hint, stacktrace, ...rest } = {} } = phrase;
-    const [reason, ...more] = linesOf(error);
+    const [reason, ...more] = toPrintableLines(error);
     const words = [
       ...(level === "info" ? [] : [paint(COLORS[level], level.toUpperCase())]),
-      printable(truncate(text, FIELD_LENGTH_MAX)) + (reason === undefined ? "" : `: ${reason}`),
+      toPrintable(truncate(text, FIELD_LENGTH_MAX)) + (reason === undefined ? "" : `: ${reason}`),
       ...Object.entries(rest).flatMap(([key, value]) => {
-        const shown = textOf(value);
-        return shown === "" ? [] : [paint("dim", `${printable(key)}=`) + printable(quoted(shown))];
+        const shown = formatFieldValue(value);
+        return shown === "" ? [] : [paint("dim", `${toPrintable(key)}=`) + toPrintable(quoteIfNeeded(shown))];
       }),
     ];
-    const line = [words.join(" "), ...more, ...linesOf(hint), ...linesOf(stacktrace)].join(`\n${INDENT}`);
+    const line = [words.join(" "), ...more, ...toPrintableLines(hint), ...toPrintableLines(stacktrace)].join(
+      `\n${INDENT}`,
+    );
     if (!isDebug() && isRepeated(level, line)) return "";
     return `${paint("dim", new Date().toTimeString().slice(0, 8))} ${line}\n`;
   };
 }
 
 /** Formats a field's value. A list is joined with commas, and an absent value becomes an empty string. */
-export function textOf(value: unknown): string {
+export function formatFieldValue(value: unknown): string {
   if (value instanceof Date && !Number.isNaN(value.getTime())) return value.toISOString();
-  const safe = jsonSafe("", Array.isArray(value) ? value.map(textOf).join(",") : value);
-  return typeof safe === "string" ? safe : (JSON.stringify(safe, jsonSafe) ?? "");
+  const safe = toJsonSafe("", Array.isArray(value) ? value.map(formatFieldValue).join(",") : value);
+  return typeof safe === "string" ? safe : (JSON.stringify(safe, toJsonSafe) ?? "");
 }
 
 /** Quotes a value that could be mistaken for several words or fields. */
-export function quoted(text: string): string {
+export function quoteIfNeeded(text: string): string {
   return /[\s"\\]/.test(text) ? JSON.stringify(text) : text;
 }
 
-function linesOf(value: unknown): string[] {
-  const text = textOf(value);
-  return text === "" ? [] : text.split("\n").map(printable);
+function toPrintableLines(value: unknown): string[] {
+  const text = formatFieldValue(value);
+  return text === "" ? [] : text.split("\n").map(toPrintable);
 }

@@ -8,7 +8,7 @@ const INTERVAL_MS = 1_000;
  * since the previous line.
  * @param clock Returns monotonic milliseconds.
  */
-export function throttledLog(
+export function createThrottledLog(
   write: (msg: string, fields: LogFields) => void,
   clock: () => number = () => performance.now(),
 ): (msg: string, fields?: LogFields) => void {

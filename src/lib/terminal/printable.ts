@@ -4,7 +4,7 @@
 const UNSAFE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
 /** Replaces unsafe characters, including line breaks, with JSON's escapes. Compact JSON therefore keeps its value. */
-export function printable(text: string): string {
+export function toPrintable(text: string): string {
   return text.replaceAll(UNSAFE, (unsafe) =>
     unsafe < " " ? JSON.stringify(unsafe).slice(1, -1) : unsafe.split("").map(escapeUnit).join(""),
   );

@@ -1,5 +1,5 @@
 /** Shows the progress of a wait. A terminal gets one line that is redrawn. A pipe or journal gets a line per change. */
-import { printable } from "./printable.ts";
+import { toPrintable } from "./printable.ts";
 
 export interface TerminalStream {
   readonly isTTY?: boolean;
@@ -42,7 +42,7 @@ export class ProgressLine {
 
   /** Prints a permanent line above the status. */
   note(text: string): void {
-    this.#stream.write(`${this.#stream.isTTY ? ERASE_LINE : ""}quorate: ${printable(text)}\n`);
+    this.#stream.write(`${this.#stream.isTTY ? ERASE_LINE : ""}quorate: ${toPrintable(text)}\n`);
     this.#draw();
   }
 
@@ -55,7 +55,7 @@ export class ProgressLine {
   #draw(): void {
     if (!this.#stream.isTTY || this.#status === "") return;
     const seconds = Math.floor((this.#now() - this.#since) / TICK_MS);
-    const line = `quorate: ${printable(this.#status)}${seconds > 0 ? ` (${seconds}s)` : ""}`;
+    const line = `quorate: ${toPrintable(this.#status)}${seconds > 0 ? ` (${seconds}s)` : ""}`;
     this.#stream.write(ERASE_LINE + fitLine(line, this.#stream));
   }
 }

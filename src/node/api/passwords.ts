@@ -6,11 +6,11 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { must } from "#lib/assert.ts";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { ApiError } from "../replica/api-error.ts";
-import { hashPasswordAsync, isPassword } from "../state/auth/bcrypt.ts";
+import { hashPasswordAsync, verifyPassword } from "../state/auth/bcrypt.ts";
 
 /**
  * The limit on queued hash operations. When it is reached, only an address with nothing queued may add an operation.
@@ -19,10 +19,10 @@ const WAITING_MAX = 128;
 /** How many addresses of one network may have operations queued once the queue is full. A whole IPv4 /24 fits. */
 const NETWORK_ADDRESSES_MAX = 256;
 /** The limit on cached passwords. */
-const REMEMBERED_MAX = 1000;
-const REMEMBERED_MS = 10 * 60 * 1000;
+const CACHED_PASSWORDS_MAX = 1000;
+const CACHE_TTL_MS = 10 * 60 * 1000;
 
-const stopped = (): ApiError => new ApiError("stopped", "etcdserver: server stopped");
+const stoppedError = (): ApiError => new ApiError("stopped", "etcdserver: server stopped");
 
 type Queue = (() => Promise<void>)[];
 
@@ -48,11 +48,11 @@ async function runQueues(): Promise<void> {
   }
 }
 
-/** Checks and hashes passwords. Promises may reject with ApiError `tooManyRequests`, `stopped` or `noBcrypt`. */
+/** Checks and hashes passwords. Promises may reject with ApiError `tooManyRequests`, `stoppedError` or `noBcrypt`. */
 export class Passwords {
   readonly #cost: number;
   readonly #key = randomBytes(32);
-  readonly #verified = new LRUCache<string, true>({ max: REMEMBERED_MAX, ttl: REMEMBERED_MS });
+  readonly #verified = new LRUCache<string, true>({ max: CACHED_PASSWORDS_MAX, ttl: CACHE_TTL_MS });
   readonly #waiting = new Set<(error: Error) => void>();
   #isClosed = false;
 
@@ -68,10 +68,10 @@ export class Passwords {
   matches(password: string, hash: string, lane: Lane = ownLane): boolean | Promise<boolean> {
     const digest = createHmac("sha256", this.#key)
       .update(`${hash}\n`)
-      .update(rawOfText(password))
+      .update(encodeRawText(password))
       .digest("base64");
     if (this.#verified.has(digest)) return true;
-    return this.#enqueue(lane, () => isPassword(password, hash)).then((matches) => {
+    return this.#enqueue(lane, () => verifyPassword(password, hash)).then((matches) => {
       if (matches) this.#verified.set(digest, true);
       return matches;
     });
@@ -85,11 +85,11 @@ export class Passwords {
   /** Rejects the waiting operations and all later ones. */
   close(): void {
     this.#isClosed = true;
-    for (const reject of this.#waiting) reject(stopped());
+    for (const reject of this.#waiting) reject(stoppedError());
   }
 
   #enqueue<T>({ client }: Lane, work: () => Promise<T>): Promise<T> {
-    if (this.#isClosed) return Promise.reject(stopped());
+    if (this.#isClosed) return Promise.reject(stoppedError());
     const addresses = networks.get(client.network) ?? new Map<object, Queue>();
     const hasItsShare = addresses.has(client) || addresses.size >= NETWORK_ADDRESSES_MAX;
     if (this.#waiting.size >= WAITING_MAX && hasItsShare)

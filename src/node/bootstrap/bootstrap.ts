@@ -5,15 +5,15 @@
  */
 
 import { checkMemberName } from "#client/registration/check-member-name.ts";
-import { type InitialCluster, initialCluster } from "#client/registration/initial-cluster.ts";
+import { buildInitialCluster, type InitialCluster } from "#client/registration/initial-cluster.ts";
 import { ClusterFullError } from "#client/registration/rules.ts";
 import {
-  clusterByToken,
+  bootstrapWithToken,
   type RegistrationMark,
   type TokenProtocol,
 } from "#client/registration/token-protocol.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { registrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
+import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -21,12 +21,12 @@ import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
-import { newestSupported } from "../membership/presented-version.ts";
-import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "./cluster-checks.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import { getNewestSupportedVersion } from "../membership/presented-version.ts";
+import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { joinExisting } from "./join-existing.ts";
-import { srvMembers } from "./srv-members.ts";
+import { findSrvMembers } from "./srv-members.ts";
 
 export type Bootstrap =
   | {
@@ -62,24 +62,24 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   checkJoinsWithoutToken(config);
   // etcd accepts an empty name in a static list.
-  if (config.name !== "" || discoveryToken(config) !== "") checkMemberName(config.name);
+  if (config.name !== "" || getDiscoveryToken(config) !== "") checkMemberName(config.name);
   if (config.initialClusterState === "existing") {
-    const cluster = await givenCluster(config, "member", addresses, tools);
-    const newestVersion = newestSupported(config.pinnedVersion);
+    const cluster = await resolveInitialCluster(config, "member", addresses, tools);
+    const newestVersion = getNewestSupportedVersion(config.pinnedVersion);
     const joined = await joinExisting(cluster, config.name, { ...tools, resolver: addresses }, newestVersion);
     return { type: "member", isNew: false, ...joined };
   }
   const own: InitialCluster = {
     text: config.name,
-    token: discoveryToken(config),
+    token: getDiscoveryToken(config),
     members: new Map([[config.name, config.advertisePeerUrls.toSorted()]]),
   };
-  const isGiven = discoveryToken(config) === "";
-  const given = isGiven ? await givenCluster(config, "member", addresses, tools) : own;
+  const isGiven = getDiscoveryToken(config) === "";
+  const given = isGiven ? await resolveInitialCluster(config, "member", addresses, tools) : own;
   await checkAdvertised(given, config.name, config.advertisePeerUrls, addresses);
   checkUnique(given);
   await checkNotFounded(given, config.name, tools);
-  return isGiven ? founded(given, config.name) : byToken(config, tools);
+  return isGiven ? foundNewCluster(given, config.name) : bootstrapByDiscovery(config, tools);
 }
 
 /**
@@ -88,7 +88,7 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
  * @throws RefusedError discovery_existing
  */
 export function checkJoinsWithoutToken(config: NodeConfig): void {
-  if (config.initialClusterState === "existing" && discoveryToken(config) !== "") {
+  if (config.initialClusterState === "existing" && getDiscoveryToken(config) !== "") {
     throw new RefusedError(
       "discovery_existing",
       `discovery ${config.discovery === "" ? "token" : "URL"} should not be set when joining existing initial cluster`,
@@ -98,67 +98,78 @@ export function checkJoinsWithoutToken(config: NodeConfig): void {
 }
 
 /** The text that is hashed into every ID: the v3 token or the whole discovery URL. Empty without discovery. */
-function discoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
+function getDiscoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
   return discoveryV3?.token ?? discovery;
 }
 
 /** Returns the mark that records this member's registration with its open token. */
-export function registrationOf(config: NodeConfig): RegistrationMark {
-  const token = discoveryToken(config);
-  return registrationMark(config.dataDir, token, memberId(config.advertisePeerUrls, token));
+export function getRegistrationMark(config: NodeConfig): RegistrationMark {
+  const token = getDiscoveryToken(config);
+  return openRegistrationMark(config.dataDir, token, computeMemberId(config.advertisePeerUrls, token));
 }
 
 /** Finds the peer URLs for a proxy's first start. It throws the same errors as `bootstrap`. */
-export async function proxyPeerUrls(config: NodeConfig, tools: BootstrapTools): Promise<readonly string[]> {
+export async function findProxyPeerUrls(
+  config: NodeConfig,
+  tools: BootstrapTools,
+): Promise<readonly string[]> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
-  if (config.discovery === "") return urlsOf(await givenCluster(config, "proxy", addresses, tools));
-  const context = { ...tools, mark: registrationOf(config) };
-  return urlsOf(
-    await clusterByToken(await loadProtocol(config, "observer"), { name: "", peerUrls: [] }, context),
+  if (config.discovery === "")
+    return listPeerUrls(await resolveInitialCluster(config, "proxy", addresses, tools));
+  const context = { ...tools, mark: getRegistrationMark(config) };
+  return listPeerUrls(
+    await bootstrapWithToken(await loadProtocol(config, "observer"), { name: "", peerUrls: [] }, context),
   );
 }
 
 /** Loads the discovery client on demand, because a node needs it only at its first start. */
 async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
   return config.discoveryV3 === undefined || role === "observer"
-    ? (await import("#client/v2/protocol.ts")).v2Protocol(
+    ? (await import("#client/v2/protocol.ts")).createV2Protocol(
         config.discovery,
         config.discoveryProxy,
         role,
         config.discoveryTls,
       )
-    : (await import("#client/v3/protocol.ts")).v3Protocol(config.discoveryV3);
+    : (await import("#client/v3/protocol.ts")).createV3Protocol(config.discoveryV3);
 }
 
-function givenCluster(
+function resolveInitialCluster(
   config: NodeConfig,
   role: "member" | "proxy",
   addresses: RetryingResolver,
   { names, logger }: BootstrapTools,
 ): Promise<InitialCluster> | InitialCluster {
-  if (config.discoverySrv === "") return staticCluster(config.initialCluster, config.initialClusterToken);
-  return srvMembers(config, role, { names, addresses, logger });
+  if (config.discoverySrv === "")
+    return parseStaticCluster(config.initialCluster, config.initialClusterToken);
+  return findSrvMembers(config, role, { names, addresses, logger });
 }
 
-async function byToken(config: NodeConfig, { logger, signal }: BootstrapTools): Promise<Bootstrap> {
+async function bootstrapByDiscovery(
+  config: NodeConfig,
+  { logger, signal }: BootstrapTools,
+): Promise<Bootstrap> {
   const { discovery: tokenUrl, name, advertisePeerUrls: peerUrls } = config;
-  const context = { mark: registrationOf(config), logger, signal };
+  const context = { mark: getRegistrationMark(config), logger, signal };
   try {
-    return founded(await clusterByToken(await loadProtocol(config), { name, peerUrls }, context), name);
+    return foundNewCluster(
+      await bootstrapWithToken(await loadProtocol(config), { name, peerUrls }, context),
+      name,
+    );
   } catch (error) {
     // v3 discovery comes from etcd 3.6, which has no proxy fallback.
     const mayProxy = config.discoveryV3 === undefined && config.discoveryFallback === "proxy";
     if (!(error instanceof ClusterFullError) || !mayProxy) throw error;
     removeRegistrationMark(config.dataDir);
     logger.warn(MSG.proxyFallback, { "fallback-proxy": "proxy", error });
-    return { type: "proxy", peerUrls: urlsOf(initialCluster(error.values, tokenUrl)) };
+    return { type: "proxy", peerUrls: listPeerUrls(buildInitialCluster(error.values, tokenUrl)) };
   }
 }
 
 /** Computes the IDs of a new cluster. @throws RefusedError local_name */
-function founded(cluster: InitialCluster, name: string): Bootstrap {
+function foundNewCluster(cluster: InitialCluster, name: string): Bootstrap {
   const { id, members } = foundCluster(cluster.members, cluster.token);
-  const self = memberId(ownUrls(cluster, name), cluster.token);
+  const self = computeMemberId(getOwnPeerUrls(cluster, name), cluster.token);
   return { type: "member", memberId: self, clusterId: id, isNew: true, members };
 }
 
@@ -171,10 +182,10 @@ async function checkNotFounded(
   name: string,
   { client }: BootstrapTools,
 ): Promise<void> {
-  const self = memberId(ownUrls(cluster, name), cluster.token);
+  const self = computeMemberId(getOwnPeerUrls(cluster, name), cluster.token);
   const others = [...cluster.members].filter(([each]) => each !== name).flatMap(([, urls]) => urls);
   for (const url of others.toSorted()) {
-    const remote = await client.members(url, FOUNDED_TIMEOUT_MS).catch(() => undefined);
+    const remote = await client.fetchMembers(url, FOUNDED_TIMEOUT_MS).catch(() => undefined);
     if (remote === undefined) continue;
     const known = remote.members.find(({ id }) => id === self);
     if (known === undefined || known.clientUrls.length === 0) return;
@@ -187,6 +198,6 @@ async function checkNotFounded(
   }
 }
 
-function urlsOf({ members }: InitialCluster): readonly string[] {
+function listPeerUrls({ members }: InitialCluster): readonly string[] {
   return [...members.values()].flat().toSorted();
 }

@@ -4,18 +4,18 @@
  */
 
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import { messageOf, RefusedError } from "#lib/errors.ts";
+import { getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "#lib/flags/go-url.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
-import { differenceOfUrls } from "./same-urls.ts";
+import { findUrlDifference } from "./same-urls.ts";
 
 /** Parses `--initial-cluster`. @throws RefusedError initial_cluster */
-export function staticCluster(text: string, token: string): InitialCluster {
+export function parseStaticCluster(text: string, token: string): InitialCluster {
   try {
     const members = parseUrlsMap(text);
     return { text: formatUrlsMap(members), token, members };
   } catch (error) {
-    const why = messageOf(error);
+    const why = getErrorMessage(error);
     throw new RefusedError("initial_cluster", `error setting up initial cluster: ${why}`, {
       advice: `--initial-cluster must be NAME=URL,NAME=URL…, but is ${JSON.stringify(text)}`,
       cause: error,
@@ -24,7 +24,7 @@ export function staticCluster(text: string, token: string): InitialCluster {
 }
 
 /** The peer URLs of the named member. @throws RefusedError local_name */
-export function ownUrls({ members }: InitialCluster, name: string): readonly string[] {
+export function getOwnPeerUrls({ members }: InitialCluster, name: string): readonly string[] {
   const urls = members.get(name);
   if (urls !== undefined) return urls;
   throw new RefusedError(
@@ -63,25 +63,27 @@ export async function checkAdvertised(
   advertised: readonly string[],
   resolver: AddressResolver,
 ): Promise<void> {
-  const listed = ownUrls(cluster, name);
-  const difference = await differenceOfUrls(advertised.toSorted(), listed, resolver);
+  const listed = getOwnPeerUrls(cluster, name);
+  const difference = await findUrlDifference(advertised.toSorted(), listed, resolver);
   if (difference === undefined) return;
-  const refuse = (message: string): never => {
+  const reject = (message: string): never => {
     throw new RefusedError("advertise_mismatch", message);
   };
-  const named = (own: readonly string[]): string => own.map((url) => `${name}=${url}`).join(",");
+  const formatEntries = (own: readonly string[]): string => own.map((url) => `${name}=${url}`).join(",");
   const notAdvertised = listed.filter((url) => !advertised.includes(url));
   const shown = advertised.toSorted().join(",");
   if (notAdvertised.length > 0) {
-    refuse(
-      `--initial-cluster has ${named(notAdvertised)} but missing from --initial-advertise-peer-urls=${shown} (${difference})`,
+    reject(
+      `--initial-cluster has ${formatEntries(notAdvertised)} but missing from --initial-advertise-peer-urls=${shown} (${difference})`,
     );
   }
   const notListed = advertised.filter((url) => !listed.includes(url));
   if (notListed.length > 0) {
-    refuse(
-      `--initial-advertise-peer-urls has ${notListed.join(",")} but missing from --initial-cluster=${named(advertised)}`,
+    reject(
+      `--initial-advertise-peer-urls has ${notListed.join(",")} but missing from --initial-cluster=${formatEntries(advertised)}`,
     );
   }
-  refuse(`failed to resolve ${shown} to match --initial-cluster=${named(advertised)} (${difference})`);
+  reject(
+    `failed to resolve ${shown} to match --initial-cluster=${formatEntries(advertised)} (${difference})`,
+  );
 }

@@ -3,12 +3,15 @@ import type { Member } from "#etcd/members/member.ts";
 
 export interface ClusterClient {
   /** `GET /members`. Rejects unless a valid response arrives in time. */
-  members(
+  fetchMembers(
     peerUrl: string,
     timeoutMs: number,
   ): Promise<{ readonly clusterId: bigint; readonly members: readonly Member[] }>;
   /** `GET /version`. `server` is like `3.5.16`, and `cluster` is like `3.5.0` or `not_decided`. */
-  version(peerUrl: string, timeoutMs: number): Promise<{ readonly server: string; readonly cluster: string }>;
+  fetchVersion(
+    peerUrl: string,
+    timeoutMs: number,
+  ): Promise<{ readonly server: string; readonly cluster: string }>;
   /** `GET /downgrade/enabled`. */
-  downgradeEnabled(peerUrl: string, timeoutMs: number): Promise<boolean>;
+  isDowngradeEnabled(peerUrl: string, timeoutMs: number): Promise<boolean>;
 }

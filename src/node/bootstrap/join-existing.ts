@@ -11,10 +11,10 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { checkUnique, ownUrls } from "./cluster-checks.ts";
+import { checkUnique, getOwnPeerUrls } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
-import { firstAnswer } from "./first-answer.ts";
-import { differenceOfUrls, sameTexts } from "./same-urls.ts";
+import { areSameUrls, findUrlDifference } from "./same-urls.ts";
+import { tryEachUrl } from "./try-each-url.ts";
 
 /** Source: etcd `cluster_util.go` (GetClusterFromRemotePeers). */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -42,13 +42,14 @@ export async function joinExisting(
   tools: ExistingTools,
   newestVersion = ETCD_VERSION,
 ): Promise<ExistingCluster> {
-  const own = ownUrls(cluster, name);
+  const own = getOwnPeerUrls(cluster, name);
   checkUnique(cluster);
   const others = [...cluster.members].filter(([each]) => each !== name);
   const remote = await fetchMembers(others.flatMap(([, urls]) => urls).toSorted(), tools);
   const matched = await matchMembers(remote.members, cluster, tools.resolver);
   const self = remote.members.find((member) => matched.get(member) === name);
-  if (self === undefined) throw differ(remote.members, `no member has the peer URL ${own.join(",")}`);
+  if (self === undefined)
+    throw membersDifferError(remote.members, `no member has the peer URL ${own.join(",")}`);
   await checkVersions(
     remote.members.filter((member) => member !== self),
     newestVersion,
@@ -57,12 +58,12 @@ export async function joinExisting(
   return { clusterId: remote.clusterId, memberId: self.id, members: remote.members };
 }
 
-type Remote = Awaited<ReturnType<ClusterClient["members"]>>;
+type Remote = Awaited<ReturnType<ClusterClient["fetchMembers"]>>;
 
 async function fetchMembers(urls: readonly string[], { client, logger }: ExistingTools): Promise<Remote> {
-  const remote = await firstAnswer(
+  const remote = await tryEachUrl(
     urls,
-    (url) => client.members(url, REQUEST_TIMEOUT_MS),
+    (url) => client.fetchMembers(url, REQUEST_TIMEOUT_MS),
     (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),
   );
   if (remote !== undefined) return remote;
@@ -85,7 +86,7 @@ export async function matchMembers(
   resolver: AddressResolver,
 ): Promise<ReadonlyMap<Member, string>> {
   if (remote.length !== members.size) {
-    throw differ(
+    throw membersDifferError(
       remote,
       `member count is unequal: the cluster has ${remote.length}, --initial-cluster has ${members.size}`,
       "run `etcdctl member add` first, and use the list that it prints",
@@ -94,7 +95,7 @@ export async function matchMembers(
   const found = new Map<Member, string>();
   for (const member of remote) {
     // Compare the text first, because resolving a name can take many retries.
-    const same = [...members].find(([, urls]) => sameTexts(urls, member.peerUrls))?.[0];
+    const same = [...members].find(([, urls]) => areSameUrls(urls, member.peerUrls))?.[0];
     found.set(member, same ?? (await matchByAddress(member, remote, members, resolver)));
   }
   return found;
@@ -108,17 +109,17 @@ async function matchByAddress(
 ): Promise<string> {
   let last = "";
   for (const [name, urls] of members) {
-    const difference = await differenceOfUrls(member.peerUrls, urls, resolver);
+    const difference = await findUrlDifference(member.peerUrls, urls, resolver);
     if (difference === undefined) return name;
     last = difference;
   }
-  throw differ(
+  throw membersDifferError(
     remote,
     `PeerURLs: no match found for existing member (${formatId(member.id)}, [${member.peerUrls.join(" ")}]), last resolver error (${last})`,
   );
 }
 
-function differ(remote: readonly Member[], why: string, advice?: string): RefusedError {
+function membersDifferError(remote: readonly Member[], why: string, advice?: string): RefusedError {
   const shown = remote.map(({ id, peerUrls }) => `${formatId(id)}=${peerUrls.join(",")}`).join(" ");
   return new RefusedError("members_differ", `error validating peerURLs {${shown}}: ${why}`, { advice });
 }
@@ -129,12 +130,12 @@ async function checkVersions(
   newestVersion: string,
   { client, logger }: ExistingTools,
 ): Promise<void> {
-  const least = versionOf(MIN_CLUSTER_VERSION) ?? 0;
-  const most = versionOf(newestVersion) ?? 0;
-  let answered = false;
+  const least = parseVersionNumber(MIN_CLUSTER_VERSION) ?? 0;
+  const most = parseVersionNumber(newestVersion) ?? 0;
+  let hasVersion = false;
   for (const member of others) {
-    const cluster = await versionOfMember(member, client, logger);
-    const version = versionOf(cluster);
+    const cluster = await fetchClusterVersion(member, client, logger);
+    const version = parseVersionNumber(cluster);
     if (version === undefined) continue;
     const isTooHigh = version > most && !(version === most + 1 && (await isDowngrading(member, client)));
     if (version < least || isTooHigh) {
@@ -144,9 +145,9 @@ async function checkVersions(
           `supports ${MIN_CLUSTER_VERSION} to ${newestVersion.replace(/\.\d+$/, ".0")} (--cluster-version)`,
       );
     }
-    answered = true;
+    hasVersion = true;
   }
-  if (!answered) {
+  if (!hasVersion) {
     throw new RefusedError(
       "incompatible",
       "incompatible with current running cluster: no member reported the cluster version",
@@ -155,7 +156,7 @@ async function checkVersions(
   }
 }
 
-async function versionOfMember(
+async function fetchClusterVersion(
   { id, peerUrls }: Member,
   client: ClusterClient,
   logger: Logger,
@@ -166,7 +167,9 @@ async function versionOfMember(
       address: `${url}/version`,
       error,
     });
-  return (await firstAnswer(peerUrls, (url) => client.version(url, REQUEST_TIMEOUT_MS), warn))?.cluster ?? "";
+  return (
+    (await tryEachUrl(peerUrls, (url) => client.fetchVersion(url, REQUEST_TIMEOUT_MS), warn))?.cluster ?? ""
+  );
 }
 
 /**
@@ -176,12 +179,12 @@ async function versionOfMember(
  */
 async function isDowngrading(member: Member, client: ClusterClient): Promise<boolean> {
   return (
-    (await firstAnswer(member.peerUrls, (url) => client.downgradeEnabled(url, REQUEST_TIMEOUT_MS))) ?? false
+    (await tryEachUrl(member.peerUrls, (url) => client.isDowngradeEnabled(url, REQUEST_TIMEOUT_MS))) ?? false
   );
 }
 
 /** Converts `3.5.16` to 3005. @returns undefined for other text, such as `not_decided`. */
-function versionOf(text: string): number | undefined {
+function parseVersionNumber(text: string): number | undefined {
   const match = /^(\d{1,3})\.(\d{1,3})\.\d+/.exec(text);
   return match === null ? undefined : Number(match[1]) * 1000 + Number(match[2]);
 }

@@ -3,7 +3,7 @@
  * `pkg/netutil/netutil.go` (URLStringsEqual).
  */
 
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
@@ -13,32 +13,32 @@ import type { AddressResolver } from "#lib/resolver.ts";
  * @returns undefined if they match, or etcd's text for the difference or the failed lookup.
  * @throws AbortError if the resolver is canceled.
  */
-export async function differenceOfUrls(
+export async function findUrlDifference(
   some: readonly string[],
   others: readonly string[],
   resolver: AddressResolver,
 ): Promise<string | undefined> {
-  if (some.length !== others.length) return `len(${quoted(some)}) != len(${quoted(others)})`;
-  if (firstDifference(some, others) === undefined) return undefined;
+  if (some.length !== others.length) return `len(${formatUrlList(some)}) != len(${formatUrlList(others)})`;
+  if (findFirstDifference(some, others) === undefined) return undefined;
   const resolve = async (urls: readonly string[]): Promise<readonly string[]> => {
     const found: string[] = [];
     for (const url of urls) found.push(await resolveUrl(url, resolver));
     return found;
   };
   try {
-    return firstDifference(await resolve(some), await resolve(others));
+    return findFirstDifference(await resolve(some), await resolve(others));
   } catch (error) {
     if (error instanceof Error && error.name === "AbortError") throw error;
-    return messageOf(error);
+    return getErrorMessage(error);
   }
 }
 
 /** Whether two lists have the same URLs in any order, without resolving names. */
-export function sameTexts(some: readonly string[], others: readonly string[]): boolean {
-  return some.length === others.length && firstDifference(some, others) === undefined;
+export function areSameUrls(some: readonly string[], others: readonly string[]): boolean {
+  return some.length === others.length && findFirstDifference(some, others) === undefined;
 }
 
-function firstDifference(some: readonly string[], others: readonly string[]): string | undefined {
+function findFirstDifference(some: readonly string[], others: readonly string[]): string | undefined {
   const sorted = others.toSorted();
   for (const [at, url] of some.toSorted().entries()) {
     if (url !== sorted[at]) return `resolved urls: ${JSON.stringify(url)} != ${JSON.stringify(sorted[at])}`;
@@ -55,11 +55,11 @@ async function resolveUrl(text: string, resolver: AddressResolver): Promise<stri
     return `${scheme}://${joinHostPort(address, port)}`;
   } catch (error) {
     if (error instanceof Error && error.name === "AbortError") throw error;
-    const why = messageOf(error);
+    const why = getErrorMessage(error);
     throw new Error(`failed to resolve ${JSON.stringify(text)} (${why})`, { cause: error });
   }
 }
 
-function quoted(urls: readonly string[]): string {
+function formatUrlList(urls: readonly string[]): string {
   return `[${urls.map((url) => JSON.stringify(url)).join(" ")}]`;
 }

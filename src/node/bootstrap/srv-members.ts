@@ -9,22 +9,22 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import { type SrvRequest, type SrvTools, srvCluster } from "#client/srv.ts";
+import { resolveSrvCluster, type SrvRequest, type SrvTools } from "#client/srv.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { lookupFailure, nameServerAdvice, servedAddresses } from "#lib/resolver.ts";
+import { describeLookupFailure, getNameServerAdvice, resolveWithNameServers } from "#lib/resolver.ts";
 import { matchesHost } from "#wire/pki/host-name.ts";
 
 /** Looks up the members in SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
-export async function srvMembers(
+export async function findSrvMembers(
   config: NodeConfig,
   role: SrvRequest["role"],
   tools: SrvTools,
 ): Promise<InitialCluster> {
   const { discoverySrv: domain, discoverySrvName: suffix, initialClusterToken: token } = config;
-  const named = await srvCluster({ ...config, domain, suffix, token, role }, tools);
+  const named = await resolveSrvCluster({ ...config, domain, suffix, token, role }, tools);
   if (role === "member" && !(await usesAddresses(config))) return named;
   const members = new Map<string, readonly string[]>();
   for (const [name, urls] of named.members) {
@@ -52,8 +52,11 @@ export async function usesAddresses({ advertisePeerUrls, peerTls }: NodeConfig):
 /** Replaces the URL's host with its first address, if `--name-server` has one. @throws RefusedError srv_lookup */
 export async function withAddress(url: string): Promise<string> {
   const { scheme, host, port } = parseUrl(url);
-  const [address] = await servedAddresses(host).catch((cause: unknown) => {
-    throw new RefusedError("srv_lookup", lookupFailure(host, cause), { advice: nameServerAdvice(), cause });
+  const [address] = await resolveWithNameServers(host).catch((cause: unknown) => {
+    throw new RefusedError("srv_lookup", describeLookupFailure(host, cause), {
+      advice: getNameServerAdvice(),
+      cause,
+    });
   });
   return address === undefined ? url : `${scheme}://${joinHostPort(address, port)}`;
 }

@@ -3,7 +3,7 @@
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { type CompactionPlan, compactionPlan } from "../replica/auto-compaction.ts";
+import { type CompactionPlan, createCompactionPlan } from "../replica/auto-compaction.ts";
 import { type Engine } from "./engine.ts";
 
 export class AutoCompactor {
@@ -17,7 +17,7 @@ export class AutoCompactor {
   constructor(engine: Engine, mode: AutoCompaction, logger: Logger) {
     this.#engine = engine;
     this.#mode = mode;
-    this.#plan = compactionPlan(mode, performance.now(), engine.machine.kv.revision);
+    this.#plan = createCompactionPlan(mode, performance.now(), engine.machine.kv.revision);
     this.#log = logger.named("node/member/auto-compactor");
     this.#timer = setInterval(() => void this.#run(), this.#plan.intervalMs);
   }
@@ -45,7 +45,7 @@ export class AutoCompactor {
         // A client has already compacted that far.
         if (error !== RPC_ERRORS.compacted) throw error;
       });
-      this.#plan.done(performance.now(), revision);
+      this.#plan.recordCompaction(performance.now(), revision);
       const took = `${(performance.now() - startedAt).toFixed(3)}ms`;
       this.#log.info(`completed auto ${mode.mode} compaction`, { revision, ...retention, took });
     } catch (error) {

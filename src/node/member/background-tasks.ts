@@ -5,7 +5,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { AutoCompactor } from "./auto-compactor.ts";
 import type { Engine } from "./engine.ts";
-import { electionTicksOf, hastenFirstElection } from "./first-election.ts";
+import { getElectionTicks, speedUpFirstElection } from "./first-election.ts";
 import type { Services } from "./services.ts";
 
 /** How often old WAL segments and snapshots are removed (etcd purgeFileInterval). */
@@ -23,10 +23,10 @@ export class BackgroundTasks {
     const log = logger.named("node/member/background-tasks");
     this.#engine = engine;
     void engine.ready.then(() => downgrades.warnIfEnabled());
-    void hastenFirstElection({
+    void speedUpFirstElection({
       engine,
       memberId,
-      electionTicks: electionTicksOf(config),
+      electionTicks: getElectionTicks(config),
       mayAdvance: config.initialElectionTickAdvance,
       isActive: (id) => engine.transport.activeSince(id) !== undefined,
       signal: this.#stopped.signal,
@@ -42,7 +42,9 @@ export class BackgroundTasks {
       });
     }
     this.#repeatOnLeader(corruptCheckMs, () =>
-      corruptionCheck.periodic().catch((error: unknown) => log.warn("failed to check hash KV", { error })),
+      corruptionCheck
+        .compareCurrentHashes()
+        .catch((error: unknown) => log.warn("failed to check hash KV", { error })),
     );
   }
 

@@ -7,7 +7,7 @@ import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
-import { failureText } from "#wire/client/failure-text.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { KeyspaceHash } from "../peer/ports.ts";
 import type { CompactionHash, KeyspaceHashes } from "./maintenance/keyspace-hashes.ts";
@@ -50,15 +50,15 @@ export class CorruptionCheck {
    * @param members The members known before the log is replayed.
    * @throws EnvironmentError corrupt if a peer has different data at the same revision.
    */
-  async initial(members: readonly Member[]): Promise<void> {
+  async checkAtStart(members: readonly Member[]): Promise<void> {
     const self = formatId(this.#options.memberId);
     this.#log.info("starting initial corruption check", {
       "local-member-id": self,
       timeout: `${this.#options.timeoutMs / 1_000}s`,
     });
-    const own = await this.#own();
+    const own = await this.#getOwnHash();
     let mismatches = 0;
-    for (const { id, urls, remote } of await this.#peers(own.revision, members)) {
+    for (const { id, urls, remote } of await this.#fetchPeerHashes(own.revision, members)) {
       if (remote === undefined) continue;
       const fields = {
         "local-member-id": self,
@@ -101,11 +101,11 @@ export class CorruptionCheck {
   }
 
   /** Compares the current hashes. Runs on the leader. @throws RpcError, EnvironmentError */
-  async periodic(): Promise<void> {
-    const first = await this.#own();
-    const peers = await this.#peers(first.revision);
+  async compareCurrentHashes(): Promise<void> {
+    const first = await this.#getOwnHash();
+    const peers = await this.#fetchPeerHashes(first.revision);
     await this.#options.linearize();
-    const second = await this.#own();
+    const second = await this.#getOwnHash();
     let isCorrupt = false;
     if (
       second.hash !== first.hash &&
@@ -123,7 +123,7 @@ export class CorruptionCheck {
     for (const { id, remote } of peers) {
       if (remote?.type !== "hash") continue;
       checked += 1;
-      const problem = difference(remote, first, second);
+      const problem = describeInconsistency(remote, first, second);
       if (problem === undefined) continue;
       this.#log.warn(problem, {
         "leader-revision": second.revision,
@@ -152,15 +152,15 @@ export class CorruptionCheck {
     let checked = 0;
     for (const hash of hashes) {
       checked += 1;
-      if (await this.#isSettled(hash)) break;
+      if (await this.#compareCompactionHash(hash)) break;
     }
     this.#log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
   }
 
   /** Compares one hash with those of the peers. Returns true if the result makes older hashes irrelevant. */
-  async #isSettled(hash: CompactionHash): Promise<boolean> {
+  async #compareCompactionHash(hash: CompactionHash): Promise<boolean> {
     const { revision } = hash;
-    const peers = await this.#peers(revision);
+    const peers = await this.#fetchPeerHashes(revision);
     if (peers.length === 0) return false;
     let equal = 0;
     for (const { id, remote } of peers) {
@@ -190,14 +190,14 @@ export class CorruptionCheck {
     return false;
   }
 
-  async #own(): Promise<Hash> {
+  async #getOwnHash(): Promise<Hash> {
     const hash = await this.#options.hashes.at(0);
     if (hash.type === "hash") return hash;
     throw new EnvironmentError("corrupt", `the local keyspace has no current revision: ${hash.type}`);
   }
 
   /** Fetches each peer's hash from the first of its URLs that responds. */
-  #peers(
+  #fetchPeerHashes(
     revision: number,
     members: readonly Member[] = this.#options.members(),
   ): Promise<readonly PeerHash[]> {
@@ -221,7 +221,7 @@ export class CorruptionCheck {
           "local-member-id": formatId(this.#options.memberId),
           "requested-revision": revision,
           "remote-peer-endpoint": url,
-          error: failureText(error),
+          error: describeNetworkFailure(error),
         });
       }
     }
@@ -235,7 +235,7 @@ const UNCOMPARED = {
 } as const;
 
 /** Describes an inconsistency between a follower and the leader, if any. A follower is never ahead. */
-function difference(remote: Hash, first: Hash, second: Hash): string | undefined {
+function describeInconsistency(remote: Hash, first: Hash, second: Hash): string | undefined {
   if (remote.revision > second.revision)
     return "revision from follower must be less than or equal to leader's";
   if (remote.compactRevision > second.compactRevision)

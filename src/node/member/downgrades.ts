@@ -5,11 +5,11 @@
  */
 
 import type { Logger } from "#lib/log/logger.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
-import { Code, errorOfRelease, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradePort } from "../api/v3/node-port.ts";
-import { formatVersion, minorOf, parseVersion, type Version } from "../membership/version.ts";
+import { formatVersion, parseVersion, toMinorVersion, type Version } from "../membership/version.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Engine } from "./engine.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
@@ -31,7 +31,7 @@ export class Downgrades implements DowngradePort {
 
   async downgrade(action: number, version: string): Promise<string> {
     // Read this first, because the downgrade itself may change the version that this member presents.
-    const isSince36 = isAtLeast(this.#engine.serverVersion, "3.6");
+    const isSince36 = isVersionAtLeast(this.#engine.serverVersion, "3.6");
     switch (action) {
       case DowngradeAction.validate:
         await this.#validate(version);
@@ -45,13 +45,13 @@ export class Downgrades implements DowngradePort {
       default:
         throw new RpcError(Code.unknown, "etcdserver: unknown method");
     }
-    return isSince36 ? majorMinor(this.#clusterVersion()) : this.#clusterVersion();
+    return isSince36 ? toMajorMinor(this.#getClusterVersion()) : this.#getClusterVersion();
   }
 
   /** Warns at start-up if a downgrade to a version before 3.5 is enabled. etcd 3.5 would not start in that state. */
   warnIfEnabled(): void {
     const { isEnabled, targetVersion } = this.#engine.replica.downgrade;
-    if (!isEnabled || isAtLeast(targetVersion, "3.5")) return;
+    if (!isEnabled || isVersionAtLeast(targetVersion, "3.5")) return;
     this.#log.warn(
       "a downgrade of the cluster is enabled: etcd 3.5 members cannot start until it is cancelled (Maintenance.Downgrade)",
       { "target-cluster-version": targetVersion },
@@ -64,7 +64,8 @@ export class Downgrades implements DowngradePort {
     if (!downgrade.isEnabled || cluster.version !== downgrade.targetVersion) return;
     try {
       const servers = [versions.forLeader, ...(await this.#fetchVersions(this.#engine.peers)).values()];
-      if (servers.some((version = "") => majorMinor(version) !== majorMinor(downgrade.targetVersion))) return;
+      if (servers.some((version = "") => toMajorMinor(version) !== toMajorMinor(downgrade.targetVersion)))
+        return;
       this.#log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
       await this.#cancel();
     } catch (error) {
@@ -77,17 +78,17 @@ export class Downgrades implements DowngradePort {
     const target = parseVersion(text) ?? parseVersion(`${text}.0`);
     if (target === undefined) throw RPC_ERRORS.wrongDowngradeVersionFormat;
     await this.#engine.linearize();
-    const current = parseVersion(this.#clusterVersion());
+    const current = parseVersion(this.#getClusterVersion());
     if (current?.major !== target.major || current.minor !== target.minor + 1)
       throw RPC_ERRORS.invalidDowngradeTargetVersion;
     if (this.#engine.replica.downgrade.isEnabled) throw RPC_ERRORS.downgradeInProcess;
-    return minorOf(target);
+    return toMinorVersion(target);
   }
 
   async #enable(text: string): Promise<void> {
     try {
       const target = await this.#validate(text);
-      this.#refuseWithOldMembers();
+      this.#checkNoOldMembers();
       await this.#engine.propose("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
     } catch (error) {
       this.#log.warn("reject downgrade request", { error });
@@ -99,7 +100,7 @@ export class Downgrades implements DowngradePort {
   async #cancel(): Promise<boolean> {
     await this.#engine.linearize();
     if (!this.#engine.replica.downgrade.isEnabled) return false;
-    this.#refuseWithOldMembers();
+    this.#checkNoOldMembers();
     await this.#engine.propose("downgradeInfoSet", { enabled: false, ver: "" });
     return true;
   }
@@ -108,19 +109,19 @@ export class Downgrades implements DowngradePort {
    * Throws if the cluster may have an etcd 3.4 member, which would crash on every start with a downgrade request in its
    * log.
    */
-  #refuseWithOldMembers(): void {
+  #checkNoOldMembers(): void {
     const { replica, serverVersion } = this.#engine;
     if (mayHaveOldMembers(replica.cluster.version))
-      throw errorOfRelease(serverVersion, RPC_ERRORS.notCapable);
+      throw adaptErrorToRelease(serverVersion, RPC_ERRORS.notCapable);
   }
 
   /** @throws RpcError clusterVersionUnavailable */
-  #clusterVersion(): string {
+  #getClusterVersion(): string {
     const { replica, serverVersion } = this.#engine;
     const { version } = replica.cluster;
-    if (version === undefined) throw errorOfRelease(serverVersion, RPC_ERRORS.clusterVersionUnavailable);
+    if (version === undefined) throw adaptErrorToRelease(serverVersion, RPC_ERRORS.clusterVersionUnavailable);
     return version;
   }
 }
 
-const majorMinor = (version: string): string => version.split(".", 2).join(".");
+const toMajorMinor = (version: string): string => version.split(".", 2).join(".");

@@ -13,7 +13,7 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
@@ -21,17 +21,17 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
-import { asRpc } from "../api/v3/as-rpc.ts";
 import type { V3NodePort } from "../api/v3/node-port.ts";
-import { versionTooLow } from "../membership/version.ts";
+import { withRpcErrors } from "../api/v3/with-rpc-errors.ts";
+import { versionTooLowError } from "../membership/version.ts";
 import type { PeerStats } from "../peer/stats.ts";
 import { type PeerTransport } from "../peer/transport.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { DiskWrite, Effect } from "../replica/effects.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Now } from "../replica/replica-options.ts";
-import { requestTimeoutMs } from "../replica/requests.ts";
-import type { Caller } from "../state/auth/caller.ts";
+import { getRequestTimeoutMs } from "../replica/requests.ts";
+import type { AuthCaller } from "../state/auth/caller.ts";
 import type { WatchHub } from "../state/mvcc/watch-hub.ts";
 import type { Event } from "../state/v2store/event.ts";
 import type { V2Error } from "../state/v2store/v2-error.ts";
@@ -40,9 +40,9 @@ import { AppliedWaits } from "./applied-waits.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 import { BackendMaintenance } from "./maintenance/backend-maintenance.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
-import { PendingAnswers, stoppedError } from "./pending-answers.ts";
 import { ReplicaView } from "./replica-view.ts";
 import { Ticker } from "./ticker.ts";
+import { stoppedError, TicketPromises } from "./ticket-promises.ts";
 import { type InstallDatabase, WriteQueue } from "./write-queue.ts";
 
 /** How long a removed member keeps running, so that its peers learn of the removal. etcd waits as long. */
@@ -75,7 +75,7 @@ export type StopReason =
   | { readonly type: "failed"; readonly error: Error };
 
 /** Returns monotonic milliseconds, and the earliest possible time of day in nanoseconds since 1970. */
-export function currentTime(): Now {
+export function readCurrentTime(): Now {
   return { monotonicMs: performance.now(), wall: BigInt(wallClock.read().earliest) * 1_000_000n };
 }
 
@@ -94,8 +94,8 @@ export class Engine extends ReplicaView implements V3NodePort {
   readonly #disk: WriteQueue;
   readonly #ticker: Ticker;
   readonly #log: Logger;
-  readonly #warnSlow: ReturnType<typeof throttledLog>;
-  readonly #answers: PendingAnswers;
+  readonly #warnSlow: ReturnType<typeof createThrottledLog>;
+  readonly #promises: TicketPromises;
   readonly #waits = new AppliedWaits();
   /** The read index request that all v3 reads of this turn share. */
   #linearizing: Promise<void> | undefined = undefined;
@@ -112,13 +112,13 @@ export class Engine extends ReplicaView implements V3NodePort {
     super(options);
     const { wal, snapshots, logger } = options;
     this.#options = options;
-    this.#answers = new PendingAnswers(options.metrics);
-    this.requestTimeoutMs = requestTimeoutMs(options.electionMs);
+    this.#promises = new TicketPromises(options.metrics);
+    this.requestTimeoutMs = getRequestTimeoutMs(options.electionMs);
     this.electionTimeoutMs = options.electionMs;
     this.transport = options.transport;
     this.peerStats = options.peerStats;
     this.#log = logger.named("node/member/engine");
-    this.#warnSlow = throttledLog((msg, fields) => this.#log.warn(msg, fields));
+    this.#warnSlow = createThrottledLog((msg, fields) => this.#log.warn(msg, fields));
     this.ready = this.#published.promise;
     this.ending = this.#ended.promise;
     this.database = new BackendMaintenance({
@@ -131,16 +131,16 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.watches = this.database.watches;
     this.#ticker = new Ticker(options.heartbeatMs, (sinceLastMs) => this.#tick(sinceLastMs));
     this.#disk = new WriteQueue(wal, snapshots, options.installDatabase, {
-      written: (write, v3) => {
-        if (v3 === undefined) this.input((replica) => replica.written(write));
-        else this.input((replica) => this.#installed(replica, write, v3));
+      onWritten: (write, v3) => {
+        if (v3 === undefined) this.input((replica) => replica.onWritten(write));
+        else this.input((replica) => this.#onSnapshotInstalled(replica, write, v3));
       },
-      saved: ({ index }, seconds) => {
+      onSaved: ({ index }, seconds) => {
         options.metrics.snapshotSynced(seconds);
         this.#log.info("saved snapshot", { "snapshot-index": index });
-        this.input((replica) => replica.snapshotSaved(index));
+        this.input((replica) => replica.onSnapshotSaved(index));
       },
-      failed: (error) => this.#fail(error),
+      onFailed: (error) => this.#fail(error),
     });
   }
 
@@ -161,27 +161,27 @@ export class Engine extends ReplicaView implements V3NodePort {
     // The two propose methods are hot paths, so they avoid the closure that `#request` needs.
     if (!this.#isRunning) return Promise.reject(stoppedError());
     this.#scheduleTurn();
-    return this.#answers.applied(this.replica.requests.proposeV2(request, timeoutMs));
+    return this.#promises.waitForV2Result(this.replica.requests.proposeV2(request, timeoutMs));
   }
 
   nextRequestId(): bigint {
     return this.replica.requests.nextId();
   }
 
-  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): Promise<V3Responses[K]> {
+  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): Promise<V3Responses[K]> {
     if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);
     this.#scheduleTurn();
     const ticket = this.replica.requests.proposeV3(kind, request, caller);
     // The cast is safe, because a response has the same kind as its request.
-    const responded = this.#answers.responded(ticket) as Promise<V3Responses[K]>;
+    const responded = this.#promises.waitForV3Response(ticket) as Promise<V3Responses[K]>;
     if (kind !== "compaction") return responded;
     // Every member starts a thread to compute a compaction's hash. Delay the response until our hash is stored, so that
     // a client cannot request compactions faster than they are hashed.
-    return responded.then((response) => this.database.hashes.stored().then(() => response));
+    return responded.then((response) => this.database.hashes.waitUntilStored().then(() => response));
   }
 
   linearize(): Promise<void> {
-    this.#linearizing ??= asRpc(this.readIndex());
+    this.#linearizing ??= withRpcErrors(this.readIndex());
     return this.#linearizing;
   }
 
@@ -237,17 +237,17 @@ export class Engine extends ReplicaView implements V3NodePort {
   }
 
   /** Aborted when the leader changes or is lost. Unlike a promise, a signal lets waiters unsubscribe. */
-  get sameLeader(): AbortSignal {
+  get leaderChangeSignal(): AbortSignal {
     return this.#leaderChange.signal;
   }
 
   /** Resolves when the leader changes, or after `ms`. */
-  async leaderChangeOr(ms: number): Promise<void> {
-    await sleep(ms, undefined, { signal: this.sameLeader }).catch(() => undefined);
+  async waitForLeaderChange(ms: number): Promise<void> {
+    await sleep(ms, undefined, { signal: this.leaderChangeSignal }).catch(() => undefined);
   }
 
   /** Call when the log or a peer reports that this member was removed from the cluster. */
-  removed(): void {
+  onRemoved(): void {
     if (!this.#isRunning || this.#isLeaving) return;
     this.#isLeaving = true;
     this.#log.warn("the member has been permanently removed from the cluster", {
@@ -261,7 +261,7 @@ export class Engine extends ReplicaView implements V3NodePort {
     this.#isRunning = false;
     this.#ticker.stop();
     this.database.stop();
-    this.#answers.stop();
+    this.#promises.stop();
     this.#waits.stop();
     // Wake the tasks that wait for a leader, so that they notice the stop.
     this.#leaderChange.abort();
@@ -277,14 +277,14 @@ export class Engine extends ReplicaView implements V3NodePort {
   async #request(input: (replica: Replica) => number): Promise<void> {
     if (!this.#isRunning) throw stoppedError();
     this.#scheduleTurn();
-    await this.#answers.done(input(this.replica));
+    await this.#promises.waitUntilDone(input(this.replica));
   }
 
   /** Schedules one turn for all inputs of this event loop iteration, so that they share a write and a sync. */
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return;
     this.#isTurnScheduled = true;
-    this.replica.setTime(currentTime());
+    this.replica.setTime(readCurrentTime());
     setImmediate(() => this.#turn());
   }
 
@@ -335,7 +335,7 @@ export class Engine extends ReplicaView implements V3NodePort {
         transport.send(effect.messages);
         break;
       case "answers":
-        this.#answers.answer(effect.answers);
+        this.#promises.settle(effect.answers);
         break;
       case "sendSnapshot":
         transport.sendSnapshot(effect.message, (offer) =>
@@ -350,7 +350,7 @@ export class Engine extends ReplicaView implements V3NodePort {
         this.database.peerDatabases.drop(effect.index);
         break;
       case "compact":
-        this.database.compacted(effect.revision, effect.before);
+        this.database.onCompacted(effect.revision, effect.before);
         break;
       case "saveSnapshot":
         this.#saveSnapshot(effect);
@@ -373,7 +373,7 @@ export class Engine extends ReplicaView implements V3NodePort {
         for (const { id, peerUrls } of effect.members) transport.addPeer(id, peerUrls);
         break;
       case "leader":
-        this.#leaderChanged(effect);
+        this.#onLeaderChanged(effect);
         break;
       case "published":
         this.#log.info(MSG.memberPublished, this.#ids);
@@ -383,13 +383,13 @@ export class Engine extends ReplicaView implements V3NodePort {
         void this.#refreshVersions(effect.members);
         break;
       case "clusterVersion":
-        this.#versionChanged(effect);
+        this.#onVersionChanged(effect);
         break;
       case "versionTooLow":
-        this.#fail(versionTooLow(effect.clusterVersion));
+        this.#fail(versionTooLowError(effect.clusterVersion));
         break;
       case "removed":
-        this.removed();
+        this.onRemoved();
         break;
       default:
         effect satisfies never;
@@ -409,8 +409,8 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   async #gatherSnapshot(pieces: Iterable<Uint8Array>): Promise<void> {
     try {
-      const data = await ownLane.inSlices(concatInSteps(pieces));
-      this.input((replica) => replica.snapshotGathered(data));
+      const data = await ownLane.runInSlices(concatInSteps(pieces));
+      this.input((replica) => replica.onSnapshotGathered(data));
     } catch (error) {
       this.#fail(error);
     }
@@ -427,20 +427,20 @@ export class Engine extends ReplicaView implements V3NodePort {
   }
 
   /** Switches to a snapshot from the leader, which is now stored. */
-  #installed(replica: Replica, write: DiskWrite, v3: V3Machine): void {
-    const replaced = this.database.replacing();
-    replica.written(write, v3);
+  #onSnapshotInstalled(replica: Replica, write: DiskWrite, v3: V3Machine): void {
+    const replaced = this.database.prepareReplacement();
+    replica.onWritten(write, v3);
     replaced();
     this.#options.metrics.snapshotApplying(false);
   }
 
   #afterApply(): void {
     this.#appliedBefore = this.replica.applied;
-    this.database.applied();
+    this.database.onApplied();
     this.#waits.settle(this.#appliedBefore);
   }
 
-  #leaderChanged({ leader, term, isSelf }: Extract<Effect, { type: "leader" }>): void {
+  #onLeaderChanged({ leader, term, isSelf }: Extract<Effect, { type: "leader" }>): void {
     const { metrics, peerStats } = this.#options;
     if (leader === NONE) this.#log.info(MSG.leaderLost, { term });
     else {
@@ -448,7 +448,7 @@ export class Engine extends ReplicaView implements V3NodePort {
       const who = { "leader-id": formatId(leader), "leader-name": this.replica.cluster.member(leader)?.name };
       this.#log.info(MSG.leaderElected, { ...who, "is-local": isSelf, term });
     }
-    if (isSelf) peerStats.becameLeader(Date.now());
+    if (isSelf) peerStats.onBecameLeader(Date.now());
     const leaderChange = this.#leaderChange;
     this.#leaderChange = new AbortController();
     leaderChange.abort();
@@ -456,10 +456,10 @@ export class Engine extends ReplicaView implements V3NodePort {
 
   async #refreshVersions(members: readonly Member[]): Promise<void> {
     const versions = await this.#options.fetchVersions(members);
-    this.input((replica) => replica.versionsSeen(versions));
+    this.input((replica) => replica.onVersionsFetched(versions));
   }
 
-  #versionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
+  #onVersionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
     if (from === undefined)
       this.#log.info(MSG.initialClusterVersion, { ...this.#ids, "cluster-version": to });
     else this.#log.info("updated cluster version", { ...this.#ids, from, to });

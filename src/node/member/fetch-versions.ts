@@ -12,7 +12,7 @@ export type FetchVersions = (members: readonly Member[]) => Promise<ReadonlyMap<
 
 type Connection = Pick<MemberRequestOptions, "tls" | "pool">;
 
-export function versionFetcher(connection: Connection, logger: Logger): FetchVersions {
+export function createVersionFetcher(connection: Connection, logger: Logger): FetchVersions {
   return async (members) => {
     const versions = await Promise.all(members.map((member) => fetchVersion(member, connection, logger)));
     return new Map(members.map(({ id }, at) => [id, versions[at]]));

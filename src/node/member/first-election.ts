@@ -24,7 +24,7 @@ export interface FirstElectionOptions {
 }
 
 /** Campaigns at once or advances the election clock, as soon as that is safe. Never rejects. */
-export async function hastenFirstElection(options: FirstElectionOptions): Promise<void> {
+export async function speedUpFirstElection(options: FirstElectionOptions): Promise<void> {
   const { engine, memberId, electionTicks, mayAdvance, isActive, signal } = options;
   const { replica } = engine;
   // A single voter can campaign at once, because there is no other leader to disrupt.
@@ -68,5 +68,5 @@ function isFirstOfNewCluster(
 }
 
 /** Returns the election timeout in heartbeats. It is at least 5, because the flags are rejected otherwise. */
-export const electionTicksOf = ({ electionMs, heartbeatMs }: NodeConfig): number =>
+export const getElectionTicks = ({ electionMs, heartbeatMs }: NodeConfig): number =>
   Math.trunc(electionMs / heartbeatMs);

@@ -34,7 +34,7 @@ export class LeadershipTransfer implements LeadershipPort {
     while (engine.leader !== to) {
       if (signal.aborted) throw RPC_ERRORS.leaderTransferTimeout;
       if (!engine.isUp) throw RPC_ERRORS.stopped;
-      await once(engine.sameLeader, "abort", { signal }).catch(() => undefined);
+      await once(engine.leaderChangeSignal, "abort", { signal }).catch(() => undefined);
     }
     this.#log.info(MSG.transferFinished, fields);
   }
@@ -43,7 +43,7 @@ export class LeadershipTransfer implements LeadershipPort {
    * Transfers leadership to the voter that has been connected longest, so that a shutdown does not leave the cluster
    * waiting for an election. Gives up after one election timeout.
    */
-  async beforeShutdown(): Promise<void> {
+  async transferBeforeShutdown(): Promise<void> {
     const engine = this.#engine;
     const voters = engine.peers.filter(({ isLearner }) => !isLearner);
     if (!engine.isLeader || voters.length === 0) return;
@@ -68,7 +68,7 @@ export class LeadershipTransfer implements LeadershipPort {
         this.#log.warn("leadership transfer failed: the other members will elect a leader", fields);
         return;
       }
-      await engine.leaderChangeOr(left);
+      await engine.waitForLeaderChange(left);
     }
     this.#log.info(MSG.transferFinished, fields);
   }

@@ -5,13 +5,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "#etcd/members/member.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
-import { type Failed } from "../peer/lease-http.ts";
-import type { LeaseKeeper, LeaseRefusal, LeaseRenewal, LeaseState } from "../peer/ports.ts";
+import { type ForwardingFailure } from "../peer/lease-http.ts";
+import type { LeaseKeeper, LeaseRejection, LeaseRenewal, LeaseState } from "../peer/ports.ts";
 import type { Engine } from "./engine.ts";
 
 /** How long to wait for committed entries to be applied. */
@@ -23,13 +23,17 @@ type Undecided = { readonly type: "notPrimary" } | { readonly type: "behind" };
 export interface LeaseServiceOptions {
   readonly engine: Engine;
   /** These two forward a request to one of the leader's peer URLs. Neither rejects. */
-  readonly forwardRenew: (peerUrl: string, id: bigint, signal: AbortSignal) => Promise<LeaseRenewal | Failed>;
+  readonly forwardRenew: (
+    peerUrl: string,
+    id: bigint,
+    signal: AbortSignal,
+  ) => Promise<LeaseRenewal | ForwardingFailure>;
   readonly forwardTimeToLive: (
     peerUrl: string,
     id: bigint,
     withKeys: boolean,
     signal: AbortSignal,
-  ) => Promise<LeaseState | Failed>;
+  ) => Promise<LeaseState | ForwardingFailure>;
 }
 
 const NOT_PRIMARY = { type: "notPrimary" } as const;
@@ -37,7 +41,7 @@ const NO_LEASE: LeaseTimes = { ttl: -1, grantedTtl: 0, keys: [] };
 
 export class LeaseService implements LeasePort, LeaseKeeper {
   readonly #options: LeaseServiceOptions;
-  #check: { readonly read: Promise<void>; readonly refusal: Promise<Undecided | undefined> } | undefined;
+  #check: { readonly read: Promise<void>; readonly rejection: Promise<Undecided | undefined> } | undefined;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
@@ -50,16 +54,16 @@ export class LeaseService implements LeasePort, LeaseKeeper {
     const { engine } = this.#options;
     const deadline = performance.now() + engine.requestTimeoutMs;
     if (!engine.isLeader) return this.#renewOnLeader(id, deadline);
-    return this.#checkLeadership().then((refusal) => {
-      if (refusal?.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
+    return this.#checkLeadership().then((rejection) => {
+      if (rejection?.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
       const { lessor } = engine.replica.v3;
-      const renewal = refusal ?? lessor.renew(id, performance.now());
+      const renewal = rejection ?? lessor.renew(id, performance.now());
       return renewal.type === "renewed" ? renewal.ttl : this.#renewOnLeader(id, deadline);
     });
   }
 
   async leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes> {
-    const state = await this.#onLeader(
+    const state = await this.#runOnLeader(
       performance.now() + this.#options.engine.requestTimeoutMs,
       () => this.timeToLive(id, withKeys),
       (url, signal) => this.#options.forwardTimeToLive(url, id, withKeys, signal),
@@ -72,8 +76,8 @@ export class LeaseService implements LeasePort, LeaseKeeper {
   /** Renews a lease on this member, without forwarding. Never rejects. */
   async renew(id: bigint): Promise<LeaseRenewal> {
     const { engine } = this.#options;
-    const refusal = engine.isLeader ? await this.#checkLeadership() : NOT_PRIMARY;
-    if (refusal !== undefined) return refusal;
+    const rejection = engine.isLeader ? await this.#checkLeadership() : NOT_PRIMARY;
+    if (rejection !== undefined) return rejection;
     const deadline = performance.now() + engine.requestTimeoutMs;
     for (;;) {
       const renewal = engine.replica.v3.lessor.renew(id, performance.now());
@@ -98,18 +102,18 @@ export class LeaseService implements LeasePort, LeaseKeeper {
 
   /** Reads a lease on this member, without forwarding. Never rejects. */
   async timeToLive(id: bigint, withKeys: boolean): Promise<LeaseState> {
-    const refusal = await this.#catchUp();
-    if (refusal !== undefined) return refusal;
+    const rejection = await this.#catchUp();
+    if (rejection !== undefined) return rejection;
     const { lessor } = this.#options.engine.replica.v3;
     if (!lessor.isPrimary) return NOT_PRIMARY;
     const times = lessor.timeToLive(id, performance.now());
     if (times === undefined) return { type: "notFound" };
-    const keys = withKeys ? await ownLane.inSlices(sortedBytes(lessor.keysOf(id) ?? [])) : [];
+    const keys = withKeys ? await ownLane.runInSlices(sortAndEncodeKeys(lessor.listKeys(id) ?? [])) : [];
     return { type: "found", ...times, keys };
   }
 
   async #renewOnLeader(id: bigint, deadline: number): Promise<number> {
-    const renewal = await this.#onLeader(
+    const renewal = await this.#runOnLeader(
       deadline,
       () => this.renew(id),
       (url, signal) => this.#options.forwardRenew(url, id, signal),
@@ -118,25 +122,25 @@ export class LeaseService implements LeasePort, LeaseKeeper {
   }
 
   /** Runs a request on the leader, with retries. @returns Undefined if the lease does not exist. @throws RpcError */
-  async #onLeader<T extends { readonly type: string }>(
+  async #runOnLeader<T extends { readonly type: string }>(
     deadline: number,
     local: () => Promise<T>,
-    forward: (peerUrl: string, signal: AbortSignal) => Promise<T | Failed>,
-  ): Promise<Exclude<T, { readonly type: LeaseRefusal }> | undefined> {
+    forward: (peerUrl: string, signal: AbortSignal) => Promise<T | ForwardingFailure>,
+  ): Promise<Exclude<T, { readonly type: LeaseRejection }> | undefined> {
     const { engine } = this.#options;
     while (performance.now() < deadline) {
-      const leader = await this.#leader(deadline);
+      const leader = await this.#waitForLeader(deadline);
       if (leader.id === engine.memberId) {
         const result = await local();
         if (result.type === "behind") throw RPC_ERRORS.timeoutWaitApplied;
         // A new leader is not primary until it has applied the first entry of its term.
-        if (result.type !== "notPrimary") return found(result);
+        if (result.type !== "notPrimary") return toFoundOrUndefined(result);
       } else {
         // Abort on a leader change: a frozen leader never responds, and the lease may expire soon on its successor.
-        const { sameLeader } = engine;
+        const { leaderChangeSignal } = engine;
         for (const url of leader.peerUrls) {
-          const result = await forward(url, sameLeader);
-          if (result.type !== "failed" && !isUndecided(result.type)) return found(result as T);
+          const result = await forward(url, leaderChangeSignal);
+          if (result.type !== "failed" && !isUndecided(result.type)) return toFoundOrUndefined(result as T);
         }
       }
       await sleep(RETRY_MS);
@@ -146,7 +150,7 @@ export class LeaseService implements LeasePort, LeaseKeeper {
   }
 
   /** @throws RpcError noLeader, stopped */
-  async #leader(deadline: number): Promise<Member> {
+  async #waitForLeader(deadline: number): Promise<Member> {
     const { engine } = this.#options;
     for (;;) {
       const { replica } = engine;
@@ -154,7 +158,7 @@ export class LeaseService implements LeasePort, LeaseKeeper {
       if (leader !== undefined) return leader;
       if (!engine.isUp) throw RPC_ERRORS.stopped;
       if (performance.now() > deadline) throw RPC_ERRORS.noLeader;
-      await engine.leaderChangeOr(engine.electionTimeoutMs);
+      await engine.waitForLeaderChange(engine.electionTimeoutMs);
     }
   }
 
@@ -165,13 +169,13 @@ export class LeaseService implements LeasePort, LeaseKeeper {
   #checkLeadership(): Promise<Undecided | undefined> {
     const read = this.#options.engine.linearize();
     if (this.#check?.read !== read) {
-      const refusal = read.then(
+      const rejection = read.then(
         () => this.#catchUp(),
         () => NOT_PRIMARY,
       );
-      this.#check = { read, refusal };
+      this.#check = { read, rejection };
     }
-    return this.#check.refusal;
+    return this.#check.rejection;
   }
 
   async #catchUp(): Promise<{ readonly type: "behind" } | undefined> {
@@ -197,18 +201,18 @@ export class LeaseService implements LeasePort, LeaseKeeper {
 
 const isUndecided = (type: string): boolean => type === "notPrimary" || type === "behind";
 
-function found<T extends { readonly type: string }>(
+function toFoundOrUndefined<T extends { readonly type: string }>(
   result: T,
-): Exclude<T, { readonly type: LeaseRefusal }> | undefined {
-  return result.type === "notFound" ? undefined : (result as Exclude<T, { readonly type: LeaseRefusal }>);
+): Exclude<T, { readonly type: LeaseRejection }> | undefined {
+  return result.type === "notFound" ? undefined : (result as Exclude<T, { readonly type: LeaseRejection }>);
 }
 
-function* sortedBytes(keys: string[]): Steps<Uint8Array[]> {
+function* sortAndEncodeKeys(keys: string[]): Steps<Uint8Array[]> {
   const meter = new StepMeter();
   const all: Uint8Array[] = [];
   for (const key of yield* sortInSteps(keys, (a, b) => (a < b ? -1 : 1))) {
-    all.push(bytesOfLatin1(key));
-    if (meter.ends(key.length)) yield;
+    all.push(encodeLatin1(key));
+    if (meter.shouldYield(key.length)) yield;
   }
   return all;
 }

@@ -10,13 +10,13 @@ import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
-import { divideConnectionLimit, warnOfLowConnectionLimit } from "#wire/server/connection-limit.ts";
+import { divideConnectionLimit, warnIfConnectionLimitLow } from "#wire/server/connection-limit.ts";
+import type { HttpRejection, HttpRejectionReason } from "#wire/server/http-rejection.ts";
 import type { ListenAddress } from "#wire/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 import { OpenConnections } from "#wire/server/open-connections.ts";
-import type { HttpRefusal, RefusalReason } from "#wire/server/refusal.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
 const HEADER_BYTES_MAX = 1024 * 1024 + 4096;
@@ -48,7 +48,7 @@ export interface Serving {
   readonly endsEmptyBodies?: boolean;
   readonly budget?: SlowClientBudget;
   readonly preferHttp1?: boolean;
-  readonly buildRejection?: (reason: RefusalReason) => HttpRefusal;
+  readonly buildRejection?: (reason: HttpRejectionReason) => HttpRejection;
 }
 
 type ListenersConfig = Pick<
@@ -88,7 +88,7 @@ export function planClientListeners(
         `TLS key/cert (--cert-file, --key-file) must be provided for client url ${url.text} with HTTPS scheme`,
       );
     }
-    const address = addressOf(url);
+    const address = toListenAddress(url);
     const key = JSON.stringify(address);
     const before = plans.get(key);
     if (before !== undefined && before.httpOnly !== httpOnly) {
@@ -98,7 +98,8 @@ export function planClientListeners(
     }
     plans.set(key, {
       address,
-      namedBy: before === undefined ? `--${flagOf(httpOnly)} ${url.text}` : `${before.namedBy},${url.text}`,
+      namedBy:
+        before === undefined ? `--${getListenFlag(httpOnly)} ${url.text}` : `${before.namedBy},${url.text}`,
       plain: before?.plain === true || !secure,
       secure: before?.secure === true || secure,
       httpOnly,
@@ -109,7 +110,8 @@ export function planClientListeners(
   return [...plans.values()];
 }
 
-const flagOf = (httpOnly: boolean): string => (httpOnly ? "listen-client-http-urls" : "listen-client-urls");
+const getListenFlag = (httpOnly: boolean): string =>
+  httpOnly ? "listen-client-http-urls" : "listen-client-urls";
 
 /**
  * Opens all listeners of `--listen-client-urls` and `--listen-client-http-urls`, or none if one fails. If the second
@@ -123,9 +125,9 @@ export async function openClientListeners(
   logger: Logger,
 ): Promise<Listener[]> {
   const plans = planClientListeners(config, tls.server !== undefined);
-  warnOfLowConnectionLimit(logger);
+  warnIfConnectionLimitLow(logger);
   const isSplit = plans.some(({ httpOnly }) => httpOnly);
-  const common = commonOptions("client", config, logger);
+  const common = buildCommonOptions("client", config, logger);
   return openAll(
     plans.map(({ httpOnly, secure, ...plan }) => ({
       ...serving,
@@ -151,15 +153,15 @@ export async function openPeerListeners(
 ): Promise<Listener[]> {
   const { raftReadTimeoutMs: readMs, raftWriteTimeoutMs: writeMs } = config;
   const limits = { headersMs: readMs, requestMs: PEER_REQUEST_MS, keepAliveMs: readMs, readMs, writeMs };
-  const common = commonOptions("peer", config, logger, limits);
+  const common = buildCommonOptions("peer", config, logger, limits);
   return openAll(
     config.listenPeerUrls.map((url) => {
-      const refusal = `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`;
+      const noCertificateMessage = `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`;
       const advice = "set --peer-cert-file and --peer-key-file, or --peer-auto-tls";
       return {
         ...serving,
         ...common,
-        ...urlOptions("--listen-peer-urls", url, tls, refusal, advice),
+        ...buildUrlOptions("--listen-peer-urls", url, tls, noCertificateMessage, advice),
         isForPeers: true,
       };
     }),
@@ -176,13 +178,14 @@ export async function openMetricsListeners(
   serving: Pick<Serving, "onRequest" | "budget">,
   logger: Logger,
 ): Promise<Listener[]> {
-  const common = commonOptions("client", config, logger);
-  const refusal = "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url";
+  const common = buildCommonOptions("client", config, logger);
+  const noCertificateMessage =
+    "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url";
   return openAll(
     config.listenMetricsUrls.map((url) => ({
       ...serving,
       ...common,
-      ...urlOptions("--listen-metrics-urls", url, tls, refusal),
+      ...buildUrlOptions("--listen-metrics-urls", url, tls, noCertificateMessage),
       onHttp2: undefined,
     })),
   );
@@ -201,13 +204,13 @@ const REJECTED = {
 const CONNECTIONS = { client: new OpenConnections(), peer: new OpenConnections() };
 
 /** The options that all listeners of one kind share. */
-function commonOptions(
+function buildCommonOptions(
   side: "client" | "peer",
   config: ListenersConfig,
   logger: Logger,
   limits?: Partial<ListenerLimits>,
 ) {
-  const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+  const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
   const connectionsMax = divideConnectionLimit()[side === "peer" ? "side" : "main"];
   return {
     connections: CONNECTIONS[side],
@@ -222,11 +225,17 @@ function commonOptions(
  * Returns the listener options for one URL.
  * @throws UsageError with `noCertificateMessage` for an https URL without a certificate.
  */
-function urlOptions(flag: string, url: ListenUrl, { server }: TlsSide, refusal: string, advice?: string) {
+function buildUrlOptions(
+  flag: string,
+  url: ListenUrl,
+  { server }: TlsSide,
+  noCertificateMessage: string,
+  advice?: string,
+) {
   const secure = isSecure(url);
-  if (secure && server === undefined) throw new UsageError(refusal, { advice });
+  if (secure && server === undefined) throw new UsageError(noCertificateMessage, { advice });
   return {
-    address: addressOf(url),
+    address: toListenAddress(url),
     namedBy: `${flag} ${url.text}`,
     plain: !secure,
     tls: secure ? server : undefined,
@@ -245,7 +254,7 @@ async function openAll(options: readonly ListenerOptions[]): Promise<Listener[]>
 }
 
 /** Warns about TLS flags that have no effect on plaintext URLs, as etcd does. */
-export function warnOfIgnoredTls(
+export function warnAboutIgnoredTls(
   which: "client" | "peer",
   urls: readonly ListenUrl[],
   given: { readonly certificate: boolean; readonly clientCertAuth: boolean },
@@ -274,6 +283,6 @@ function isSecure({ scheme }: ListenUrl): boolean {
   return scheme === "https" || scheme === "unixs";
 }
 
-export function addressOf({ scheme, host, port }: ListenUrl): ListenAddress {
+export function toListenAddress({ scheme, host, port }: ListenUrl): ListenAddress {
   return scheme === "unix" || scheme === "unixs" ? { path: host } : { host, port };
 }

@@ -3,7 +3,7 @@
  * `server/etcdserver/server.go` (AddMember, RemoveMember, UpdateMember, PromoteMember).
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
@@ -19,7 +19,7 @@ import {
   checkRemove,
   lacksQuorum,
 } from "../membership/reconfig-check.ts";
-import { CHECK_REFUSALS, type CheckRefusal } from "../membership/refusal.ts";
+import { CHECK_REJECTIONS, type CheckRejection } from "../membership/rejection.ts";
 import type { PromoteResult } from "../peer/ports.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
@@ -48,8 +48,8 @@ export class MemberChanges implements ClusterPort {
   }
 
   async addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member> {
-    if (this.#options.isStrict) refuse(checkAdd(this.#health(), isLearner));
-    const member = addedMember(peerUrls.toSorted(), isLearner, Math.floor(Date.now() / 1000));
+    if (this.#options.isStrict) throwIfRejected(checkAdd(this.#getHealth(), isLearner));
+    const member = createAddedMember(peerUrls.toSorted(), isLearner, Math.floor(Date.now() / 1000));
     await this.#engine.changeMembers({
       type: isLearner ? "addLearnerNode" : "addNode",
       nodeId: member.id,
@@ -65,7 +65,7 @@ export class MemberChanges implements ClusterPort {
   }
 
   async removeMember(id: NodeId): Promise<void> {
-    if (this.#options.isStrict) refuse(checkRemove(this.#health(), id));
+    if (this.#options.isStrict) throwIfRejected(checkRemove(this.#getHealth(), id));
     await this.#engine.changeMembers({ type: "removeNode", nodeId: id, context: NO_BYTES });
   }
 
@@ -84,7 +84,7 @@ export class MemberChanges implements ClusterPort {
     const result = await this.#promoteHere(id, status);
     const { metrics } = this.#options;
     if (result.type === "promoted") metrics.learnerPromoted();
-    else metrics.learnerNotPromoted(refusalOf(result).message);
+    else metrics.learnerNotPromoted(toPromoteError(result).message);
     return result;
   }
 
@@ -94,16 +94,16 @@ export class MemberChanges implements ClusterPort {
     const member = replica.cluster.member(id);
     if (member === undefined) return { type: "idNotFound" };
     if (!member.isLearner) return { type: "notLearner" };
-    const matchOf = (wanted: NodeId): number | undefined =>
+    const getMatchIndex = (wanted: NodeId): number | undefined =>
       status.members.find((each) => each.id === wanted)?.match;
-    const refusal = checkPromote(
+    const rejection = checkPromote(
       members,
-      matchOf(id),
-      matchOf(this.#engine.memberId) ?? 0,
+      getMatchIndex(id),
+      getMatchIndex(this.#engine.memberId) ?? 0,
       this.#options.isStrict,
     );
-    if (refusal === "idNotFound" || refusal === "learnerNotReady") return { type: refusal };
-    if (refusal !== undefined) return { type: "failed", message: CHECK_REFUSALS[refusal] };
+    if (rejection === "idNotFound" || rejection === "learnerNotReady") return { type: rejection };
+    if (rejection !== undefined) return { type: "failed", message: CHECK_REJECTIONS[rejection] };
     try {
       await this.#engine.changeMembers({ type: "addNode", nodeId: id, context: encodePromoteContext(id) });
     } catch (error) {
@@ -122,18 +122,18 @@ export class MemberChanges implements ClusterPort {
       const { replica } = engine;
       const leader = replica.cluster.member(replica.leader);
       if (leader === undefined) {
-        await engine.leaderChangeOr(engine.electionTimeoutMs);
+        await engine.waitForLeaderChange(engine.electionTimeoutMs);
       } else if (engine.isLeader) {
         const result = await this.promote(id);
         if (result.type !== "failed" || result.message !== RPC_ERRORS.notLeader.message) {
-          throwIfRefused(result);
+          throwUnlessPromoted(result);
           return;
         }
       } else {
         for (const url of leader.peerUrls) {
           const result = await forwardPromote(url, id, token);
           if (result.type === "failed") continue;
-          throwIfRefused(result);
+          throwUnlessPromoted(result);
           return;
         }
         await sleep(RETRY_MS);
@@ -142,7 +142,7 @@ export class MemberChanges implements ClusterPort {
     throw RPC_ERRORS.timeout;
   }
 
-  #health(): ClusterHealth {
+  #getHealth(): ClusterHealth {
     return {
       self: this.#engine.memberId,
       nowMs: performance.now(),
@@ -152,11 +152,11 @@ export class MemberChanges implements ClusterPort {
   }
 }
 
-function throwIfRefused(result: PromoteResult): void {
-  if (result.type !== "promoted") throw refusalOf(result);
+function throwUnlessPromoted(result: PromoteResult): void {
+  if (result.type !== "promoted") throw toPromoteError(result);
 }
 
-function refusalOf(result: Exclude<PromoteResult, { type: "promoted" }>): RpcError {
+function toPromoteError(result: Exclude<PromoteResult, { type: "promoted" }>): RpcError {
   switch (result.type) {
     case "idNotFound":
       return RPC_ERRORS.memberNotFound;
@@ -166,15 +166,16 @@ function refusalOf(result: Exclude<PromoteResult, { type: "promoted" }>): RpcErr
       return RPC_ERRORS.learnerNotReady;
     case "failed":
       return (
-        Object.values(RPC_ERRORS).find(({ message }) => message === result.message) ?? unknown(result.message)
+        Object.values(RPC_ERRORS).find(({ message }) => message === result.message) ??
+        unknownError(result.message)
       );
     default:
       return unreachable(result);
   }
 }
 
-const unknown = (message: string): RpcError => new RpcError(Code.unknown, message);
+const unknownError = (message: string): RpcError => new RpcError(Code.unknown, message);
 
-function refuse(refusal: CheckRefusal | undefined): void {
-  if (refusal !== undefined) throw new ApiError(refusal, CHECK_REFUSALS[refusal]);
+function throwIfRejected(rejection: CheckRejection | undefined): void {
+  if (rejection !== undefined) throw new ApiError(rejection, CHECK_REJECTIONS[rejection]);
 }

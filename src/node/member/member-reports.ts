@@ -14,17 +14,17 @@ type Source = Pick<NodePort, "memberId" | "members" | "serverVersion" | "isConne
 
 export class MemberReports {
   readonly #node: Source;
-  readonly #ask: (peerUrl: string) => Promise<PeerReport>;
+  readonly #fetchReport: (peerUrl: string) => Promise<PeerReport>;
   #peers: Promise<Reports> = Promise.resolve(new Map());
   #staleAt = 0;
 
   /** @param fetchReport Must settle within a time limit. */
-  constructor(node: Source, ask: (peerUrl: string) => Promise<PeerReport>) {
+  constructor(node: Source, fetchReport: (peerUrl: string) => Promise<PeerReport>) {
     this.#node = node;
-    this.#ask = ask;
+    this.#fetchReport = fetchReport;
   }
 
-  own(): PeerReport {
+  getOwnReport(): PeerReport {
     const { commit, progress } = this.#node.raftStatus();
     // A new leader knows nothing about a member's log until that member responds.
     const known = [...progress].filter(([, { match }]) => match > 0);
@@ -35,22 +35,24 @@ export class MemberReports {
   }
 
   /** Returns the reports by member ID, without the members that did not respond. Never rejects. */
-  async all(): Promise<Reports> {
+  async collect(): Promise<Reports> {
     if (performance.now() >= this.#staleAt) {
       this.#staleAt = Number.POSITIVE_INFINITY;
-      this.#peers = this.#askPeers();
+      this.#peers = this.#fetchPeerReports();
     }
-    return new Map(await this.#peers).set(this.#node.memberId, this.own());
+    return new Map(await this.#peers).set(this.#node.memberId, this.getOwnReport());
   }
 
-  async #askPeers(): Promise<Reports> {
+  async #fetchPeerReports(): Promise<Reports> {
     const node = this.#node;
     const reports = new Map<bigint, PeerReport>();
-    const ask = async ({ id, peerUrls }: Member): Promise<void> => {
-      const report = await Promise.any(peerUrls.map(this.#ask)).catch(() => undefined);
+    const fetchReport = async ({ id, peerUrls }: Member): Promise<void> => {
+      const report = await Promise.any(peerUrls.map(this.#fetchReport)).catch(() => undefined);
       if (report !== undefined) reports.set(id, report);
     };
-    await Promise.all(node.members.filter(({ id }) => id !== node.memberId && node.isConnected(id)).map(ask));
+    await Promise.all(
+      node.members.filter(({ id }) => id !== node.memberId && node.isConnected(id)).map(fetchReport),
+    );
     this.#staleAt = performance.now() + FRESH_MS;
     return reports;
   }

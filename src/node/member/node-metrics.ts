@@ -69,8 +69,8 @@ export function createNodeMetrics(registry: Registry) {
       "The total latency distributions of v3 snapshot save",
       exponentialBounds(0.1, 2, 10),
     ),
-    ...compactionMetrics(metrics, histogram),
-    ...applyMeter(metrics),
+    ...createCompactionMetrics(metrics, histogram),
+    ...createApplyMeter(metrics),
     snapshotApplying: (isApplying: boolean) => applying.set(isApplying ? 1 : 0),
     readIndexSlow: counter(
       "etcd_server_slow_read_indexes_total",
@@ -126,7 +126,7 @@ export function createNodeMetrics(registry: Registry) {
 
 type MakeHistogram = (name: string, help: string, bounds?: number[]) => (value: number) => void;
 
-function compactionMetrics(metrics: Metrics, histogram: MakeHistogram): CompactionMetrics {
+function createCompactionMetrics(metrics: Metrics, histogram: MakeHistogram): CompactionMetrics {
   const pauses = {
     database: histogram(
       "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
@@ -157,7 +157,7 @@ function compactionMetrics(metrics: Metrics, histogram: MakeHistogram): Compacti
   };
 }
 
-function applyMeter(metrics: Metrics): ApplyMeter {
+function createApplyMeter(metrics: Metrics): ApplyMeter {
   const all: LabelledHistogram[] = [];
   const makeMap = (): Map<string, PlainHistogram> => new Map();
   const good = { v2: makeMap(), v3: makeMap() };
@@ -169,10 +169,10 @@ function applyMeter(metrics: Metrics): ApplyMeter {
     () => all,
   );
   return {
-    applyBegins() {
+    onApplyStart() {
       startedAt = performance.now();
     },
-    applyEnds(version, operation, succeeded) {
+    onApplyEnd(version, operation, succeeded) {
       const byOperation = (succeeded ? good : bad)[version];
       let histogram = byOperation.get(operation);
       if (histogram === undefined) {

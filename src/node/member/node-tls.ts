@@ -6,11 +6,11 @@ import { join } from "node:path";
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { opensslCiphers } from "#wire/pki/cipher-suites.ts";
+import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 import { type TlsProtocol } from "#wire/pki/secure-context.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 
@@ -57,23 +57,28 @@ export async function openTlsSide(
   const protocol: TlsProtocol = {
     minVersion: config.tlsMinVersion,
     maxVersion: config.tlsMaxVersion,
-    ciphers: opensslCiphers(config.cipherSuites),
+    ciphers: toOpensslCiphers(config.cipherSuites),
   };
   const given = which === "client" ? config.clientTls : config.peerTls;
-  const automatic = given.autoTls && isEmpty(given);
+  const automatic = given.autoTls && hasNoCertificate(given);
   if (given.autoTls && !automatic) logger.warn(`ignoring ${which} auto TLS since certs given`);
   const folder = options.autoTlsFolder ?? join(config.dataDir, "fixtures", which);
-  const flags = automatic ? await automaticFlags(which, given, folder, config, logger) : given;
+  const flags = automatic ? await buildAutoTlsFlags(which, given, folder, config, logger) : given;
 
-  const pair = pairOf(flags.certFile, flags.keyFile, "KeyFile and CertFile must both be present", which);
-  const clientPair = pairOf(
+  const pair = toKeyPairFiles(
+    flags.certFile,
+    flags.keyFile,
+    "KeyFile and CertFile must both be present",
+    which,
+  );
+  const clientPair = toKeyPairFiles(
     flags.clientCertFile,
     flags.clientKeyFile,
     "ClientKeyFile and ClientCertFile must both be present or both absent",
     which,
   );
   const allowed = { commonNames: flags.allowedCommonNames, hostnames: flags.allowedHostnames };
-  const trustedCaFile = fileOf(flags.trustedCaFile);
+  const trustedCaFile = toOptionalPath(flags.trustedCaFile);
   const server =
     pair === undefined
       ? undefined
@@ -82,7 +87,7 @@ export async function openTlsSide(
             files: pair,
             trustedCaFile,
             clientCertAuth: flags.clientCertAuth,
-            crlFile: fileOf(flags.crlFile),
+            crlFile: toOptionalPath(flags.crlFile),
             allowed,
             checkRemoteHost: which === "peer" && !flags.skipClientSanVerification,
             protocol,
@@ -103,11 +108,11 @@ export async function openTlsSide(
 }
 
 /** True when no certificate is given. */
-export function isEmpty({ certFile, keyFile }: TlsFlags): boolean {
+export function hasNoCertificate({ certFile, keyFile }: TlsFlags): boolean {
   return certFile === "" && keyFile === "";
 }
 
-async function automaticFlags(
+async function buildAutoTlsFlags(
   which: "client" | "peer",
   given: TlsFlags,
   folder: string,
@@ -123,11 +128,11 @@ async function automaticFlags(
   const urls =
     which === "peer" ? config.listenPeerUrls : [...config.listenClientUrls, ...config.listenClientHttpUrls];
   const hosts = urls.filter(({ scheme }) => scheme === "http" || scheme === "https").map(({ host }) => host);
-  const files = await selfSigned(folder, hosts, config.selfSignedCertValidityYears, logger);
+  const files = await ensureSelfSigned(folder, hosts, config.selfSignedCertValidityYears, logger);
   return { ...UNTRUSTED, ...files, autoTls: true };
 }
 
-function pairOf(
+function toKeyPairFiles(
   certFile: string,
   keyFile: string,
   problem: string,
@@ -143,6 +148,6 @@ function pairOf(
   return { certFile, keyFile };
 }
 
-function fileOf(path: string): string | undefined {
+function toOptionalPath(path: string): string | undefined {
   return path === "" ? undefined : path;
 }

@@ -4,14 +4,14 @@
  */
 
 import type { Registry } from "@prometheus-io/client";
-import { Metrics, type Sample } from "#lib/metrics.ts";
+import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import type { PlainHistogram } from "#lib/plain-histogram.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { PeerCounters } from "../peer/counters.ts";
 
 export interface CountedPeers {
-  allCounters(): ReadonlyMap<NodeId, PeerCounters>;
+  getAllCounters(): ReadonlyMap<NodeId, PeerCounters>;
 }
 
 /** The fields of `PeerCounters` that hold a `T`. */
@@ -75,14 +75,14 @@ const HISTOGRAMS: readonly Row<PlainHistogram>[] = [
 export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers: CountedPeers): void {
   const metrics = new Metrics(registry, "etcd_network_");
   const all = (): readonly (readonly [string, PeerCounters])[] =>
-    [...peers.allCounters()].map(([id, counters]) => [formatId(id), counters]);
-  const byPeer = (field: Field<number>) => (): Sample[] =>
+    [...peers.getAllCounters()].map(([id, counters]) => [formatId(id), counters]);
+  const byPeer = (field: Field<number>) => (): MetricSample[] =>
     all().map(([id, counters]) => [id, counters[field]]);
   for (const [name, label, field, help] of COUNTERS)
     metrics.computedCounter(name, help, byPeer(field), [label]);
   for (const [name, label, field, help] of GAUGES) metrics.computedGauge(name, help, byPeer(field), [label]);
 
-  const byLink = (field: "active" | "disconnected") => (): Sample[] =>
+  const byLink = (field: "active" | "disconnected") => (): MetricSample[] =>
     all()
       .filter(([id]) => id !== formatId(NONE))
       .map(([id, counters]) => [formatId(memberId), id, Number(counters[field])]);

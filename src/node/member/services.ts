@@ -9,13 +9,13 @@ import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
 import { promoteMember, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import { getHashKv } from "../peer/hash-http.ts";
-import { leaseState, renewLease } from "../peer/lease-http.ts";
+import { fetchLeaseState, renewLease } from "../peer/lease-http.ts";
 import { createPeerHandler } from "../peer/peer-handler.ts";
 import { getReport } from "../peer/status-http.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Downgrades } from "./downgrades.ts";
 import type { Engine } from "./engine.ts";
-import { versionFetcher } from "./fetch-versions.ts";
+import { createVersionFetcher } from "./fetch-versions.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LeaseService } from "./lease-service.ts";
 import { MemberChanges } from "./member-changes.ts";
@@ -33,7 +33,7 @@ export interface ServicesOptions {
 }
 
 /** The time limit for connecting to a peer (etcd `peer-dial-timeout`). */
-export const dialTimeoutMs = ({ electionMs }: NodeConfig): number => 1_000 + electionMs;
+export const getPeerDialTimeoutMs = ({ electionMs }: NodeConfig): number => 1_000 + electionMs;
 
 export class Services {
   readonly v2: NodePort;
@@ -49,7 +49,11 @@ export class Services {
   constructor(engine: Engine, { config, peerTls, metrics, logger }: ServicesOptions) {
     const { memberId, clusterId, database } = engine;
     const log = logger.named("node/member/services");
-    const http = { tls: peerTls, timeoutMs: engine.requestTimeoutMs, dialTimeoutMs: dialTimeoutMs(config) };
+    const http = {
+      tls: peerTls,
+      timeoutMs: engine.requestTimeoutMs,
+      dialTimeoutMs: getPeerDialTimeoutMs(config),
+    };
     const cluster = new MemberChanges({
       engine,
       isStrict: config.strictReconfigCheck,
@@ -61,9 +65,9 @@ export class Services {
       engine,
       forwardRenew: (url, id, signal) => renewLease(url, id, { ...http, pool: this.#pool, signal }),
       forwardTimeToLive: (url, id, withKeys, signal) =>
-        leaseState(url, id, withKeys, { ...http, pool: this.#pool, signal }),
+        fetchLeaseState(url, id, withKeys, { ...http, pool: this.#pool, signal }),
     });
-    const fetchVersions = versionFetcher({ tls: peerTls }, log);
+    const fetchVersions = createVersionFetcher({ tls: peerTls }, log);
     const v2Support = new V2Support({
       others: () => engine.peers,
       fetchVersions,
@@ -96,7 +100,7 @@ export class Services {
       clusterVersion: () => engine.clusterVersion,
       promote: (id) => cluster.promote(id),
       isDowngrading: () => engine.replica.downgrade.isEnabled,
-      report: () => this.reports.own(),
+      report: () => this.reports.getOwnReport(),
       leases,
       hashKv: (revision) => database.hashes.at(revision),
       logger,

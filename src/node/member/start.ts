@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import type { Registry } from "@prometheus-io/client";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
-import { headerVersion, versionRange } from "../membership/presented-version.ts";
+import { getHeaderVersion, getVersionRange } from "../membership/presented-version.ts";
 import type { PeerSink } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
 import { PeerTransport } from "../peer/transport.ts";
@@ -12,17 +12,17 @@ import { readMembers } from "../replica/member-buckets.ts";
 import { Replica } from "../replica/replica.ts";
 import type { AuthTokens } from "../state/auth/auth-tokens.ts";
 import { BackgroundTasks } from "./background-tasks.ts";
-import { v3Options } from "./data/databases.ts";
+import { createRaftLogger } from "./create-raft-logger.ts";
+import { buildV3Options } from "./data/databases.ts";
 import { type MemberBootstrap, type MemberData, openData } from "./data/open-data.ts";
 import { saveReceived } from "./data/save-received.ts";
-import { currentTime, Engine, type StopReason } from "./engine.ts";
-import { versionFetcher } from "./fetch-versions.ts";
-import { electionTicksOf } from "./first-election.ts";
+import { Engine, readCurrentTime, type StopReason } from "./engine.ts";
+import { createVersionFetcher } from "./fetch-versions.ts";
+import { getElectionTicks } from "./first-election.ts";
 import { registerPeerMetrics } from "./peer-metrics.ts";
-import { raftLogLines } from "./raft-log-lines.ts";
-import { dialTimeoutMs, Services, type ServicesOptions } from "./services.ts";
+import { getPeerDialTimeoutMs, Services, type ServicesOptions } from "./services.ts";
 
-export interface StartOptions extends ServicesOptions {
+export interface NodeStartOptions extends ServicesOptions {
   /** Called only if the data directory has no WAL. A restart ignores the bootstrap flags (etcd `bootstrap.go`). */
   readonly bootstrap: () => Promise<MemberBootstrap>;
   readonly tokens: AuthTokens;
@@ -47,8 +47,8 @@ export interface RunningNode {
  * Opens the data directory and starts the member.
  * @throws EnvironmentError if the data directory is unusable; RefusedError if bootstrapping fails.
  */
-export async function startNode(options: StartOptions): Promise<RunningNode> {
-  const data = await openData({ ...options, v3: v3Options(options.config, options.tokens) });
+export async function startNode(options: NodeStartOptions): Promise<RunningNode> {
+  const data = await openData({ ...options, v3: buildV3Options(options.config, options.tokens) });
   try {
     return await runNode(options, data);
   } catch (error) {
@@ -58,13 +58,13 @@ export async function startNode(options: StartOptions): Promise<RunningNode> {
   }
 }
 
-async function runNode(options: StartOptions, data: MemberData): Promise<RunningNode> {
+async function runNode(options: NodeStartOptions, data: MemberData): Promise<RunningNode> {
   const { config, logger } = options;
   const engine = assembleEngine(options, data);
   const services = new Services(engine, options);
   if (data.isRestart && config.v3.initialCorruptCheck) {
     const members = engine.members.length > 0 ? engine.members : readMembers(engine.machine.backend);
-    await services.corruptionCheck.initial(members);
+    await services.corruptionCheck.checkAtStart(members);
   }
   // A joining member must be able to respond to the existing members before its own log lists them.
   if (data.isJoining)
@@ -83,7 +83,7 @@ async function runNode(options: StartOptions, data: MemberData): Promise<Running
     return reason;
   });
   const stop = async (): Promise<void> => {
-    if (engine.isUp) await services.leadership.beforeShutdown();
+    if (engine.isUp) await services.leadership.transferBeforeShutdown();
     requested.resolve({ type: "requested" });
     await stopped;
   };
@@ -97,7 +97,7 @@ async function runNode(options: StartOptions, data: MemberData): Promise<Running
 }
 
 /** Connects a replica to the data directory and to a peer transport. */
-function assembleEngine(options: StartOptions, data: MemberData): Engine {
+function assembleEngine(options: NodeStartOptions, data: MemberData): Engine {
   const { config, metrics, logger, peerTls } = options;
   const { memberId, clusterId } = data;
   const peerStats = new PeerStats(memberId, config.name, Date.now());
@@ -105,11 +105,11 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
   const transport = new PeerTransport({
     memberId,
     clusterId,
-    version: headerVersion(config.pinnedVersion),
+    version: getHeaderVersion(config.pinnedVersion),
     peerUrls: config.advertisePeerUrls,
-    sink: peerSink(() => engine, data),
+    sink: createPeerSink(() => engine, data),
     tls: peerTls,
-    dialTimeoutMs: dialTimeoutMs(config),
+    dialTimeoutMs: getPeerDialTimeoutMs(config),
     readTimeoutMs: config.raftReadTimeoutMs,
     writeTimeoutMs: config.raftWriteTimeoutMs,
     stats: peerStats,
@@ -125,7 +125,7 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
     snapshots: data.snapshots,
     transport,
     peerStats,
-    fetchVersions: versionFetcher(
+    fetchVersions: createVersionFetcher(
       { tls: peerTls, pool: transport.pool },
       logger.named("node/member/fetch-versions"),
     ),
@@ -137,20 +137,20 @@ function assembleEngine(options: StartOptions, data: MemberData): Engine {
   return engine;
 }
 
-function restoreReplica(options: StartOptions, data: MemberData, transport: PeerTransport): Replica {
+function restoreReplica(options: NodeStartOptions, data: MemberData, transport: PeerTransport): Replica {
   const { config, logger, metrics } = options;
   const { memberId, clusterId, stored, initialMembers, v3 } = data;
   return new Replica({
     memberId,
     clusterId,
-    ...versionRange(config.pinnedVersion),
+    ...getVersionRange(config.pinnedVersion),
     attributes: { name: config.name, clientUrls: config.advertiseClientUrls },
     stored,
     v3,
     initialMembers,
-    now: currentTime(),
+    now: readCurrentTime(),
     heartbeatMs: config.heartbeatMs,
-    electionTicks: electionTicksOf(config),
+    electionTicks: getElectionTicks(config),
     learnersMax: config.maxLearners,
     preVote: config.preVote,
     requestBytesMax: config.maxRequestBytes,
@@ -159,19 +159,19 @@ function restoreReplica(options: StartOptions, data: MemberData, transport: Peer
     snapshotCatchUpEntries: config.snapshotCatchUpEntries,
     connections: transport,
     applyMeter: metrics,
-    logger: raftLogLines(logger),
+    logger: createRaftLogger(logger),
     random: (limit) => randomInt(limit),
   });
 }
 
 /** Connects the transport to the engine. @param engine A function, because the transport is created first. */
-function peerSink(engine: () => Engine, data: MemberData): PeerSink {
+function createPeerSink(engine: () => Engine, data: MemberData): PeerSink {
   return {
     deliver: (m) => engine().input((replica) => replica.step(m)),
     isRemoved: (id) => engine().replica.cluster.isRemoved(id),
     reportUnreachable: (id) => engine().input((replica) => replica.reportUnreachable(id)),
     reportSnapshot: (id, result) => engine().input((replica) => replica.reportSnapshot(id, result)),
-    removedSelf: () => engine().removed(),
+    reportSelfRemoved: () => engine().onRemoved(),
     saveDatabase: (index, body, format) => saveReceived(data, index, body, format),
     get members() {
       return engine().members;

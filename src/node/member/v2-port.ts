@@ -11,7 +11,7 @@ import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { Engine } from "./engine.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import { ReplicaView } from "./replica-view.ts";
-import { type V2Support, v2Refusal } from "./v2-support.ts";
+import { type V2Support, v2UnsupportedError } from "./v2-support.ts";
 
 export class V2Port extends ReplicaView implements NodePort {
   readonly store: TreeStore;
@@ -27,9 +27,9 @@ export class V2Port extends ReplicaView implements NodePort {
     this.#support = support;
     this.store = engine.replica.store;
     this.stats = {
-      self: () => engine.peerStats.selfJson(Date.now()),
-      leader: () => (this.isLeader ? engine.peerStats.leaderJson() : undefined),
-      store: () => this.store.stats(),
+      self: () => engine.peerStats.renderSelfJson(Date.now()),
+      leader: () => (this.isLeader ? engine.peerStats.renderLeaderJson() : undefined),
+      store: () => this.store.renderStats(),
     };
   }
 
@@ -50,7 +50,7 @@ export class V2Port extends ReplicaView implements NodePort {
 
   propose(request: Omit<Request, "id">, timeoutMs?: number): Promise<Event | V2Error> {
     const { versions } = this.replica;
-    if (!versions.allowsV2) return Promise.reject(v2Refusal(versions));
+    if (!versions.allowsV2) return Promise.reject(v2UnsupportedError(versions));
     if (versions.needsUnknownVoter) return Promise.reject(new ApiError("noLeader", "etcdserver: no leader"));
     // Check all members' versions too, because the cluster may have a newer etcd that this member has not heard from.
     const checking = this.#support.check();

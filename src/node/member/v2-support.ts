@@ -4,7 +4,7 @@
  */
 
 import type { Member } from "#etcd/members/member.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
 import { ApiError } from "../replica/api-error.ts";
@@ -44,34 +44,34 @@ export class V2Support {
       this.#refreshedAt = now;
       this.#refreshing = this.#refresh();
     }
-    if (this.#versions === undefined) return this.#refreshing.then(() => this.#refuse());
-    return this.#incompatible === undefined ? undefined : this.#refuse();
+    if (this.#versions === undefined) return this.#refreshing.then(() => this.#rejectIfIncompatible());
+    return this.#incompatible === undefined ? undefined : this.#rejectIfIncompatible();
   }
 
   async #refresh(): Promise<void> {
     const others = this.#options.others();
-    const answers =
+    const fetched =
       others.length === 0 ? new Map<bigint, string>() : await this.#options.fetchVersions(others);
     this.#versions = new Map(
       others.flatMap(({ id }) => {
-        const version = answers.get(id) ?? this.#versions?.get(id);
+        const version = fetched.get(id) ?? this.#versions?.get(id);
         return version === undefined ? [] : [[id, version] as const];
       }),
     );
-    this.#incompatible = [...this.#versions].find(([, version]) => isAtLeast(version, "3.6"));
+    this.#incompatible = [...this.#versions].find(([, version]) => isVersionAtLeast(version, "3.6"));
   }
 
-  #refuse(): Promise<void> {
+  #rejectIfIncompatible(): Promise<void> {
     if (this.#incompatible === undefined) return Promise.resolve();
-    return Promise.reject(crashesMember(...this.#incompatible));
+    return Promise.reject(memberWouldCrashError(...this.#incompatible));
   }
 }
 
 /** Explains why `versions` does not allow v2 proposals. */
-export function v2Refusal({ peers, forClients }: MemberVersions): ApiError {
+export function v2UnsupportedError({ peers, forClients }: MemberVersions): ApiError {
   const peer = [...peers].find(([, version]) => crashesOnV2(version));
-  if (peer !== undefined) return crashesMember(...peer);
-  const newer = [forClients, ...peers.values()].find((version) => isAtLeast(version, "3.6"));
+  if (peer !== undefined) return memberWouldCrashError(...peer);
+  const newer = [forClients, ...peers.values()].find((version) => isVersionAtLeast(version, "3.6"));
   return new ApiError(
     "endsMembers",
     `a member acts as etcd ${newer}, which has no v2 writes or quorum reads; use the v3 API, or downgrade the` +
@@ -79,7 +79,7 @@ export function v2Refusal({ peers, forClients }: MemberVersions): ApiError {
   );
 }
 
-function crashesMember(id: bigint, version: string): ApiError {
+function memberWouldCrashError(id: bigint, version: string): ApiError {
   return new ApiError(
     "endsMembers",
     `member ${formatId(id)} runs etcd ${version}, which crashes permanently on a v2 write or quorum read; use the v3` +

@@ -11,11 +11,11 @@ import type { V3Machine } from "../state/v3-machine.ts";
 
 export interface WriteListener {
   /** Called in write order. @param v3 The state from the received database, if the write has a snapshot. */
-  written(write: DiskWrite, v3: V3Machine | undefined): void;
+  onWritten(write: DiskWrite, v3: V3Machine | undefined): void;
   /** Called when a local snapshot is saved. @param seconds How long its file took to write. */
-  saved(snapshot: Snapshot, seconds: number): void;
+  onSaved(snapshot: Snapshot, seconds: number): void;
   /** Called at most once. Nothing can be written afterwards. */
-  failed(error: unknown): void;
+  onFailed(error: unknown): void;
 }
 
 type Folder = Pick<SnapshotFolder, "save" | "markRecorded" | "purge">;
@@ -80,7 +80,7 @@ export class WriteQueue {
   }
 
   #report(write: DiskWrite, v3: V3Machine | undefined): void {
-    if (!this.#hasFailed) this.#listener.written(write, v3);
+    if (!this.#hasFailed) this.#listener.onWritten(write, v3);
   }
 
   async #install(write: DiskWrite, snapshot: Snapshot): Promise<void> {
@@ -115,7 +115,7 @@ export class WriteQueue {
       await this.#wal.mark(snapshot);
       this.#folder.markRecorded(index);
     }
-    if (!this.#hasFailed) this.#listener.saved(snapshot, seconds);
+    if (!this.#hasFailed) this.#listener.onSaved(snapshot, seconds);
   }
 
   /** Tracks `work` for `close`, and reports the first failure. */
@@ -124,7 +124,7 @@ export class WriteQueue {
       .catch((error: unknown) => {
         if (this.#hasFailed) return;
         this.#hasFailed = true;
-        this.#listener.failed(error);
+        this.#listener.onFailed(error);
       })
       .finally(() => this.#inFlight.delete(tracked));
     this.#inFlight.add(tracked);

@@ -5,7 +5,7 @@
 
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { type ConfState, compareIds, confChangeV1 } from "#raft/conf.ts";
-import { confChangeIn, confChangeProposal } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry, toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, type HardState } from "#raft/message.ts";
 
 /**
@@ -32,7 +32,7 @@ export interface StandaloneStart {
  * Returns the committed entries, and new entries (`appended`) that remove all other members. Write the new entries
  * before Raft starts, because it treats them as committed.
  */
-export function standaloneLog({
+export function buildStandaloneLog({
   memberId,
   confState,
   hardState,
@@ -47,7 +47,7 @@ export function standaloneLog({
 } {
   const committed = entries.filter(({ index }) => index <= Math.max(hardState.commit, stored));
   const commit = Math.max(hardState.commit, committed.at(-1)?.index ?? 0);
-  const ids = memberIds(confState, committed);
+  const ids = listMemberIds(confState, committed);
   const changes = ids.filter((id) => id !== memberId).map((id) => confChangeV1("removeNode", id));
   if (!ids.includes(memberId)) {
     const url = LOST_PEER_URLS.find((each) => isTaken?.(each) !== true) ?? LOST_PEER_URLS[0];
@@ -55,7 +55,7 @@ export function standaloneLog({
     changes.unshift(confChangeV1("addNode", memberId, encodeMemberContext(self)));
   }
   const appended = changes.map((change, at) => ({
-    ...confChangeProposal(change),
+    ...toConfChangeEntry(change),
     term: hardState.term,
     index: commit + at + 1,
   }));
@@ -63,11 +63,11 @@ export function standaloneLog({
 }
 
 /** Returns the sorted ids that were added and not removed. Rejected changes are included, as in etcd. */
-function memberIds(confState: ConfState | undefined, entries: readonly Entry[]): bigint[] {
+function listMemberIds(confState: ConfState | undefined, entries: readonly Entry[]): bigint[] {
   const ids = new Set([...(confState?.voters ?? []), ...(confState?.learners ?? [])]);
   for (const entry of entries) {
     if (entry.type !== EntryType.confChange) continue;
-    const change = confChangeIn(entry);
+    const change = decodeConfChangeEntry(entry);
     if (change?.version !== 1) continue;
     if (change.type === "addNode" || change.type === "addLearnerNode") ids.add(change.nodeId);
     else if (change.type === "removeNode") ids.delete(change.nodeId);

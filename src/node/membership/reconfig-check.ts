@@ -4,7 +4,7 @@
  * mayRemoveMember, mayPromoteMember, isLearnerReady), `util.go`, `api/membership/cluster.go` (IsReadyTo…).
  */
 import type { Member } from "#etcd/members/member.ts";
-import type { CheckRefusal } from "./refusal.ts";
+import type { CheckRejection } from "./rejection.ts";
 
 /** A member is healthy once it has been connected for this long. */
 const HEALTHY_MS = 5_000;
@@ -25,27 +25,27 @@ export interface ClusterHealth {
  * Checks that a member can be added. Even a learner is rejected unless the healthy voters would still be a quorum after
  * its promotion.
  */
-export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRefusal | undefined {
-  const voters = votersOf(health.members);
+export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckRejection | undefined {
+  const voters = listVoters(health.members);
   const started = voters.filter(isStarted).length;
   const size = voters.length + 1;
   // Growing from one member to two is always allowed, because recovery depends on it.
   const isSecond = started === 1 && size === 2;
-  if (!isLearner && !isSecond && started < quorumOf(size)) return "notEnoughStarted";
+  if (!isLearner && !isSecond && started < getQuorumSize(size)) return "notEnoughStarted";
   // The new member may never start, so the healthy members must form a quorum of the larger cluster.
-  return voters.length === 1 || healthyCount(voters, health) >= quorumOf(size) ? undefined : "unhealthy";
+  return voters.length === 1 || countHealthy(voters, health) >= getQuorumSize(size) ? undefined : "unhealthy";
 }
 
 /** Checks that the remaining members keep a quorum if this one is removed. A learner can always be removed. */
-export function checkRemove(health: ClusterHealth, id: bigint): CheckRefusal | undefined {
+export function checkRemove(health: ClusterHealth, id: bigint): CheckRejection | undefined {
   if (health.members.find((member) => member.id === id)?.isLearner === true) return undefined;
-  const voters = votersOf(health.members);
+  const voters = listVoters(health.members);
   const others = voters.filter((member) => member.id !== id);
-  if (others.filter(isStarted).length < quorumOf(others.length)) return "notEnoughStarted";
+  if (others.filter(isStarted).length < getQuorumSize(others.length)) return "notEnoughStarted";
   // A disconnected member does not contribute to the current quorum.
   if (id !== health.self && health.activeSince(id) === undefined) return undefined;
   const quorumAfter = 1 + Math.trunc((voters.length - 1) / 2);
-  return healthyCount(voters, health) - 1 < quorumAfter ? "unhealthy" : undefined;
+  return countHealthy(voters, health) - 1 < quorumAfter ? "unhealthy" : undefined;
 }
 
 /**
@@ -58,25 +58,25 @@ export function checkPromote(
   match: number | undefined,
   leaderMatch: number,
   isStrict: boolean,
-): CheckRefusal | undefined {
+): CheckRejection | undefined {
   if (match === undefined) return "idNotFound";
   if (match < leaderMatch * LEARNER_READY) return "learnerNotReady";
-  const voters = votersOf(members);
+  const voters = listVoters(members);
   const started = voters.filter(isStarted).length + 1;
-  return isStrict && started < quorumOf(voters.length + 1) ? "notEnoughStarted" : undefined;
+  return isStrict && started < getQuorumSize(voters.length + 1) ? "notEnoughStarted" : undefined;
 }
 
 /** Whether too few of these voting members have ever started to form a quorum. */
 export function lacksQuorum(voters: readonly Pick<Member, "name">[]): boolean {
-  return voters.filter(isStarted).length < quorumOf(voters.length);
+  return voters.filter(isStarted).length < getQuorumSize(voters.length);
 }
 
-const quorumOf = (size: number): number => Math.trunc(size / 2) + 1;
-const votersOf = (members: readonly Member[]): Member[] => members.filter(({ isLearner }) => !isLearner);
+const getQuorumSize = (size: number): number => Math.trunc(size / 2) + 1;
+const listVoters = (members: readonly Member[]): Member[] => members.filter(({ isLearner }) => !isLearner);
 /** A member has a name once it has published its attributes. */
 const isStarted = ({ name }: Pick<Member, "name">): boolean => name !== "";
 
-function healthyCount(voters: readonly Member[], health: ClusterHealth): number {
+function countHealthy(voters: readonly Member[], health: ClusterHealth): number {
   return voters.filter(({ id }) => {
     const since = health.activeSince(id);
     return id === health.self || (since !== undefined && since < health.nowMs - HEALTHY_MS);

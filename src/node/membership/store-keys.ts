@@ -17,7 +17,7 @@ export const removedKey = (id: bigint): string => `${REMOVED_KEY}/${formatId(id)
 const ID = /^[0-9a-f]{1,16}$/i;
 
 /** Parses a hexadecimal id. Returns undefined if it is invalid. */
-export function parseId(name: string): bigint | undefined {
+export function parseHexId(name: string): bigint | undefined {
   return ID.test(name) ? BigInt(`0x${name}`) : undefined;
 }
 
@@ -27,7 +27,7 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/i;
  * Returns the member id in an attributes key, or undefined for any other path. etcd's pattern is not anchored, so a
  * client key `/0/members/1/attributes` (`/1/0/members/1/attributes` in the store) crashes every etcd member.
  */
-export function attributesOwner(path: string): bigint | undefined {
+export function parseAttributesKey(path: string): bigint | undefined {
   const [, hex] = ATTRIBUTES.exec(path) ?? [];
-  return hex === undefined ? undefined : parseId(hex);
+  return hex === undefined ? undefined : parseHexId(hex);
 }

@@ -4,7 +4,7 @@
  */
 
 import { EnvironmentError } from "#lib/errors.ts";
-import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 
 export interface Version {
   readonly major: number;
@@ -42,7 +42,7 @@ export function compareMinors(a: Version, b: Version): number {
 }
 
 /** Drops the patch level and the suffix, because a cluster version has neither: `3.5.16` becomes `3.5.0`. */
-export function minorOf({ major, minor }: Version): Version {
+export function toMinorVersion({ major, minor }: Version): Version {
   return { major, minor, patch: 0, suffix: "" };
 }
 
@@ -58,20 +58,20 @@ export function decideVersion(
   servers: readonly (string | undefined)[],
   downgradeTarget = "",
 ): string | undefined {
-  const lowest = lowestVersion(servers);
-  const decided = lowest === undefined ? undefined : minorOf(lowest);
+  const lowest = findLowestVersion(servers);
+  const decided = lowest === undefined ? undefined : toMinorVersion(lowest);
   const before = current === undefined ? undefined : parseVersion(current);
   if (before === undefined) return decided === undefined ? MIN_CLUSTER_VERSION : formatVersion(decided);
   if (decided === undefined || decided.major !== before.major) return undefined;
   // From 3.6 on, a downgrade lowers the version before any member is replaced.
-  if (isAtLeast(downgradeTarget, "3.5"))
+  if (isVersionAtLeast(downgradeTarget, "3.5"))
     return parseVersion(downgradeTarget)?.minor === before.minor - 1 ? downgradeTarget : undefined;
   // Up to 3.5, the version falls when the first older member appears.
-  const falls = decided.minor === before.minor - 1 && !isAtLeast(current, "3.6");
+  const falls = decided.minor === before.minor - 1 && !isVersionAtLeast(current, "3.6");
   return falls || decided.minor > before.minor ? formatVersion(decided) : undefined;
 }
 
-function lowestVersion(texts: readonly (string | undefined)[]): Version | undefined {
+function findLowestVersion(texts: readonly (string | undefined)[]): Version | undefined {
   let lowest: Version | undefined;
   for (const text of texts) {
     const version = text === undefined ? undefined : parseVersion(text);
@@ -90,7 +90,7 @@ export function isBelowCluster(own: string, clusterVersion: string): boolean {
 }
 
 /** Returns the error that stops a member for which `isBelowCluster` is true. The message starts with etcd's text. */
-export function versionTooLow(clusterVersion: string): EnvironmentError {
+export function versionTooLowError(clusterVersion: string): EnvironmentError {
   return new EnvironmentError(
     "version_too_low",
     "invalid downgrade; server version is lower than determined cluster version: the cluster " +

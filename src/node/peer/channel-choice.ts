@@ -2,13 +2,16 @@
 import { isLocalType, type Message, MessageType, NONE, type NodeId } from "#raft/message.ts";
 
 /** `msgapp` and `message` are streams. `pipeline` sends one request per message. */
-export type Channel = "msgapp" | "message" | "pipeline";
+export type PeerChannel = "msgapp" | "message" | "pipeline";
 
 /**
  * Picks the channel for a message. An open stream is preferred, and the pipeline is the fallback.
  * @param isAttached Whether the peer has a stream of that kind open.
  */
-export function channelFor(m: Message, isAttached: Readonly<Record<"msgapp" | "message", boolean>>): Channel {
+export function chooseChannel(
+  m: Message,
+  isAttached: Readonly<Record<"msgapp" | "message", boolean>>,
+): PeerChannel {
   if (m.type === MessageType.app && isAttached.msgapp) return "msgapp";
   return isAttached.message ? "message" : "pipeline";
 }
@@ -17,7 +20,7 @@ export function channelFor(m: Message, isAttached: Readonly<Record<"msgapp" | "m
  * Filters a batch. Only the last append response to each member is sent, because it supersedes the earlier ones.
  * Snapshots are sent separately.
  */
-export function messagesToSend(messages: readonly Message[], local: NodeId): readonly Message[] {
+export function selectMessagesToSend(messages: readonly Message[], local: NodeId): readonly Message[] {
   const lastAcks = new Map<NodeId, Message>();
   for (const m of messages) if (m.type === MessageType.appResp) lastAcks.set(m.to, m);
   return messages.filter((m) => {

@@ -7,9 +7,9 @@ import type { Member } from "#etcd/members/member.ts";
 import { parseMembers } from "#etcd/members/member-json.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { failureText } from "#wire/client/failure-text.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { CHANGE_REFUSALS, CHECK_REFUSALS } from "../membership/refusal.ts";
+import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "../membership/rejection.ts";
 import type { PromoteResult } from "./ports.ts";
 
 /** The time limits for fetching a member's version and the member list. */
@@ -37,12 +37,13 @@ export interface RemoteVersion {
 export async function getMembers(peerUrl: string, options: MemberRequestOptions): Promise<RemoteCluster> {
   const response = await requestMember(peerUrl, { method: "GET", path: "/members" }, options);
   const members = parseMembers(response.body);
-  if (members === undefined) throw badResponse(peerUrl, "/members", response, "is not a list of members");
+  if (members === undefined)
+    throw badResponseError(peerUrl, "/members", response, "is not a list of members");
   if (members.length === 0 || members.some(({ id }) => id === 0n))
-    throw badResponse(peerUrl, "/members", response, "lists no members");
+    throw badResponseError(peerUrl, "/members", response, "lists no members");
   const clusterId = response.headers["x-etcd-cluster-id"] ?? "";
   if (!/^[\da-f]{1,16}$/i.test(clusterId)) {
-    throw badResponse(peerUrl, "/members", response, "has no X-Etcd-Cluster-Id");
+    throw badResponseError(peerUrl, "/members", response, "has no X-Etcd-Cluster-Id");
   }
   return { clusterId: BigInt(`0x${clusterId}`), members };
 }
@@ -52,7 +53,7 @@ export async function getVersion(peerUrl: string, options: MemberRequestOptions)
   const response = await requestMember(peerUrl, { method: "GET", path: "/version" }, options);
   const { etcdserver, etcdcluster } = parseJsonObject(response.body) ?? {};
   if (typeof etcdserver !== "string" || typeof etcdcluster !== "string") {
-    throw badResponse(peerUrl, "/version", response, "is not a valid version");
+    throw badResponseError(peerUrl, "/version", response, "is not a valid version");
   }
   return { server: etcdserver, cluster: etcdcluster, isNode: NODE_HEADER in response.headers };
 }
@@ -66,7 +67,7 @@ export async function getDowngradeEnabled(peerUrl: string, options: MemberReques
   if (response.status === 404) return false;
   if (response.status === 200 && (response.body === "true" || response.body === "false"))
     return response.body === "true";
-  throw badResponse(peerUrl, "/downgrade/enabled", response, "is neither true nor false");
+  throw badResponseError(peerUrl, "/downgrade/enabled", response, "is neither true nor false");
 }
 
 /**
@@ -87,25 +88,30 @@ export async function promoteMember(
   try {
     response = await requestMember(peerUrl, { method: "POST", path, headers }, options);
   } catch (error) {
-    return { type: "failed", message: failureText(error) };
+    return { type: "failed", message: describeNetworkFailure(error) };
   }
   const { status, body } = response;
   if (status === 404) return { type: "idNotFound" };
   for (const type of ["learnerNotReady", "notLearner"] as const)
-    if (status === 412 && body.includes(PROMOTE_REFUSALS[type][1])) return { type };
+    if (status === 412 && body.includes(PROMOTE_REJECTIONS[type][1])) return { type };
   const members = status === 200 ? parseMembers(body) : undefined;
   if (members !== undefined) return { type: "promoted", members };
   return { type: "failed", message: `member promote: unknown error(${body.trimEnd()})` };
 }
 
 /** The status and the text of each rejected promotion. etcd members match these texts. */
-export const PROMOTE_REFUSALS = {
-  idNotFound: [404, CHANGE_REFUSALS.idNotFound],
-  notLearner: [412, CHANGE_REFUSALS.notLearner],
-  learnerNotReady: [412, CHECK_REFUSALS.learnerNotReady],
+export const PROMOTE_REJECTIONS = {
+  idNotFound: [404, CHANGE_REJECTIONS.idNotFound],
+  notLearner: [412, CHANGE_REJECTIONS.notLearner],
+  learnerNotReady: [412, CHECK_REJECTIONS.learnerNotReady],
 } as const;
 
-function badResponse(peerUrl: string, path: string, response: HttpResponse, why: string): EnvironmentError {
+function badResponseError(
+  peerUrl: string,
+  path: string,
+  response: HttpResponse,
+  why: string,
+): EnvironmentError {
   const shown = JSON.stringify(response.body.slice(0, 200));
   return new EnvironmentError(
     "peer_answer",

@@ -37,7 +37,7 @@ export class CommitNotices {
   }
 
   /** Call for each message from the follower. */
-  received({ type }: Message, now: number): void {
+  onReceived({ type }: Message, now: number): void {
     if (type === MessageType.prop || type === MessageType.readIndex) this.#forwardedAt = now;
   }
 

@@ -8,7 +8,7 @@ const INTERVAL_MS = 1_000;
 
 export type DebouncedLog = (level: "info" | "warn", msg: string, fields: LogFields) => void;
 
-export function debouncedLog(logger: Logger): DebouncedLog {
+export function createDebouncedLog(logger: Logger): DebouncedLog {
   let timer: NodeJS.Timeout | undefined;
   let last: (() => void) | undefined;
   const settle = (): void => {

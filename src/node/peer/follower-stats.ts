@@ -24,7 +24,7 @@ export class FollowerStats {
   #fail = 0;
   #success = 0;
 
-  succeeded(ms: number): void {
+  recordSuccess(ms: number): void {
     const before = this.#success;
     this.#success += 1;
     this.#current = ms;
@@ -34,7 +34,7 @@ export class FollowerStats {
     this.#averageSquare = (before * this.#averageSquare + ms * ms) / this.#success;
   }
 
-  failed(): void {
+  recordFailure(): void {
     this.#fail += 1;
   }
 

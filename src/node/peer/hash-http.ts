@@ -6,10 +6,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
-import { failureText } from "#wire/client/failure-text.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { allowMethod, headerOf, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
+import { allowMethod, getRequestHeader, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
 import type { KeyspaceHash } from "./ports.ts";
 import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 
@@ -18,7 +18,7 @@ export const HASH_KV_PATH = "/members/hashkv";
 /** A request contains only a revision. */
 const REQUEST_BYTES_MAX = 4_096;
 
-const REFUSALS = {
+const REJECTIONS = {
   compacted: "mvcc: required revision has been compacted",
   futureRevision: "mvcc: required revision is a future revision",
 } as const;
@@ -35,7 +35,7 @@ export async function getHashKv(
   const result = await requestMember(peerUrl, { method: "GET", path: HASH_KV_PATH, headers, body }, options);
   if (result.status === 400) {
     for (const type of ["compacted", "futureRevision"] as const)
-      if (result.body.includes(REFUSALS[type])) return { type };
+      if (result.body.includes(REJECTIONS[type])) return { type };
   }
   const hash = result.status === 200 ? parseHash(result.body) : undefined;
   if (hash !== undefined) return hash;
@@ -70,7 +70,7 @@ export async function handleHashKv(
 ): Promise<void> {
   const headers = { "X-Etcd-Cluster-Id": formatId(clusterId) };
   if (!allowMethod(request, response, "GET")) return;
-  const requestedId = headerOf(request, "x-etcd-cluster-id");
+  const requestedId = getRequestHeader(request, "x-etcd-cluster-id");
   if (requestedId !== undefined && requestedId !== formatId(clusterId)) {
     sendError(response, 412, "cluster ID mismatch", { headers });
     return;
@@ -84,9 +84,9 @@ export async function handleHashKv(
     }
     const result = await hashKv(revision);
     if (result.type === "hash") sendBody(response, JSON_TYPE, render(result), headers);
-    else sendError(response, 400, REFUSALS[result.type], { headers });
+    else sendError(response, 400, REJECTIONS[result.type], { headers });
   } catch (error) {
-    const text = error instanceof BodyError ? "error reading body" : failureText(error);
+    const text = error instanceof BodyError ? "error reading body" : describeNetworkFailure(error);
     sendError(response, error instanceof BodyError ? 400 : 500, text, { headers, close: true });
   }
 }

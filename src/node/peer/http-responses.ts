@@ -47,12 +47,12 @@ export function allowMethod(request: IncomingMessage, response: ServerResponse, 
 }
 
 /** The raw path without the query. */
-export function pathOf(request: IncomingMessage): string {
+export function getRequestPath(request: IncomingMessage): string {
   return (request.url ?? "").split("?", 1)[0] ?? "";
 }
 
 /** Returns a header's value, or undefined if it is absent or empty. @param name In lower case. */
-export function headerOf(request: IncomingMessage, name: string): string | undefined {
+export function getRequestHeader(request: IncomingMessage, name: string): string | undefined {
   const value = request.headers[name];
   return typeof value === "string" && value !== "" ? value : undefined;
 }

@@ -12,8 +12,8 @@ import {
   RESPONSE_HEADER,
 } from "#wire/proto/gen/rpc.ts";
 import { allowMethod, sendBody, sendError } from "./http-responses.ts";
-import { LEASE_REFUSALS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
-import type { LeaseKeeper, LeaseRefusal } from "./ports.ts";
+import { LEASE_REJECTIONS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
+import type { LeaseKeeper, LeaseRejection } from "./ports.ts";
 import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 
 /** A request contains only a lease ID and a flag. */
@@ -30,9 +30,9 @@ export async function handleLeaseRequest(
   if (!allowMethod(request, response, "POST")) return;
   try {
     const body = await readRequest(request, { bytesMax: REQUEST_BYTES_MAX, ...limits });
-    const result = await (path === LEASES_PATH ? renew(leases, body) : timeToLive(leases, body));
+    const result = await (path === LEASES_PATH ? renew(leases, body) : getTimeToLive(leases, body));
     if (result instanceof Uint8Array) sendBody(response, PROTOBUF, result);
-    else sendError(response, ...LEASE_REFUSALS[result]);
+    else sendError(response, ...LEASE_REJECTIONS[result]);
   } catch (error) {
     if (error instanceof BodyError) sendError(response, 400, "error reading body", { close: true });
     else if (error instanceof RefusedError) sendError(response, 400, "error unmarshalling request");
@@ -40,14 +40,14 @@ export async function handleLeaseRequest(
   }
 }
 
-async function renew(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
+async function renew(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRejection> {
   const { id } = decodeLeaseKeepAliveRequest(body);
   const renewal = await leases.renew(id);
   if (renewal.type !== "renewed") return renewal.type;
   return encodeLeaseKeepAliveResponse(newLeaseKeepAliveResponse({ id, ttl: renewal.ttl }));
 }
 
-async function timeToLive(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRefusal> {
+async function getTimeToLive(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRejection> {
   const { leaseTimeToLiveRequest: { id, keys } = { id: 0n, keys: false } } = decodeLeaseInternalRequest(body);
   const state = await leases.timeToLive(id, keys);
   if (state.type !== "found") return state.type;

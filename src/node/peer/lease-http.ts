@@ -5,7 +5,7 @@
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "#wire/proto/gen/rpc.ts";
-import type { LeaseRefusal, LeaseRenewal, LeaseState } from "./ports.ts";
+import type { LeaseRejection, LeaseRenewal, LeaseState } from "./ports.ts";
 
 export const LEASES_PATH = "/leases";
 export const LEASES_INTERNAL_PATH = "/leases/internal";
@@ -15,21 +15,21 @@ export const PROTOBUF = "application/protobuf";
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The status and text of each rejection. Any other error status is treated like a missing response. */
-export const LEASE_REFUSALS: Readonly<Record<LeaseRefusal, readonly [status: number, text: string]>> = {
+export const LEASE_REJECTIONS: Readonly<Record<LeaseRejection, readonly [status: number, text: string]>> = {
   notFound: [404, "lease not found"],
   notPrimary: [400, "not a primary lessor"],
   behind: [408, "waiting for node to catch up its applied index has timed out"],
 };
 
 /** The outcome is unknown, and the request may be retried. */
-export type Failed = { readonly type: "failed" };
+export type ForwardingFailure = { readonly type: "failed" };
 
 /** Asks the leader to renew a lease (`POST /leases`). The promise never rejects. */
 export function renewLease(
   peerUrl: string,
   id: bigint,
   options: MemberRequestOptions,
-): Promise<LeaseRenewal | Failed> {
+): Promise<LeaseRenewal | ForwardingFailure> {
   return postToLeader<LeaseRenewal>(
     peerUrl,
     LEASES_PATH,
@@ -43,12 +43,12 @@ export function renewLease(
 }
 
 /** Asks the leader for a lease's remaining time (`POST /leases/internal`). The promise never rejects. */
-export function leaseState(
+export function fetchLeaseState(
   peerUrl: string,
   id: bigint,
   withKeys: boolean,
   options: MemberRequestOptions,
-): Promise<LeaseState | Failed> {
+): Promise<LeaseState | ForwardingFailure> {
   const request = encodeLeaseInternalRequest({ leaseTimeToLiveRequest: { id, keys: withKeys } });
   return postToLeader<LeaseState>(peerUrl, LEASES_INTERNAL_PATH, request, options, (response) => {
     const { leaseTimeToLiveResponse: times } = decodeLeaseInternalResponse(response);
@@ -62,8 +62,8 @@ async function postToLeader<T>(
   path: string,
   body: Uint8Array,
   options: MemberRequestOptions,
-  decode: (response: Uint8Array) => T | Failed,
-): Promise<T | Failed | { readonly type: LeaseRefusal }> {
+  decode: (response: Uint8Array) => T | ForwardingFailure,
+): Promise<T | ForwardingFailure | { readonly type: LeaseRejection }> {
   try {
     const headers = { "Content-Type": PROTOBUF };
     const { status, bytes } = await requestMember(
@@ -72,9 +72,9 @@ async function postToLeader<T>(
       options,
     );
     if (status === 200) return decode(bytes);
-    const refusals = Object.entries(LEASE_REFUSALS) as [LeaseRefusal, readonly [number, string]][];
-    const refusal = refusals.find(([, [of]]) => of === status);
-    return { type: refusal?.[0] ?? "failed" };
+    const rejections = Object.entries(LEASE_REJECTIONS) as [LeaseRejection, readonly [number, string]][];
+    const rejection = rejections.find(([, [code]]) => code === status);
+    return { type: rejection?.[0] ?? "failed" };
   } catch {
     return { type: "failed" };
   }

@@ -2,13 +2,21 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { renderMembers } from "#etcd/members/member-json.ts";
-import { ETCD_VERSION, isAtLeast } from "#wire/proto/etcd-version.ts";
+import { ETCD_VERSION, isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import { storageVersion } from "../membership/presented-version.ts";
-import { NODE_HEADER, PROMOTE_REFUSALS } from "./cluster-http.ts";
+import { getStorageVersion } from "../membership/presented-version.ts";
+import { NODE_HEADER, PROMOTE_REJECTIONS } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
-import { allowMethod, JSON_TYPE, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
+import {
+  allowMethod,
+  getRequestPath,
+  JSON_TYPE,
+  sendBody,
+  sendError,
+  sendNotFound,
+  TEXT,
+} from "./http-responses.ts";
 import { handleLeaseRequest } from "./lease-handler.ts";
 import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
 import type { PeerHandlerOptions } from "./ports.ts";
@@ -40,7 +48,7 @@ async function route(
   limits: BodyLimits,
 ): Promise<void> {
   if (options.transport.handle(request, response)) return;
-  const path = pathOf(request);
+  const path = getRequestPath(request);
   if (path.startsWith(PROMOTE)) {
     await promote(options, path.slice(PROMOTE.length), request, response);
     return;
@@ -54,7 +62,7 @@ async function route(
       if (!allowMethod(request, response, "GET")) return;
       const etcdcluster = options.clusterVersion() ?? "not_decided";
       const etcdserver = options.serverVersion?.() ?? ETCD_VERSION;
-      const storage = isAtLeast(etcdserver, "3.6") ? storageVersion(etcdcluster) : undefined;
+      const storage = isVersionAtLeast(etcdserver, "3.6") ? getStorageVersion(etcdcluster) : undefined;
       response.setHeader(NODE_HEADER, "true");
       sendBody(response, JSON_TYPE, JSON.stringify({ etcdserver, etcdcluster, storage }));
       return;
@@ -104,7 +112,7 @@ async function promote(
     sendBody(response, JSON_TYPE, '{"message":"Internal Server Error"}', headers, 500);
     return;
   }
-  const [status, message] = PROMOTE_REFUSALS[result.type];
+  const [status, message] = PROMOTE_REJECTIONS[result.type];
   sendError(response, status, message, { headers });
 }
 

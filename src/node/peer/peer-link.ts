@@ -8,7 +8,7 @@ import { type LogFields } from "#lib/log/logger.ts";
 import { type DialTarget } from "#wire/client/dial-target.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type PeerCounters } from "./counters.ts";
-import { type DebouncedLog, debouncedLog } from "./debounced-log.ts";
+import { createDebouncedLog, type DebouncedLog } from "./debounced-log.ts";
 import { type FollowerStats } from "./follower-stats.ts";
 import type { TransportContext } from "./transport-context.ts";
 import { UrlPicker } from "./url-picker.ts";
@@ -30,11 +30,11 @@ export class PeerLink {
     this.picker = new UrlPicker(urls);
     this.followerStats = stats;
     this.about = { "local-member-id": formatId(context.id), "remote-peer-id": formatId(id) };
-    this.#log = debouncedLog(context.logger);
+    this.#log = createDebouncedLog(context.logger);
   }
 
   get counters(): PeerCounters {
-    return this.context.stats.counters(this.id);
+    return this.context.stats.getCounters(this.id);
   }
 
   /** The `performance.now()` time at which the peer became reachable, or undefined while no connection works. */

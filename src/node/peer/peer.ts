@@ -2,7 +2,7 @@
 import type { ServerResponse } from "node:http";
 import type { Message } from "#raft/message.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
-import { channelFor } from "./channel-choice.ts";
+import { chooseChannel } from "./channel-choice.ts";
 import { CommitNotices } from "./commit-notices.ts";
 import { PeerLink } from "./peer-link.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -27,7 +27,7 @@ export class Peer {
     this.link = link;
     this.#writers = { message: new StreamWriter(link, "message"), msgapp: new StreamWriter(link, "msgapp") };
     const deliver = (m: Message): void => {
-      this.#notices.received(m, performance.now());
+      this.#notices.onReceived(m, performance.now());
       context.deliver(m);
     };
     this.#readers = [new StreamReader(link, "msgapp", deliver), new StreamReader(link, "message", deliver)];
@@ -55,9 +55,9 @@ export class Peer {
     this.#writers[type].attach(response);
   }
 
-  beat(intervalMs: number): void {
-    this.#writers.msgapp.beat(intervalMs);
-    this.#writers.message.beat(intervalMs);
+  keepAlive(intervalMs: number): void {
+    this.#writers.msgapp.keepAlive(intervalMs);
+    this.#writers.message.keepAlive(intervalMs);
   }
 
   /** Closes all channels, and resolves when both stream readers have ended. */
@@ -74,7 +74,7 @@ export class Peer {
 
   #sendNow(m: Message): boolean {
     const { message, msgapp } = this.#writers;
-    const channel = channelFor(m, { message: message.isAttached, msgapp: msgapp.isAttached });
+    const channel = chooseChannel(m, { message: message.isAttached, msgapp: msgapp.isAttached });
     return channel === "pipeline" ? this.#pipeline.send(m) : this.#writers[channel].send(m);
   }
 

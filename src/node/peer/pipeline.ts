@@ -4,26 +4,26 @@
  */
 
 import type { ClientRequest } from "node:http";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { type Message, MessageType } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
-import { failureText } from "#wire/client/failure-text.ts";
-import { responseOf } from "#wire/client/http-request.ts";
+import { waitForResponse } from "#wire/client/http-request.ts";
 import { type PeerLink } from "./peer-link.ts";
 
 const CONCURRENT_POSTS_MAX = 4;
 /** Messages are dropped while this many are waiting. */
 const QUEUE_MAX = 64;
 
-interface Waiting {
+interface QueuedMessage {
   readonly m: Message;
   readonly since: number;
 }
 
 export class Pipeline {
   readonly #link: PeerLink;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: QueuedMessage[] = [];
   readonly #requests = new Set<ClientRequest>();
   #posting = 0;
   #isStopped = false;
@@ -36,7 +36,7 @@ export class Pipeline {
   send(m: Message): boolean {
     if (this.#isStopped || this.#waiting.length >= QUEUE_MAX) return false;
     this.#waiting.push({ m, since: performance.now() });
-    if (this.#posting < CONCURRENT_POSTS_MAX) void this.#work();
+    if (this.#posting < CONCURRENT_POSTS_MAX) void this.#drainQueue();
     return true;
   }
 
@@ -49,11 +49,11 @@ export class Pipeline {
   }
 
   /** Posts messages until the queue is empty. */
-  async #work(): Promise<void> {
+  async #drainQueue(): Promise<void> {
     this.#posting += 1;
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       // Drop messages older than an election timeout. Stale heartbeats from a deposed leader would delay an election.
-      if (performance.now() - next.since > this.#link.context.dialTimeoutMs) this.#lose(next.m);
+      if (performance.now() - next.since > this.#link.context.dialTimeoutMs) this.#reportLost(next.m);
       else await this.#post(next.m);
     }
     this.#posting -= 1;
@@ -66,19 +66,19 @@ export class Pipeline {
     try {
       await this.#request(url, m.type, body);
       this.#link.activate();
-      if (m.type === MessageType.app) this.#link.followerStats?.succeeded(performance.now() - startedAt);
+      if (m.type === MessageType.app) this.#link.followerStats?.recordSuccess(performance.now() - startedAt);
       this.#link.counters.sentBytes += body.length;
     } catch (error) {
-      const reason = failureText(error);
+      const reason = describeNetworkFailure(error);
       if (this.#isStopped) return;
-      this.#link.picker.unreachable(url);
+      this.#link.picker.markUnreachable(url);
       this.#link.deactivate("write", "pipeline", reason);
-      this.#lose(m);
+      this.#reportLost(m);
     }
   }
 
-  #lose(m: Message): void {
-    if (m.type === MessageType.app) this.#link.followerStats?.failed();
+  #reportLost(m: Message): void {
+    if (m.type === MessageType.app) this.#link.followerStats?.recordFailure();
     this.#link.counters.sentFailures += 1;
     this.#link.context.sink.reportUnreachable(m.to);
   }
@@ -86,14 +86,14 @@ export class Pipeline {
   /** Posts one encoded message, and retries if a reused connection was reset. Throws unless the peer accepts it. */
   async #request(url: DialTarget, type: MessageType, body: Uint8Array): Promise<void> {
     for (;;) {
-      const outgoing = this.#begin(url, type, body.length);
+      const outgoing = this.#startRequest(url, type, body.length);
       try {
-        await this.#link.context.checkAccepted(await responseOf(outgoing.end(body)), this.#link.id);
+        await this.#link.context.checkAccepted(await waitForResponse(outgoing.end(body)), this.#link.id);
         return;
       } catch (error) {
         outgoing.destroy();
         // The peer may have closed the idle connection. If it did receive the message, Raft ignores the duplicate.
-        const isStale = outgoing.reusedSocket && codeOf(error) === "ECONNRESET";
+        const isStale = outgoing.reusedSocket && getErrorCode(error) === "ECONNRESET";
         if (!isStale || this.#isStopped) throw error;
       } finally {
         this.#requests.delete(outgoing);
@@ -101,7 +101,7 @@ export class Pipeline {
     }
   }
 
-  #begin(url: DialTarget, type: MessageType, length: number): ClientRequest {
+  #startRequest(url: DialTarget, type: MessageType, length: number): ClientRequest {
     // A duplicate proposal would be applied twice. Proposals use a new connection, so they are never retried.
     const pool = type === MessageType.prop ? undefined : this.#link.context.pool;
     const headers = { "Content-Type": "application/protobuf", "Content-Length": String(length) };

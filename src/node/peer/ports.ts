@@ -18,7 +18,7 @@ export interface PeerSink {
   reportUnreachable(id: bigint): void;
   reportSnapshot(id: bigint, result: "finished" | "failed"): void;
   /** A peer reported that this member was removed from the cluster (410). */
-  removedSelf(): void;
+  reportSelfRemoved(): void;
   /**
    * Stores the v3 data of an incoming snapshot before its message is delivered.
    * @param body Each chunk is valid only until the next one is requested.
@@ -70,12 +70,12 @@ export type PromoteResult =
   | { readonly type: "failed"; readonly message: string };
 
 /** The lease is unknown, the member is not the leader, or it has not applied all committed entries. */
-export type LeaseRefusal = "notFound" | "notPrimary" | "behind";
+export type LeaseRejection = "notFound" | "notPrimary" | "behind";
 
 /** `ttl` is the remaining time in seconds. */
 export type LeaseRenewal =
   | { readonly type: "renewed"; readonly ttl: number }
-  | { readonly type: LeaseRefusal };
+  | { readonly type: LeaseRejection };
 
 /** `keys` is unordered, and empty unless requested. Times are in seconds. */
 export type LeaseState =
@@ -85,7 +85,7 @@ export type LeaseState =
       readonly grantedTtl: number;
       readonly keys: readonly Uint8Array[];
     }
-  | { readonly type: LeaseRefusal };
+  | { readonly type: LeaseRejection };
 
 /** Serves the lease requests that followers forward. Neither method rejects. */
 export interface LeaseKeeper {

@@ -3,7 +3,7 @@
  * `github.com/xiang90/probing`).
  */
 import { MSG } from "#lib/log/log-messages.ts";
-import { failureText } from "#wire/client/failure-text.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { PeerUnreachableError, requestMember } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type PeerLink } from "./peer-link.ts";
@@ -43,7 +43,7 @@ export class Prober {
       const remoteMs = await this.#fetchTime();
       this.#record(performance.now() - startedAt, remoteMs);
     } catch (error) {
-      const text = failureText(error);
+      const text = describeNetworkFailure(error);
       const reason = error instanceof PeerUnreachableError ? error.reason : undefined;
       if (this.#abort.signal.aborted) return;
       this.#warn("unhealthy", MSG.peerUnhealthy, { error: text, reason });
@@ -68,7 +68,7 @@ export class Prober {
     const target = this.#link.picker.pick();
     const request = { method: "GET", path: "/raft/probing", responseBytesMax: RESPONSE_BYTES_MAX } as const;
     const options = {
-      ...this.#link.context.dialOptions(target),
+      ...this.#link.context.getDialOptions(target),
       pool: this.#link.context.pool,
       timeoutMs: INTERVAL_MS,
       signal: this.#abort.signal,

@@ -5,13 +5,21 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { orRefusal, RefusedError } from "#lib/errors.ts";
+import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import { allowMethod, headerOf, pathOf, sendBody, sendError, sendNotFound, TEXT } from "./http-responses.ts";
+import {
+  allowMethod,
+  getRequestHeader,
+  getRequestPath,
+  sendBody,
+  sendError,
+  sendNotFound,
+  TEXT,
+} from "./http-responses.ts";
 import { BodyError, ByteBudget, readRequest } from "./request-body.ts";
 import { type DatabaseFormat, SNAPSHOT_PATHS } from "./snapshot-format.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
@@ -43,26 +51,26 @@ export class RaftHandler {
     this.#snapshots = new SnapshotReceiver(context);
     this.#budget = new ByteBudget(POSTS_MAX * context.messageBytesMax);
     this.#clusterId = formatId(context.clusterId);
-    this.#warn = throttledLog((msg, fields) => context.logger.warn(msg, fields));
+    this.#warn = createThrottledLog((msg, fields) => context.logger.warn(msg, fields));
   }
 
   /** Serves a request under `/raft`. Returns false, without responding, for any other path. */
   handle(request: IncomingMessage, response: ServerResponse): boolean {
-    const path = pathOf(request);
+    const path = getRequestPath(request);
     if (path !== "/raft" && !path.startsWith("/raft/")) return false;
     request.on("error", () => response.destroy());
     const fail = (error: unknown): void => failRequest(this.#context.logger, response, error);
-    if (path === "/raft") this.#post(request, response).catch(fail);
-    else if (path === SNAPSHOT_PATHS.bbolt) this.#snapshot(request, response, "bbolt").catch(fail);
+    if (path === "/raft") this.#handlePost(request, response).catch(fail);
+    else if (path === SNAPSHOT_PATHS.bbolt) this.#handleSnapshot(request, response, "bbolt").catch(fail);
     else if (path === SNAPSHOT_PATHS.sqlite && request.method === "GET") sendOfferResponse(response);
-    else if (path === SNAPSHOT_PATHS.sqlite) this.#snapshot(request, response, "sqlite").catch(fail);
+    else if (path === SNAPSHOT_PATHS.sqlite) this.#handleSnapshot(request, response, "sqlite").catch(fail);
     else if (path === "/raft/probing") sendProbeResponse(response);
-    else if (path.startsWith("/raft/stream/")) this.#stream(path, request, response);
+    else if (path.startsWith("/raft/stream/")) this.#handleStream(path, request, response);
     else sendNotFound(response);
     return true;
   }
 
-  async #post(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handlePost(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
     const { messageBytesMax: bytesMax, readTimeoutMs: silenceMs } = this.#context;
     let body: Uint8Array;
@@ -71,28 +79,32 @@ export class RaftHandler {
     } catch (error) {
       if (!(error instanceof BodyError)) throw error;
       const status = error.reason === "noMemory" ? 503 : 400;
-      this.#refuse(request, response, status, "error reading raft message", error.message);
+      this.#reject(request, response, status, "error reading raft message", error.message);
       return;
     }
-    const m = orRefusal(() => decodeBounded(body));
+    const m = catchRejection(() => decodeBounded(body));
     if (m instanceof RefusedError) {
-      this.#refuse(request, response, 400, "error unmarshalling raft message", m.message);
+      this.#reject(request, response, 400, "error unmarshalling raft message", m.message);
       return;
     }
-    this.#context.stats.counters(m.from).receivedBytes += body.length;
-    const refusal = this.#context.deliver(m);
-    if (refusal === undefined) response.writeHead(204).end();
-    else this.#refuse(request, response, 500, "error processing raft message", refusal);
+    this.#context.stats.getCounters(m.from).receivedBytes += body.length;
+    const rejection = this.#context.deliver(m);
+    if (rejection === undefined) response.writeHead(204).end();
+    else this.#reject(request, response, 500, "error processing raft message", rejection);
   }
 
-  async #snapshot(request: IncomingMessage, response: ServerResponse, format: DatabaseFormat): Promise<void> {
+  async #handleSnapshot(
+    request: IncomingMessage,
+    response: ServerResponse,
+    format: DatabaseFormat,
+  ): Promise<void> {
     if (!allowMethod(request, response, "POST") || !this.#admit(request, response)) return;
     const outcome = await this.#snapshots.receive(request, format);
     if (outcome.status === 204) response.writeHead(204).end();
-    else this.#refuse(request, response, outcome.status, outcome.text, outcome.text);
+    else this.#reject(request, response, outcome.status, outcome.text, outcome.text);
   }
 
-  #stream(path: string, request: IncomingMessage, response: ServerResponse): void {
+  #handleStream(path: string, request: IncomingMessage, response: ServerResponse): void {
     if (!allowMethod(request, response, "GET")) return;
     response.setHeader("X-Server-Version", this.#context.version);
     if (!this.#checkCompatibility(request, response)) return;
@@ -120,7 +132,7 @@ export class RaftHandler {
       sendError(response, 404, "error sender not found");
       return;
     }
-    const to = headerOf(request, "x-raft-to");
+    const to = getRequestHeader(request, "x-raft-to");
     if (to !== formatId(this.#context.id)) {
       this.#warn("ignored streaming request; ID mismatch", { ...about, "remote-peer-id-header": to });
       sendError(response, 412, "to field mismatch");
@@ -135,20 +147,20 @@ export class RaftHandler {
   /** Checks a POST's headers and records its sender, so that we can reply. */
   #admit(request: IncomingMessage, response: ServerResponse): boolean {
     if (!this.#checkCompatibility(request, response)) return false;
-    const from = parseId(headerOf(request, "x-server-from") ?? "");
+    const from = parseId(getRequestHeader(request, "x-server-from") ?? "");
     if (from !== undefined) this.#recordSender(from, request);
     return true;
   }
 
   #checkCompatibility(request: IncomingMessage, response: ServerResponse): boolean {
     response.setHeader("X-Etcd-Cluster-Id", this.#clusterId);
-    const server = headerOf(request, "x-server-version");
-    const minimum = headerOf(request, "x-min-cluster-version");
+    const server = getRequestHeader(request, "x-server-version");
+    const minimum = getRequestHeader(request, "x-min-cluster-version");
     const about = {
       "local-member-id": formatId(this.#context.id),
       "local-member-cluster-id": this.#clusterId,
       "local-member-server-version": this.#context.version,
-      "remote-peer-server-name": headerOf(request, "x-server-from"),
+      "remote-peer-server-name": getRequestHeader(request, "x-server-from"),
       "remote-peer-server-version": server,
       "remote-peer-server-minimum-cluster-version": minimum,
     };
@@ -157,7 +169,7 @@ export class RaftHandler {
       sendError(response, 412, "incompatible version");
       return false;
     }
-    const clusterId = headerOf(request, "x-etcd-cluster-id");
+    const clusterId = getRequestHeader(request, "x-etcd-cluster-id");
     if (clusterId !== this.#clusterId) {
       this.#warn("request cluster ID mismatch", { ...about, "remote-peer-cluster-id": clusterId });
       sendError(response, 412, "cluster ID mismatch");
@@ -168,18 +180,18 @@ export class RaftHandler {
 
   #recordSender(id: bigint, request: IncomingMessage): void {
     this.#context.recordVersion(id, request);
-    const urls = headerOf(request, "x-peerurls");
+    const urls = getRequestHeader(request, "x-peerurls");
     if (urls !== undefined) this.#directory.recordSender(id, urls.split(","));
   }
 
-  #refuse(
+  #reject(
     request: IncomingMessage,
     response: ServerResponse,
     status: number,
     text: string,
     error: string,
   ): void {
-    const from = headerOf(request, "x-server-from");
+    const from = getRequestHeader(request, "x-server-from");
     this.#warn(`rejected a message from a peer: ${text}`, { "remote-peer-id": from, error });
     sendError(response, status, text, { close: true });
   }

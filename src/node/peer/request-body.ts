@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { plainBytes } from "#wire/client/http-request.ts";
+import { toPlainBytes } from "#wire/client/http-request.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
 export class BodyError extends Error {
@@ -31,7 +31,7 @@ export class ByteBudget {
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#left += bytes;
   }
 }
@@ -43,7 +43,10 @@ export interface BodyLimits {
 }
 
 /** Yields a body's chunks. Time spent by the consumer does not count as silence. @throws BodyError silent, broken */
-export async function* chunksOf(request: IncomingMessage, silenceMs: number): AsyncGenerator<Uint8Array> {
+export async function* readBodyChunks(
+  request: IncomingMessage,
+  silenceMs: number,
+): AsyncGenerator<Uint8Array> {
   // A consumer that stops early must still be able to respond.
   const pieces = request.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer, undefined>;
   let isSilent = false;
@@ -51,7 +54,7 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
     isSilent = true;
     request.destroy();
   };
-  const cutOff = (cause?: unknown): BodyError =>
+  const createCutOffError = (cause?: unknown): BodyError =>
     isSilent
       ? new BodyError("silent", `no data received for ${silenceMs} ms`, { cause })
       : new BodyError("broken", "unexpected EOF", { cause });
@@ -62,14 +65,14 @@ export async function* chunksOf(request: IncomingMessage, silenceMs: number): As
       try {
         next = await pieces.next();
       } catch (error) {
-        throw cutOff(error);
+        throw createCutOffError(error);
       } finally {
         timer.clear();
       }
       if (next.done === true) break;
-      yield plainBytes(next.value);
+      yield toPlainBytes(next.value);
     }
-    if (!request.complete) throw cutOff();
+    if (!request.complete) throw createCutOffError();
   } finally {
     await pieces.return?.();
   }
@@ -83,7 +86,7 @@ export async function readRequest(
   const body = new BodyBuffer();
   let bytes = 0;
   try {
-    for await (const chunk of chunksOf(request, silenceMs)) {
+    for await (const chunk of readBodyChunks(request, silenceMs)) {
       if (bytes + chunk.length > bytesMax) {
         throw new BodyError("tooLong", `the body is longer than ${bytesMax} bytes`);
       }
@@ -92,8 +95,8 @@ export async function readRequest(
       bytes += chunk.length;
       body.push(chunk);
     }
-    return plainBytes(body.take());
+    return toPlainBytes(body.take());
   } finally {
-    budget.give(bytes);
+    budget.release(bytes);
   }
 }

@@ -8,9 +8,9 @@ import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Message, MessageType, type Snapshot } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { failureText } from "#wire/client/failure-text.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { BodyError, ByteBudget, chunksOf } from "./request-body.ts";
+import { BodyError, ByteBudget, readBodyChunks } from "./request-body.ts";
 import { type DatabaseFormat, verifyChecksum } from "./snapshot-format.ts";
 import { MessageFrameReader } from "./streams/message-stream.ts";
 import { decodeBounded } from "./streams/stream-codec.ts";
@@ -45,7 +45,7 @@ export class SnapshotReceiver {
     if (this.#receiving >= RECEIVING_MAX) return { status: 503, text: TOO_MANY };
     this.#receiving += 1;
     const startedAt = performance.now();
-    const chunks = freeAfterUse(chunksOf(request, this.#context.readTimeoutMs));
+    const chunks = freeAfterUse(readBodyChunks(request, this.#context.readTimeoutMs));
     const body = format === "sqlite" ? verifyChecksum(chunks) : chunks;
     let held = 0;
     try {
@@ -72,7 +72,7 @@ export class SnapshotReceiver {
       return { status: 400, text: `failed to decode raft message (${error.message})` };
     } finally {
       this.#receiving -= 1;
-      this.#budget.give(held);
+      this.#budget.release(held);
       await body.return(undefined);
     }
   }
@@ -90,9 +90,10 @@ export class SnapshotReceiver {
     startedAt: number,
   ): Promise<SnapshotOutcome> {
     const { logger, sink, stats } = this.#context;
-    const refusal = this.#context.refusal(message);
-    if (refusal !== undefined) return { status: 500, text: `failed to process raft message (${refusal})` };
-    const counters = stats.counters(message.from);
+    const rejection = this.#context.checkMessage(message);
+    if (rejection !== undefined)
+      return { status: 500, text: `failed to process raft message (${rejection})` };
+    const counters = stats.getCounters(message.from);
     const about = {
       "local-member-id": formatId(this.#context.id),
       "remote-snapshot-sender-id": formatId(message.from),
@@ -103,7 +104,7 @@ export class SnapshotReceiver {
     counters.snapshotReceiveInflights += 1;
     const bytesMax = this.#databaseBytesMax;
     let bytes = 0;
-    async function* database(): AsyncGenerator<Uint8Array> {
+    async function* readDatabase(): AsyncGenerator<Uint8Array> {
       for (const chunk of buffered) {
         bytes += chunk.length;
         yield chunk;
@@ -115,9 +116,9 @@ export class SnapshotReceiver {
       }
     }
     try {
-      await sink.saveDatabase(snapshot.index, database(), format);
+      await sink.saveDatabase(snapshot.index, readDatabase(), format);
     } catch (error) {
-      const reason = failureText(error);
+      const reason = describeNetworkFailure(error);
       counters.snapshotReceiveFailures += 1;
       logger.warn("failed to save incoming database snapshot", { ...about, error: reason });
       return { status: 500, text: `failed to save KV snapshot (${reason})` };

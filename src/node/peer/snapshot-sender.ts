@@ -8,9 +8,9 @@ import { finished } from "node:stream/promises";
 import { must } from "#lib/assert.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
-import { failureText } from "#wire/client/failure-text.ts";
-import { responseOf } from "#wire/client/http-request.ts";
+import { waitForResponse } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { Writer } from "#wire/proto/wire.ts";
 import { type PeerLink } from "./peer-link.ts";
@@ -89,7 +89,7 @@ export class SnapshotSender {
       logger.info("sent database snapshot", { ...about, bytes, format: transfer.format });
       if (!this.#isClosed) this.#startGracePeriod(bytes);
     } catch (error) {
-      failure = failureText(error);
+      failure = describeNetworkFailure(error);
       if (transfer.format === "sqlite") this.#needsBbolt.add(target);
       counters.sentFailures += 1;
       counters.snapshotSendFailures += 1;
@@ -98,15 +98,15 @@ export class SnapshotSender {
       this.#sending.delete(controller);
       counters.snapshotSendInflights -= 1;
     }
-    if (!this.#isClosed) this.#end(target, url, failure);
+    if (!this.#isClosed) this.#reportResult(target, url, failure);
   }
 
-  #end(target: PeerLink, url: DialTarget, failure: string | undefined): void {
+  #reportResult(target: PeerLink, url: DialTarget, failure: string | undefined): void {
     const { sink } = this.#context;
     if (failure === undefined) {
       target.activate();
     } else {
-      target.picker.unreachable(url);
+      target.picker.markUnreachable(url);
       target.deactivate("post", "sendMsgSnap", failure);
       sink.reportUnreachable(target.id);
     }
@@ -137,10 +137,10 @@ export class SnapshotSender {
   /** Asks the peer whether it accepts SQLite, and sets `transfer.format`. Throws if the peer does not respond. */
   async #offerSqlite(target: PeerLink, transfer: Transfer): Promise<boolean> {
     if (this.#needsBbolt.delete(target)) return false;
-    const outgoing = this.#begin(transfer, "GET", SNAPSHOT_PATHS.sqlite, {});
+    const outgoing = this.#startRequest(transfer, "GET", SNAPSHOT_PATHS.sqlite, {});
     try {
       outgoing.end();
-      const { statusCode } = await responseOf(outgoing);
+      const { statusCode } = await waitForResponse(outgoing);
       if (statusCode === 204) transfer.format = "sqlite";
       return transfer.format === "sqlite";
     } finally {
@@ -148,7 +148,7 @@ export class SnapshotSender {
     }
   }
 
-  #begin(
+  #startRequest(
     { url, signal }: Transfer,
     method: string,
     path: string,
@@ -185,9 +185,11 @@ export class SnapshotSender {
       }
       const { format } = transfer;
       const headers = { "Content-Type": "application/octet-stream" };
-      outgoing = this.#begin(transfer, "POST", SNAPSHOT_PATHS[format], headers);
+      outgoing = this.#startRequest(transfer, "POST", SNAPSHOT_PATHS[format], headers);
       // The peer may reject the snapshot before the body is complete, which stops the transfer.
-      const confirmed = responseOf(outgoing).then((response) => this.#context.checkAccepted(response, to));
+      const confirmed = waitForResponse(outgoing).then((response) =>
+        this.#context.checkAccepted(response, to),
+      );
       const content = format === "sqlite" ? appendChecksum(body()) : body();
       const sent = Promise.all([finished(outgoing, { readable: false }), writeBody(outgoing, content)]);
       await Promise.race([confirmed, sent]);

@@ -4,7 +4,7 @@
  */
 
 import { formatGoDuration } from "#lib/go/duration.ts";
-import { goString, goTime } from "#lib/go/json.ts";
+import { formatGoTime, toGoJsonString } from "#lib/go/json.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";
@@ -39,7 +39,7 @@ export class PeerStats {
     this.#leaderSinceMs = nowMs;
   }
 
-  becameLeader(nowMs: number): void {
+  onBecameLeader(nowMs: number): void {
     if (this.#state === "StateLeader") return;
     this.#state = "StateLeader";
     this.#leader = this.#id;
@@ -47,13 +47,13 @@ export class PeerStats {
   }
 
   /** Counts an append. Only a leader sends appends, so this also marks the member as the leader. */
-  sentAppend(bytes: number, nowMs: number): void {
-    this.becameLeader(nowMs);
+  recordSentAppend(bytes: number, nowMs: number): void {
+    this.onBecameLeader(nowMs);
     this.#sent.add(bytes, nowMs);
     this.#sentAppends += 1;
   }
 
-  receivedAppend(from: bigint, bytes: number, nowMs: number): void {
+  recordReceivedAppend(from: bigint, bytes: number, nowMs: number): void {
     this.#state = "StateFollower";
     if (from !== this.#leader) {
       this.#leader = from;
@@ -75,40 +75,40 @@ export class PeerStats {
     this.#followers.delete(formatId(id));
   }
 
-  counters(id: bigint): PeerCounters {
+  getCounters(id: bigint): PeerCounters {
     return this.#counters.get(id) ?? this.#unknownSenders;
   }
 
   /** Returns the counters by member ID. ID 0 stands for all unknown senders. */
-  allCounters(): ReadonlyMap<bigint, PeerCounters> {
+  getAllCounters(): ReadonlyMap<bigint, PeerCounters> {
     return new Map([...this.#counters, [0n, this.#unknownSenders]]);
   }
 
   /** `/v2/stats/self`, without a newline. */
-  selfJson(nowMs: number): string {
-    const received = this.#received.rates(nowMs);
-    const sent = this.#sent.rates(nowMs);
+  renderSelfJson(nowMs: number): string {
+    const received = this.#received.getRates(nowMs);
+    const sent = this.#sent.getRates(nowMs);
     const rest = {
       id: formatId(this.#id),
       state: this.#state,
-      startTime: timeText(this.#startedMs),
+      startTime: formatTime(this.#startedMs),
       leaderInfo: {
         leader: this.#leader === 0n ? "" : formatId(this.#leader),
         uptime: formatGoDuration(Math.max(0, nowMs - this.#leaderSinceMs)),
-        startTime: timeText(this.#leaderSinceMs),
+        startTime: formatTime(this.#leaderSinceMs),
       },
       recvAppendRequestCnt: this.#receivedAppends,
-      recvPkgRate: unlessZero(received.messagesPerSecond),
-      recvBandwidthRate: unlessZero(received.bytesPerSecond),
+      recvPkgRate: omitZero(received.messagesPerSecond),
+      recvBandwidthRate: omitZero(received.bytesPerSecond),
       sendAppendRequestCnt: this.#sentAppends,
-      sendPkgRate: unlessZero(sent.messagesPerSecond),
-      sendBandwidthRate: unlessZero(sent.bytesPerSecond),
+      sendPkgRate: omitZero(sent.messagesPerSecond),
+      sendBandwidthRate: omitZero(sent.bytesPerSecond),
     };
-    return `{"name":${goString(this.#name)},${JSON.stringify(rest).slice(1)}`;
+    return `{"name":${toGoJsonString(this.#name)},${JSON.stringify(rest).slice(1)}`;
   }
 
   /** `/v2/stats/leader` of a leader, without a newline. */
-  leaderJson(): string {
+  renderLeaderJson(): string {
     const sorted = [...this.#followers].toSorted(([a], [b]) => (a < b ? -1 : 1));
     const followers = sorted.map(([id, stats]) => `${JSON.stringify(id)}:${JSON.stringify(stats.read())}`);
     return `{"leader":${JSON.stringify(formatId(this.#id))},"followers":{${followers.join(",")}}}`;
@@ -116,9 +116,9 @@ export class PeerStats {
 }
 
 /** JSON.stringify leaves undefined out. */
-const unlessZero = (value: number): number | undefined => (value === 0 ? undefined : value);
+const omitZero = (value: number): number | undefined => (value === 0 ? undefined : value);
 
-const timeText = (ms: number): string => goTime(BigInt(Math.round(ms)) * 1_000_000n);
+const formatTime = (ms: number): string => formatGoTime(BigInt(Math.round(ms)) * 1_000_000n);
 
 const WINDOW_SIZE = 200;
 /** Reading the rates after this much silence clears the window. */
@@ -148,7 +148,7 @@ export class RateWindow {
     this.#next = (this.#next + 1) % WINDOW_SIZE;
   }
 
-  rates(nowMs: number): Rates {
+  getRates(nowMs: number): Rates {
     if (this.#length === 0) return NO_RATES;
     const newest = this.#times[(this.#next + WINDOW_SIZE - 1) % WINDOW_SIZE] ?? 0;
     const oldest = this.#times[(this.#next + WINDOW_SIZE - this.#length) % WINDOW_SIZE] ?? 0;

@@ -17,14 +17,14 @@ const RELEASE = /^\d[\w.+-]{0,31}$/;
 export async function getReport(peerUrl: string, options: MemberRequestOptions): Promise<PeerReport> {
   const request = { method: "GET", path: STATUS_PATH, responseBytesMax: RESPONSE_BYTES_MAX } as const;
   const { status, body } = await requestMember(peerUrl, request, options);
-  if (status === 404) return { etcd: releaseOf((await getVersion(peerUrl, options)).server), lags: {} };
+  if (status === 404) return { etcd: parseRelease((await getVersion(peerUrl, options)).server), lags: {} };
   const { etcd, quorate, lags } = parseJsonObject(body) ?? {};
   const counts = Object.entries(isJsonObject(lags) ? lags : {}).filter(
     (entry): entry is [string, number] => Number.isSafeInteger(entry[1]) && Number(entry[1]) >= 0,
   );
-  return { etcd: releaseOf(etcd), quorate: releaseOf(quorate), lags: Object.fromEntries(counts) };
+  return { etcd: parseRelease(etcd), quorate: parseRelease(quorate), lags: Object.fromEntries(counts) };
 }
 
-function releaseOf(value: unknown): string | undefined {
+function parseRelease(value: unknown): string | undefined {
   return typeof value === "string" && RELEASE.test(value) ? value : undefined;
 }

@@ -3,7 +3,7 @@
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/read-body.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import type { ConnectTls, DialOptions } from "#wire/client/dial.ts";
@@ -21,7 +21,7 @@ const ERROR_TEXT_BYTES_MAX = 4_096;
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The reason why a peer's message was not delivered. */
-export type PeerRefusal = "removed" | "misdirected" | "forged" | "misplaced snapshot";
+export type PeerRejection = "removed" | "misdirected" | "forged" | "misplaced snapshot";
 
 export class TransportContext {
   readonly id: bigint;
@@ -58,7 +58,7 @@ export class TransportContext {
     this.readTimeoutMs = options.readTimeoutMs ?? IO_TIMEOUT_MS;
     this.writeTimeoutMs = options.writeTimeoutMs ?? IO_TIMEOUT_MS;
     this.messageBytesMax = options.messageBytesMax ?? MESSAGE_BYTES_MAX;
-    this.#warnIgnored = throttledLog((msg, fields) => this.logger.warn(msg, fields));
+    this.#warnIgnored = createThrottledLog((msg, fields) => this.logger.warn(msg, fields));
     this.#advertised = options.peerUrls;
     this.#headers = {
       "X-Server-From": formatId(this.id),
@@ -80,13 +80,13 @@ export class TransportContext {
     const known = this.sink.members.find(({ id }) => id === this.id)?.peerUrls ?? [];
     const peerUrls = known.length > 0 ? known : this.#advertised;
     const headers = { ...this.#headers, "X-Peerurls": peerUrls.join(","), ...more };
-    const dialing = this.dialOptions(target);
+    const dialing = this.getDialOptions(target);
     const request = startRequest({ ...dialing, target, method, path, headers, pool });
     limitSilence(request, silenceMs, dialing.allowance.extend(silenceMs));
     return request;
   }
 
-  dialOptions(target: DialTarget): DialOptions & { readonly allowance: HandshakeAllowance } {
+  getDialOptions(target: DialTarget): DialOptions & { readonly allowance: HandshakeAllowance } {
     const allowance = this.#allowances.get(target) ?? new HandshakeAllowance();
     this.#allowances.set(target, allowance);
     return { tls: this.tls, dialTimeoutMs: this.dialTimeoutMs, allowance };
@@ -118,19 +118,23 @@ export class TransportContext {
   }
 
   /** Passes an incoming message to the sink, unless a correct member could not have sent it. */
-  deliver(m: Message): PeerRefusal | undefined {
-    const refusal = m.type === MessageType.snap ? "misplaced snapshot" : this.refusal(m);
-    if (refusal !== undefined) {
-      this.stats.counters(m.from).receivedFailures += 1;
-      this.logger.debug("rejected a message from a peer", { from: formatId(m.from), type: m.type, refusal });
-      return refusal;
+  deliver(m: Message): PeerRejection | undefined {
+    const rejection = m.type === MessageType.snap ? "misplaced snapshot" : this.checkMessage(m);
+    if (rejection !== undefined) {
+      this.stats.getCounters(m.from).receivedFailures += 1;
+      this.logger.debug("rejected a message from a peer", {
+        from: formatId(m.from),
+        type: m.type,
+        rejection,
+      });
+      return rejection;
     }
-    if (m.type === MessageType.app) this.stats.receivedAppend(m.from, messageSize(m), Date.now());
+    if (m.type === MessageType.app) this.stats.recordReceivedAppend(m.from, messageSize(m), Date.now());
     this.sink.deliver(m);
     return undefined;
   }
 
-  refusal(m: Message): PeerRefusal | undefined {
+  checkMessage(m: Message): PeerRejection | undefined {
     if (m.from === NONE || m.from === this.id || isLocalThread(m.from)) return "forged";
     if (this.sink.isRemoved(m.from)) return "removed";
     return m.to === this.id ? undefined : "misdirected";

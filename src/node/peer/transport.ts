@@ -4,10 +4,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { MSG } from "#lib/log/log-messages.ts";
 import { type Message, MessageType } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import type { ConnectionPool } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { messagesToSend } from "./channel-choice.ts";
+import { selectMessagesToSend } from "./channel-choice.ts";
 import { Peer } from "./peer.ts";
 import { PeerLink } from "./peer-link.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -20,7 +20,7 @@ import { TransportContext } from "./transport-context.ts";
 /** Unknown senders can invent IDs, so the oldest remote is evicted at this limit. */
 const REMOTES_MAX = 64;
 /** Keep-alive frames per read timeout. */
-const BEATS = 3;
+const KEEP_ALIVES_PER_TIMEOUT = 3;
 
 export class PeerTransport implements PeerDirectory {
   readonly #context: TransportContext;
@@ -31,7 +31,7 @@ export class PeerTransport implements PeerDirectory {
   readonly #remotes = new Map<bigint, Pipeline>();
   /** Removed peers that are still shutting down. */
   readonly #stopping = new Set<Promise<void>>();
-  readonly #beats: NodeJS.Timeout;
+  readonly #keepAliveTimer: NodeJS.Timeout;
   /** The recipients of dropped messages that have not been reported yet. */
   #unreachable = new Set<bigint>();
   #isClosed = false;
@@ -40,11 +40,11 @@ export class PeerTransport implements PeerDirectory {
     this.#context = new TransportContext(options);
     this.#handler = new RaftHandler(this.#context, this);
     this.#snapshots = new SnapshotSender(this.#context);
-    const beatMs = Math.ceil(this.#context.readTimeoutMs / BEATS);
-    this.#beats = setInterval(() => {
-      for (const peer of this.#peers.values()) peer.beat(beatMs);
-    }, beatMs);
-    this.#beats.unref();
+    const keepAliveMs = Math.ceil(this.#context.readTimeoutMs / KEEP_ALIVES_PER_TIMEOUT);
+    this.#keepAliveTimer = setInterval(() => {
+      for (const peer of this.#peers.values()) peer.keepAlive(keepAliveMs);
+    }, keepAliveMs);
+    this.#keepAliveTimer.unref();
   }
 
   /** The `X-Server-Version` that each member last sent. It is known before that member's first message. */
@@ -72,11 +72,11 @@ export class PeerTransport implements PeerDirectory {
   send(messages: readonly Message[]): void {
     const now = Date.now();
     const touched = new Set<Peer>();
-    for (const m of messagesToSend(messages, this.#context.id)) {
+    for (const m of selectMessagesToSend(messages, this.#context.id)) {
       const peer = this.#peers.get(m.to);
       if (peer !== undefined) {
         touched.add(peer);
-        if (m.type === MessageType.app) this.#context.stats.sentAppend(messageSize(m), now);
+        if (m.type === MessageType.app) this.#context.stats.recordSentAppend(messageSize(m), now);
       }
       const recipient = peer ?? this.#remotes.get(m.to);
       if (recipient !== undefined && !recipient.send(m)) this.#drop(m);
@@ -95,7 +95,7 @@ export class PeerTransport implements PeerDirectory {
   /** Allows replies to a member that is not in the applied configuration yet. */
   addRemote(id: bigint, peerUrls: readonly string[]): void {
     if (this.#isClosed || id === this.#context.id || this.#peers.has(id) || this.#remotes.has(id)) return;
-    const urls = this.#usable(id, peerUrls);
+    const urls = this.#parsePeerUrls(id, peerUrls);
     if (urls.length === 0) return;
     for (const [oldest, remote] of this.#remotes) {
       if (this.#remotes.size < REMOTES_MAX) break;
@@ -108,7 +108,7 @@ export class PeerTransport implements PeerDirectory {
 
   addPeer(id: bigint, peerUrls: readonly string[]): void {
     if (this.#isClosed || id === this.#context.id || this.#peers.has(id)) return;
-    const urls = this.#usable(id, peerUrls);
+    const urls = this.#parsePeerUrls(id, peerUrls);
     if (urls.length === 0) return;
     this.#remotes.get(id)?.stop();
     this.#remotes.delete(id);
@@ -123,7 +123,7 @@ export class PeerTransport implements PeerDirectory {
       this.addPeer(id, peerUrls);
       return;
     }
-    const urls = this.#usable(id, peerUrls);
+    const urls = this.#parsePeerUrls(id, peerUrls);
     if (urls.length === 0) return;
     peer.link.picker.update(urls);
     this.#log(MSG.peerUpdated, id, peerUrls);
@@ -177,7 +177,7 @@ export class PeerTransport implements PeerDirectory {
   /** Closes all connections and drops queued messages. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#beats);
+    clearInterval(this.#keepAliveTimer);
     this.#snapshots.close();
     this.removeAllPeers();
     for (const remote of this.#remotes.values()) remote.stop();
@@ -188,7 +188,7 @@ export class PeerTransport implements PeerDirectory {
 
   /** Records a dropped message. Each unreachable peer is reported to the sink once, in a microtask. */
   #drop(m: Message): void {
-    this.#context.stats.counters(m.to).sentFailures += 1;
+    this.#context.stats.getCounters(m.to).sentFailures += 1;
     this.#context.logger.debug(
       "dropped internal Raft message since sending buffer is full (overloaded network)",
       {
@@ -208,8 +208,8 @@ export class PeerTransport implements PeerDirectory {
   }
 
   /** Parses the URLs and skips invalid ones, which only unknown senders can supply. */
-  #usable(id: bigint, peerUrls: readonly string[]): DialTarget[] {
-    const urls = peerUrls.toSorted().map(dialTarget);
+  #parsePeerUrls(id: bigint, peerUrls: readonly string[]): DialTarget[] {
+    const urls = peerUrls.toSorted().map(parseDialTarget);
     const usable = urls.filter((url) => url !== undefined);
     if (usable.length < urls.length || urls.length === 0) {
       this.#context.logger.warn("ignored invalid peer URLs", {

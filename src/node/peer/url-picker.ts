@@ -23,7 +23,7 @@ export class UrlPicker<T> {
    * Moves on to the next URL, but only if `url` is still the current one. Several connections may report the same
    * failure.
    */
-  unreachable(url: T): void {
+  markUnreachable(url: T): void {
     if (url === this.pick()) this.#picked = (this.#picked + 1) % this.#urls.length;
   }
 }

@@ -6,10 +6,11 @@ import { compareMinors, parseVersion, type Version } from "../membership/version
 /** The version assumed for members that send no version headers. */
 const OLDEST = "2.0.0";
 
-const known = (text: string): Version => must(parseVersion(text), () => `${text} is not a valid version`);
-const LOCAL = known(ETCD_VERSION);
-const LOCAL_MINIMUM = known(MIN_CLUSTER_VERSION);
-const FIRST_WITH_STREAMS = known("2.1.0");
+const mustParseVersion = (text: string): Version =>
+  must(parseVersion(text), () => `${text} is not a valid version`);
+const LOCAL = mustParseVersion(ETCD_VERSION);
+const LOCAL_MINIMUM = mustParseVersion(MIN_CLUSTER_VERSION);
+const FIRST_WITH_STREAMS = mustParseVersion("2.1.0");
 
 /** Whether we can work with a peer, given its `X-Server-Version` and `X-Min-Cluster-Version` headers. */
 export function isCompatible(server: string | undefined, minimum: string | undefined): boolean {

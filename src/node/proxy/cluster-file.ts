@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
 
@@ -43,7 +43,7 @@ export class ClusterFile {
       }
       return urls as string[];
     } catch (error) {
-      if (codeOf(error) === "ENOENT") return undefined;
+      if (getErrorCode(error) === "ENOENT") return undefined;
       throw environmentError(
         `cannot use ${this.path}: remove it so that the proxy uses its flags to find the cluster`,
         error,
@@ -68,6 +68,6 @@ export class ClusterFile {
 }
 
 function environmentError(what: string, cause: unknown): EnvironmentError {
-  const reason = messageOf(cause);
+  const reason = getErrorMessage(cause);
   return new EnvironmentError("proxy_cluster_file", `${what} (${reason})`, { cause });
 }

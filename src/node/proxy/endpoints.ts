@@ -2,8 +2,8 @@
 
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { timerMs } from "#lib/timer-ms.ts";
-import { type DialTarget, dialTarget } from "#wire/client/dial-target.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
+import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 
 /**
  * If the refresh interval is at least this long, a proxy that has no available endpoint refreshes every second instead.
@@ -65,7 +65,7 @@ export class Endpoints {
     const isSoon = available.length === 0 && refreshIntervalMs >= DEFAULT_REFRESH_MS;
     this.#timer = setTimeout(
       () => void this.#refresh().then(() => this.#schedule()),
-      isSoon ? WITHOUT_ENDPOINTS_MS : timerMs(refreshIntervalMs),
+      isSoon ? WITHOUT_ENDPOINTS_MS : clampTimerMs(refreshIntervalMs),
     );
   }
 
@@ -75,12 +75,12 @@ export class Endpoints {
     // etcd's proxy forgets all members here. We keep them, because they will probably return at the same URLs.
     if (found === undefined || this.#closed) return;
     const urls = found.flatMap((text) => {
-      const url = dialTarget(text);
+      const url = parseDialTarget(text);
       if (url === undefined) logger.info("upstream URL invalid", { url: text });
       return url ?? [];
     });
     for (const endpoint of this.#all) endpoint.close();
-    this.#all = shuffled(urls, random).map((url) => new WatchedEndpoint(url, failureWaitMs, logger));
+    this.#all = shuffle(urls, random).map((url) => new WatchedEndpoint(url, failureWaitMs, logger));
   }
 }
 
@@ -108,7 +108,7 @@ class WatchedEndpoint {
     this.#timer = setTimeout(() => {
       this.isAvailable = true;
       this.#logger.info("marked endpoint available, to retest connectivity", { endpoint });
-    }, timerMs(this.#failureWaitMs));
+    }, clampTimerMs(this.#failureWaitMs));
   }
 
   close(): void {
@@ -118,14 +118,14 @@ class WatchedEndpoint {
 }
 
 /** Returns etcd's message for a request to which none of these endpoints responded. */
-export function noResponseText({ length }: readonly Endpoint[]): string {
+export function describeNoResponse({ length }: readonly Endpoint[]): string {
   return length === 0
     ? "zero endpoints currently available"
     : `unable to get response from ${length} endpoint(s)`;
 }
 
 /** The Fisher-Yates shuffle. */
-function shuffled<T>(values: readonly T[], random: () => number): T[] {
+function shuffle<T>(values: readonly T[], random: () => number): T[] {
   const all = [...values];
   for (let last = all.length - 1; last > 0; last--) {
     const other = Math.floor(random() * (last + 1));

@@ -4,13 +4,13 @@
  */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import type { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
 import { type ApiResponse, emptyResponse, methodNotAllowed, textResponse } from "../api/http/response.ts";
-import { metricsResponse, redirectIfUnclean, sendBadRequest, sendResponse } from "../api/http/send.ts";
+import { buildMetricsResponse, redirectIfUnclean, sendBadRequest, sendResponse } from "../api/http/send.ts";
 import type { Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import type { Forward } from "./reverse.ts";
@@ -37,7 +37,7 @@ export function createHandler(options: HandlerOptions): RequestListener {
     if (redirectIfUnclean(outgoing, target, [])) return;
     const { path } = target;
     if (path === "/metrics") {
-      sendResponse(outgoing, await metricsResponse(metrics.registry), []);
+      sendResponse(outgoing, await buildMetricsResponse(metrics.registry), []);
       return;
     }
     if (options.isReadonly && method !== "GET") {
@@ -47,7 +47,7 @@ export function createHandler(options: HandlerOptions): RequestListener {
     // The member also adds these headers, so they appear twice, as in etcd.
     const cors = access.corsHeaders(headers.origin ?? "");
     if (method === "OPTIONS") sendResponse(outgoing, emptyResponse(200), cors);
-    else if (path === "/v2/config/local/proxy") sendResponse(outgoing, configPage(method, endpoints), cors);
+    else if (path === "/v2/config/local/proxy") sendResponse(outgoing, serveConfig(method, endpoints), cors);
     else await options.forward(incoming, outgoing, cors);
   };
   return (incoming, outgoing) => {
@@ -55,8 +55,8 @@ export function createHandler(options: HandlerOptions): RequestListener {
   };
 }
 
-function configPage(method: string, endpoints: Pick<Endpoints, "available">): ApiResponse {
+function serveConfig(method: string, endpoints: Pick<Endpoints, "available">): ApiResponse {
   if (method !== "GET") return methodNotAllowed("GET");
-  const urls = endpoints.available().map(({ url }) => goString(url.text));
+  const urls = endpoints.available().map(({ url }) => toGoJsonString(url.text));
   return textResponse(`{"endpoints":[${urls.join(",")}]}\n`);
 }

@@ -5,7 +5,7 @@
 
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import { firstAnswer } from "../bootstrap/first-answer.ts";
+import { tryEachUrl } from "../bootstrap/try-each-url.ts";
 import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 
@@ -22,7 +22,7 @@ export function createMemberList(options: MembersOptions): () => Promise<readonl
   const { file, tls, dialTimeoutMs, logger } = options;
   let { peerUrls } = options;
   return async () => {
-    const cluster = await firstAnswer(
+    const cluster = await tryEachUrl(
       peerUrls,
       (url) => getMembers(url, { tls: tls.options, timeoutMs: JOIN_TIMEOUT_MS, dialTimeoutMs }),
       (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),

@@ -8,9 +8,9 @@ export type DropReason = "zero_endpoints" | "failed_sending_request" | "failed_g
 
 export interface ProxyMetrics {
   readonly registry: Registry;
-  received(method: string): void;
-  handled(method: string, status: number, seconds: number): void;
-  dropped(method: string, reason: DropReason): void;
+  countReceived(method: string): void;
+  recordHandled(method: string, status: number, seconds: number): void;
+  countDropped(method: string, reason: DropReason): void;
 }
 
 export function createProxyMetrics(): ProxyMetrics {
@@ -38,11 +38,11 @@ export function createProxyMetrics(): ProxyMetrics {
   );
   return {
     registry,
-    received: (method) => requests.labels(method).inc(),
-    handled(method, status, seconds) {
+    countReceived: (method) => requests.labels(method).inc(),
+    recordHandled(method, status, seconds) {
       handled.labels(String(status), method).inc();
       durations.labels(method).observe(seconds);
     },
-    dropped: (method, reason) => dropped.labels(method, reason).inc(),
+    countDropped: (method, reason) => dropped.labels(method, reason).inc(),
   };
 }

@@ -33,17 +33,17 @@ export interface ForwardedRequest {
 }
 
 /** Returns alternating names and values, with Host first and the client added to X-Forwarded-For. */
-export function requestHeaders({
+export function filterRequestHeaders({
   rawHeaders,
   clientAddress,
   endpointHost,
   bodyBytes,
 }: ForwardedRequest): string[] {
-  const dropped = new Set([...HOP_BY_HOP, ...BODY_HEADERS, ...namedByConnection(rawHeaders)]);
+  const dropped = new Set([...HOP_BY_HOP, ...BODY_HEADERS, ...listConnectionHeaders(rawHeaders)]);
   const passed: string[] = [];
   const forwardedFor: string[] = [];
   let host: string | undefined;
-  for (const [name, value] of pairs(rawHeaders)) {
+  for (const [name, value] of toPairs(rawHeaders)) {
     const lower = name.toLowerCase();
     if (lower === "host") host ??= value;
     else if (lower === "x-forwarded-for") forwardedFor.push(value);
@@ -56,19 +56,21 @@ export function requestHeaders({
 }
 
 /** Drops the hop-by-hop headers (RFC 9110 §7.6.1). Returns alternating names and values, like Node's `rawHeaders`. */
-export function responseHeaders(rawHeaders: RawHeaders): string[] {
-  const dropped = new Set([...HOP_BY_HOP, ...namedByConnection(rawHeaders)]);
-  return pairs(rawHeaders).flatMap(([name, value]) => (dropped.has(name.toLowerCase()) ? [] : [name, value]));
+export function filterResponseHeaders(rawHeaders: RawHeaders): string[] {
+  const dropped = new Set([...HOP_BY_HOP, ...listConnectionHeaders(rawHeaders)]);
+  return toPairs(rawHeaders).flatMap(([name, value]) =>
+    dropped.has(name.toLowerCase()) ? [] : [name, value],
+  );
 }
 
 /** Returns the names in the Connection header, which are also hop-by-hop headers. */
-function namedByConnection(rawHeaders: RawHeaders): string[] {
-  return pairs(rawHeaders)
+function listConnectionHeaders(rawHeaders: RawHeaders): string[] {
+  return toPairs(rawHeaders)
     .filter(([name]) => name.toLowerCase() === "connection")
     .flatMap(([, value]) => value.split(",").map((each) => each.trim().toLowerCase()));
 }
 
-function pairs(rawHeaders: RawHeaders): (readonly [name: string, value: string])[] {
+function toPairs(rawHeaders: RawHeaders): (readonly [name: string, value: string])[] {
   const found: (readonly [string, string])[] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     found.push([rawHeaders[at] ?? "", rawHeaders[at + 1] ?? ""]);

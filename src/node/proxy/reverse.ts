@@ -6,17 +6,17 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
-import { messageOf } from "#lib/errors.ts";
-import { remoteOf } from "#lib/host-port.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { formatRemoteAddress } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
-import { hostHeaderOf } from "#wire/client/dial-target.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { formatHostHeader } from "#wire/client/dial-target.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import { type ApiResponse, messageError } from "../api/http/response.ts";
 import { sendResponse } from "../api/http/send.ts";
-import { type Endpoint, type Endpoints, noResponseText } from "./endpoints.ts";
+import { describeNoResponse, type Endpoint, type Endpoints } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
-import { requestHeaders, responseHeaders } from "./request-headers.ts";
+import { filterRequestHeaders, filterResponseHeaders } from "./request-headers.ts";
 import type { Outbound, Upstream } from "./upstream.ts";
 
 /**
@@ -41,7 +41,7 @@ export type Forward = (
 
 export function createForward(options: ReverseOptions): Forward {
   const { endpoints, metrics, logger } = options;
-  const info = throttledLog((msg, fields) => logger.info(msg, fields));
+  const info = createThrottledLog((msg, fields) => logger.info(msg, fields));
 
   /**
    * Tries each endpoint in turn. Returns the first response, whatever its status, or undefined if all members fail or
@@ -49,16 +49,16 @@ export function createForward(options: ReverseOptions): Forward {
    */
   const sendToAny = async (
     available: readonly Endpoint[],
-    outboundTo: (endpoint: Endpoint) => Outbound,
+    buildRequest: (endpoint: Endpoint) => Outbound,
     signal: AbortSignal,
   ): Promise<IncomingMessage | undefined> => {
     for (const endpoint of available) {
-      const outbound = outboundTo(endpoint);
+      const outbound = buildRequest(endpoint);
       try {
         return await options.upstream.send(endpoint.url, outbound);
       } catch (error) {
         if (signal.aborted) return undefined;
-        metrics.dropped(outbound.method, "failed_sending_request");
+        metrics.countDropped(outbound.method, "failed_sending_request");
         info("failed to direct request", { url: endpoint.url.text, error });
         endpoint.fail();
       }
@@ -68,7 +68,7 @@ export function createForward(options: ReverseOptions): Forward {
 
   return async (incoming, outgoing, extra) => {
     const { method = "" } = incoming;
-    metrics.received(method);
+    metrics.countReceived(method);
     const startedAt = performance.now();
     const body = await readRequestBody(incoming);
     if ("status" in body) {
@@ -78,7 +78,7 @@ export function createForward(options: ReverseOptions): Forward {
       return;
     }
     const available = endpoints.available();
-    const remote = remoteOf(incoming.socket);
+    const remote = formatRemoteAddress(incoming.socket);
     const disconnect = new AbortController();
     const { signal } = disconnect;
     outgoing.once("close", () => {
@@ -86,17 +86,17 @@ export function createForward(options: ReverseOptions): Forward {
     });
     const response = await sendToAny(
       available,
-      ({ url }) => outboundOf(incoming, hostHeaderOf(url), body, signal),
+      ({ url }) => buildOutbound(incoming, formatHostHeader(url), body, signal),
       signal,
     );
     if (response !== undefined) {
-      metrics.handled(method, response.statusCode ?? 0, (performance.now() - startedAt) / 1000);
+      metrics.recordHandled(method, response.statusCode ?? 0, (performance.now() - startedAt) / 1000);
       await relayResponse(response, outgoing, extra);
     } else if (signal.aborted) {
       info("client closed request prematurely", { "remote-addr": remote });
     } else {
-      const message = noResponseText(available);
-      metrics.dropped(method, available.length === 0 ? "zero_endpoints" : "failed_getting_response");
+      const message = describeNoResponse(available);
+      metrics.countDropped(method, available.length === 0 ? "zero_endpoints" : "failed_getting_response");
       info(message);
       sendResponse(outgoing, proxyError(available.length === 0 ? 503 : 502, message), extra);
     }
@@ -123,11 +123,11 @@ async function readRequestBody(incoming: IncomingMessage): Promise<Buffer | ApiR
     }
     return body.take();
   } catch (error) {
-    return proxyError(500, `failed to read request body: ${messageOf(error)}`);
+    return proxyError(500, `failed to read request body: ${getErrorMessage(error)}`);
   }
 }
 
-function outboundOf(
+function buildOutbound(
   incoming: IncomingMessage,
   endpointHost: string,
   body: Buffer,
@@ -137,7 +137,7 @@ function outboundOf(
   const target = parseTarget(url);
   const isAbsolute = target?.host !== undefined;
   const hasBody = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
-  const passed = requestHeaders({
+  const passed = filterRequestHeaders({
     rawHeaders: isAbsolute ? ["Host", target.host ?? "", ...rawHeaders] : rawHeaders,
     clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
     endpointHost,
@@ -145,7 +145,7 @@ function outboundOf(
   });
   return {
     method,
-    path: isAbsolute ? pathOf(url) : url,
+    path: isAbsolute ? stripOrigin(url) : url,
     headers: passed,
     body: body.length === 0 ? undefined : body,
     signal,
@@ -153,7 +153,7 @@ function outboundOf(
 }
 
 /** Strips the scheme and host from `http://HOST/path?query`. */
-function pathOf(url: string): string {
+function stripOrigin(url: string): string {
   const rest = url.replace(/^[^:]+:\/\/[^/?]*/, "");
   return rest.startsWith("/") ? rest : `/${rest}`;
 }
@@ -164,7 +164,7 @@ async function relayResponse(
   outgoing: ServerResponse,
   extra: readonly string[],
 ): Promise<void> {
-  const headers = [...extra, ...responseHeaders(response.rawHeaders)];
+  const headers = [...extra, ...filterResponseHeaders(response.rawHeaders)];
   outgoing.sendDate = response.headers.date === undefined;
   // Go sends `Connection: keep-alive` only to HTTP/1.0 clients.
   if (outgoing.shouldKeepAlive && outgoing.req.httpVersionMinor === 1) outgoing.removeHeader("Connection");

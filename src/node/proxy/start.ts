@@ -9,10 +9,14 @@ import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budge
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import { type HttpRefusal, plainRefusal, type RefusalReason } from "#wire/server/refusal.ts";
+import {
+  buildPlainRejection,
+  type HttpRejection,
+  type HttpRejectionReason,
+} from "#wire/server/http-rejection.ts";
 import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
 import { openClientListeners, type Serving } from "../member/listeners.ts";
-import { isEmpty, openTlsSide } from "../member/node-tls.ts";
+import { hasNoCertificate, openTlsSide } from "../member/node-tls.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";
 import { createHandler } from "./handler.ts";
@@ -47,7 +51,7 @@ export async function startProxy(
   logger.info(MSG.proxyStarting);
   const folder = join(config.dataDir, PROXY_FOLDER);
   const file = new ClusterFile(folder);
-  const peerUrls = await knownPeers(config, file, findPeers, logger);
+  const peerUrls = await loadPeerUrls(config, file, findPeers, logger);
   const dialTimeoutMs = config.proxyDialTimeoutMs;
   const front = await openTlsSide("client", config, logger, { autoTlsFolder: join(folder, "clientCerts") });
   const memberTls = await openMemberTls(config, logger);
@@ -85,7 +89,7 @@ export async function startProxy(
     onHttp2: tunnels.take,
     // HTTP/1.1 requests fail over one by one, but an HTTP/2 connection stays with one member.
     preferHttp1: true,
-    buildRejection: refusalOf,
+    buildRejection: toProxyRejection,
   };
   try {
     const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);
@@ -110,8 +114,8 @@ export async function startProxy(
 }
 
 /** Builds the response to a malformed request. Like etcd's proxy, it reports a truncated body with status 500. */
-function refusalOf(reason: RefusalReason): HttpRefusal {
-  if (reason !== "cutShort") return plainRefusal(reason);
+function toProxyRejection(reason: HttpRejectionReason): HttpRejection {
+  if (reason !== "cutShort") return buildPlainRejection(reason);
   return {
     status: "500 Internal Server Error",
     contentType: "application/json",
@@ -119,7 +123,7 @@ function refusalOf(reason: RefusalReason): HttpRefusal {
   };
 }
 
-async function knownPeers(
+async function loadPeerUrls(
   config: NodeConfig,
   file: ClusterFile,
   findPeers: () => Promise<readonly string[]>,
@@ -131,12 +135,12 @@ async function knownPeers(
     logger.info(MSG.proxyPeerUrls, { "peer-urls": found });
     return found;
   }
-  const ignored = (what: string): void =>
+  const warnIgnored = (what: string): void =>
     logger.warn(`${what} ignored since the proxy has already been initialized; valid cluster file found`, {
       "cluster-file": file.path,
     });
-  if (config.discovery !== "") ignored("discovery token");
-  if (config.discoverySrv !== "") ignored("DNS SRV discovery");
+  if (config.discovery !== "") warnIgnored("discovery token");
+  if (config.discoverySrv !== "") warnIgnored("DNS SRV discovery");
   logger.info(MSG.proxyStoredPeerUrls, { "peer-urls": kept, "cluster-file": file.path });
   return kept;
 }
@@ -144,7 +148,7 @@ async function knownPeers(
 /** TLS for the members' client URLs uses the client flags, or the peer flags if no client flag is set. */
 async function openMemberTls(config: NodeConfig, logger: Logger): Promise<ClientTls> {
   const { clientTls, peerTls } = config;
-  const isUnset = isEmpty(clientTls) && clientTls.trustedCaFile === "";
+  const isUnset = hasNoCertificate(clientTls) && clientTls.trustedCaFile === "";
   const flags = { ...(isUnset ? peerTls : clientTls), autoTls: false };
   const side = await openTlsSide("client", { ...config, clientTls: flags }, logger, {
     skipVerification: clientTls.autoTls,

@@ -6,8 +6,8 @@
  */
 import type { Socket } from "node:net";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
-import { type Endpoints, noResponseText } from "./endpoints.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { describeNoResponse, type Endpoints } from "./endpoints.ts";
 import type { Upstream } from "./upstream.ts";
 
 export interface TunnelsOptions {
@@ -21,7 +21,7 @@ export interface TunnelsOptions {
 export class Tunnels {
   readonly #options: TunnelsOptions;
   readonly #clients = new Set<Socket>();
-  readonly #info = throttledLog((msg, fields) => this.#options.logger.info(msg, fields));
+  readonly #info = createThrottledLog((msg, fields) => this.#options.logger.info(msg, fields));
 
   constructor(options: TunnelsOptions) {
     this.#options = options;
@@ -58,7 +58,7 @@ export class Tunnels {
         endpoint.fail();
       }
     }
-    this.#info(noResponseText(available));
+    this.#info(describeNoResponse(available));
     client.destroy();
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { type DialOptions, dial } from "#wire/client/dial.ts";
 import type { DialTarget } from "#wire/client/dial-target.ts";
 import {
@@ -14,7 +14,7 @@ import {
   startRequest,
 } from "#wire/client/http-request.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import { holdToDeadlines } from "#wire/server/deadlines.ts";
+import { enforceDeadlines } from "#wire/server/deadlines.ts";
 
 /** The limit on idle connections to each member. */
 const IDLE_CONNECTIONS_MAX = 128;
@@ -42,17 +42,17 @@ export class Upstream {
   readonly #http2: DialOptions;
 
   constructor({ tls, dialTimeoutMs, writeTimeoutMs: writeMs, readTimeoutMs: readMs }: UpstreamOptions) {
-    const offering = (protocol: string): DialOptions => ({
+    const buildDialOptions = (protocol: string): DialOptions => ({
       tls: () => ({ ...tls.options(), ALPNProtocols: [protocol] }),
       dialTimeoutMs,
       handshakeTimeoutMs: HANDSHAKE_MS,
     });
-    this.#http2 = offering("h2");
+    this.#http2 = buildDialOptions("h2");
     this.#http1 = {
-      ...offering("http/1.1"),
+      ...buildDialOptions("http/1.1"),
       headerBytesMax: HEADER_BYTES_MAX,
       // Like Go, apply the read deadline to idle connections as well.
-      onConnect: (socket) => holdToDeadlines(socket, { writeMs, readMs, reading: () => true }),
+      onConnect: (socket) => enforceDeadlines(socket, { writeMs, readMs, reading: () => true }),
     };
   }
 
@@ -64,7 +64,7 @@ export class Upstream {
       return await finishRequest(request, body);
     } catch (error) {
       // Retry once on a new connection: a member that has just closed an idle connection may still be healthy.
-      const code = codeOf(error);
+      const code = getErrorCode(error);
       if (!request.reusedSocket || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
       return finishRequest(startRequest({ ...options, pool: undefined }), body);
     }

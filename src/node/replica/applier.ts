@@ -4,16 +4,16 @@
  */
 
 import { renderAttributes } from "#etcd/members/member-json.ts";
-import { orRefusal, RefusedError } from "#lib/errors.ts";
+import { catchRejection, RefusedError } from "#lib/errors.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { hex } from "#raft/describe.ts";
 import { type Entry, EntryType, NONE, type Snapshot } from "#raft/message.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
-import type { ChangeOutcome } from "../membership/cluster.ts";
-import { storageVersion } from "../membership/presented-version.ts";
-import { CHANGE_REFUSALS } from "../membership/refusal.ts";
+import { getStorageVersion } from "../membership/presented-version.ts";
+import type { ChangeOutcome } from "../membership/raft-cluster.ts";
+import { CHANGE_REJECTIONS } from "../membership/rejection.ts";
 import { attributesKey, VERSION_KEY } from "../membership/store-keys.ts";
 import { isBelowCluster } from "../membership/version.ts";
 import type { MembershipCommand } from "../state/command.ts";
@@ -22,14 +22,14 @@ import type { Event } from "../state/v2store/event.ts";
 import type { Nanoseconds } from "../state/v2store/tree-store.ts";
 import { V2Error } from "../state/v2store/v2-error.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
-import type { Outcome } from "./effects.ts";
+import type { RequestOutcome } from "./effects.ts";
 import type { LeaderTasks } from "./leader-tasks.ts";
 import { storeConfState, storeDowngrade, storeMember, storeRemoval, storeVersion } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { Now } from "./replica-options.ts";
 import { V3Applier } from "./v3-applier.ts";
 
-const CHANGED: Outcome = { type: "changed" };
+const CHANGED: RequestOutcome = { type: "changed" };
 const EMPTY_PUT = { ...EMPTY_REQUEST, id: 0n, method: "PUT" } as const;
 
 export class Applier {
@@ -72,7 +72,7 @@ export class Applier {
     this.#v3.repairMembership(snapshot.index);
     this.#context.effects.add({ type: "resetPeers", index: snapshot.index, members: cluster.members });
     if (cluster.version !== undefined && cluster.version !== before) {
-      this.#versionChanged(cluster.version);
+      this.#onVersionChanged(cluster.version);
     }
     this.#leaveIfRemoved();
   }
@@ -85,7 +85,7 @@ export class Applier {
       if (id !== this.#context.settings.memberId)
         this.#context.effects.add({ type: "addPeer", id, peerUrls });
     }
-    if (cluster.version !== undefined) this.#versionChanged(cluster.version);
+    if (cluster.version !== undefined) this.#onVersionChanged(cluster.version);
     this.#leaveIfRemoved();
   }
 
@@ -93,34 +93,34 @@ export class Applier {
     const { index, term, data } = entry;
     if (data.length === 0) {
       const { raft } = this.#context.core;
-      if (raft.role === "leader" && raft.term === term) this.#leaderTasks.firstEntryApplied(now);
+      if (raft.role === "leader" && raft.term === term) this.#leaderTasks.onFirstEntryApplied(now);
       return;
     }
     const own = this.#context.pending.takeByData(data);
     if (own?.v3 !== undefined) this.#v3.apply(own.v3, index, own.ticket, now.monotonicMs);
     else if (own?.request !== undefined) this.#applyV2(own.request, own.ticket, now.wall);
-    else this.#applyForeign(entry, now);
+    else this.#decodeAndApply(entry, now);
   }
 
   /** Applies an entry that must be decoded: another member's, or one that this member forwarded to the leader. */
-  #applyForeign(entry: Entry, now: Now): void {
+  #decodeAndApply(entry: Entry, now: Now): void {
     const payload = this.#read(entry);
     if (payload.type === "empty") return;
     const { request } = payload;
     if (payload.type === "v2") {
-      this.#applyV2(payload.request, this.#ticketOf(request.id, entry), now.wall);
+      this.#applyV2(payload.request, this.#takeTicket(request.id, entry), now.wall);
     } else {
       const id = payload.request.header?.id ?? payload.request.id;
-      this.#v3.apply(payload.request, entry.index, this.#ticketOf(id, entry), now.monotonicMs);
+      this.#v3.apply(payload.request, entry.index, this.#takeTicket(id, entry), now.monotonicMs);
     }
   }
 
   #applyV2(request: Request, ticket: number | undefined, now: Nanoseconds): void {
     const { applyMeter } = this.#context.settings;
-    applyMeter?.applyBegins();
+    applyMeter?.onApplyStart();
     const result = this.#applyRequest(request, now);
-    applyMeter?.applyEnds("v2", request.method, !(result instanceof V2Error));
-    if (ticket !== undefined) this.#context.effects.answer(ticket, { type: "applied", result });
+    applyMeter?.onApplyEnd("v2", request.method, !(result instanceof V2Error));
+    if (ticket !== undefined) this.#context.effects.respond(ticket, { type: "applied", result });
   }
 
   /** Decodes an entry. An unreadable entry is logged and treated as empty. */
@@ -165,9 +165,10 @@ export class Applier {
     if (own === undefined) return applyRequest(store, request, now);
     if (own.type === "version") {
       this.#v3.mirror(storeVersion, own.to);
-      if (storageVersion(own.from) !== storageVersion(own.to)) state.storageChangedAt = state.applied + 1;
+      if (getStorageVersion(own.from) !== getStorageVersion(own.to))
+        state.storageChangedAt = state.applied + 1;
       effects.add({ type: "clusterVersion", from: own.from, to: own.to });
-      this.#versionChanged(own.to);
+      this.#onVersionChanged(own.to);
     } else if (own.type === "attributes") {
       this.#v3.mirror(storeMember, own.member);
     } else {
@@ -176,7 +177,7 @@ export class Applier {
     return undefined;
   }
 
-  #versionChanged(version: string): void {
+  #onVersionChanged(version: string): void {
     if (isBelowCluster(this.#context.versions.forClients, version)) {
       this.#context.effects.add({ type: "versionTooLow", clusterVersion: version });
     }
@@ -186,24 +187,24 @@ export class Applier {
     const { effects, settings } = this.#context;
     const change = this.#readChange(entry);
     if (change === undefined) return;
-    const outcome = this.#change(change, now);
-    const ticket = this.#ticketOf(change.id, entry);
+    const outcome = this.#changeMembership(change, now);
+    const ticket = this.#takeTicket(change.id, entry);
     if (outcome.type === "rejected") {
-      const message = CHANGE_REFUSALS[outcome.reason];
+      const message = CHANGE_REJECTIONS[outcome.reason];
       settings.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
       const reason = outcome.reason === "malformed" ? "raft" : outcome.reason;
-      if (ticket !== undefined) effects.answer(ticket, { type: "failed", reason, message });
+      if (ticket !== undefined) effects.respond(ticket, { type: "failed", reason, message });
       return;
     }
-    this.#membershipChanged(outcome);
-    if (ticket !== undefined) effects.answer(ticket, CHANGED);
+    this.#onMembershipChanged(outcome);
+    if (ticket !== undefined) effects.respond(ticket, CHANGED);
   }
 
   /** Updates Raft before the cluster, because only Raft rejects a change that leaves no voter. */
-  #change(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
+  #changeMembership(change: ConfChangeV1, now: Nanoseconds): ChangeOutcome {
     const { core, settings, state } = this.#context;
     const { cluster } = state;
-    const reason = cluster.check(change, now, this.#v3.learnersMaxFor(change.nodeId));
+    const reason = cluster.check(change, now, this.#v3.getLearnersMax(change.nodeId));
     if (reason !== undefined) {
       // Raft must still see the change, as a no-op.
       core.applyConfChange({ ...change, nodeId: NONE });
@@ -222,7 +223,7 @@ export class Applier {
 
   /** Decodes a membership change. Returns undefined for an unreadable or joint change, both of which crash etcd. */
   #readChange(entry: Entry): ConfChangeV1 | undefined {
-    const change = orRefusal(() => confChangeIn(entry));
+    const change = catchRejection(() => decodeConfChangeEntry(entry));
     if (!(change instanceof RefusedError) && change?.version === 1) return change;
     const why =
       change instanceof RefusedError ? change.message : "it is a ConfChangeV2, which no member proposes";
@@ -230,7 +231,7 @@ export class Applier {
     return undefined;
   }
 
-  #membershipChanged(outcome: Exclude<ChangeOutcome, { type: "rejected" }>): void {
+  #onMembershipChanged(outcome: Exclude<ChangeOutcome, { type: "rejected" }>): void {
     const { effects, settings } = this.#context;
     if (outcome.type === "removed") {
       this.#v3.mirror(storeRemoval, outcome.id);
@@ -256,9 +257,9 @@ export class Applier {
    * Takes the ticket of the local request that is waiting for this entry, if there is one. Entries that were already in
    * the log at start-up never match, because their ids can recur if the clock was set back.
    */
-  #ticketOf(id: bigint, { index, term }: Entry): number | undefined {
+  #takeTicket(id: bigint, { index, term }: Entry): number | undefined {
     if (index <= this.#lastAtStart.index && term <= this.#lastAtStart.term) return undefined;
-    const ticket = this.#context.ids.suffixOf(id);
+    const ticket = this.#context.ids.toSuffix(id);
     return ticket === undefined ? undefined : this.#context.pending.take(ticket)?.ticket;
   }
 }

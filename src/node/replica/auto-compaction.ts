@@ -15,21 +15,21 @@ export interface CompactionPlan {
   /** Returns the revision to compact now, if any. */
   poll(now: number, revision: number, isLeader: boolean): number | undefined;
   /** Records that the revision from `poll` was compacted. */
-  done(now: number, revision: number): void;
+  recordCompaction(now: number, revision: number): void;
 }
 
 /**
  * Creates the plan for the configured mode. All times are monotonic milliseconds.
  * @param revision The current revision.
  */
-export function compactionPlan(options: AutoCompaction, now: number, revision: number): CompactionPlan {
+export function createCompactionPlan(options: AutoCompaction, now: number, revision: number): CompactionPlan {
   return options.mode === "periodic"
-    ? new Periodic(options.periodMs, now, revision)
-    : new ByRevision(options.revisions);
+    ? new PeriodicPlan(options.periodMs, now, revision)
+    : new RevisionPlan(options.revisions);
 }
 
 /** Compacts to the revision of one period ago. Runs once per period, but at least hourly. */
-class Periodic implements CompactionPlan {
+class PeriodicPlan implements CompactionPlan {
   readonly intervalMs: number;
   readonly #samplesMax: number;
   readonly #compactMs: number;
@@ -56,14 +56,14 @@ class Periodic implements CompactionPlan {
     return oldest;
   }
 
-  done(now: number, revision: number): void {
+  recordCompaction(now: number, revision: number): void {
     this.#doneAt = now;
     this.#doneRevision = revision;
   }
 }
 
 /** Keeps a fixed number of revisions. */
-class ByRevision implements CompactionPlan {
+class RevisionPlan implements CompactionPlan {
   readonly intervalMs = REVISION_MS;
   readonly #kept: number;
   #doneRevision = 0;
@@ -77,7 +77,7 @@ class ByRevision implements CompactionPlan {
     return !isLeader || next <= 0 || next === this.#doneRevision ? undefined : next;
   }
 
-  done(_now: number, revision: number): void {
+  recordCompaction(_now: number, revision: number): void {
     this.#doneRevision = revision;
   }
 }

@@ -1,11 +1,11 @@
 /** Collects the effects of one turn. Pure. */
 import type { Message } from "#raft/message.ts";
-import type { Effect, Outcome, TicketAnswer } from "./effects.ts";
+import type { Effect, RequestOutcome, TicketOutcome } from "./effects.ts";
 
 export class EffectQueue {
   #effects: Effect[] = [];
   #messages: Message[] = [];
-  #answers: TicketAnswer[] = [];
+  #answers: TicketOutcome[] = [];
 
   add(effect: Effect): void {
     this.#effects.push(effect);
@@ -15,12 +15,12 @@ export class EffectQueue {
     this.#messages.push(m);
   }
 
-  answer(ticket: number, outcome: Outcome): void {
+  respond(ticket: number, outcome: RequestOutcome): void {
     this.#answers.push({ ticket, outcome });
   }
 
   /** Removes and returns the outcome of one of the replica's own requests. */
-  takeAnswer(ticket: number): Outcome | undefined {
+  takeOutcome(ticket: number): RequestOutcome | undefined {
     const at = this.#answers.findIndex((answer) => answer.ticket === ticket);
     return at === -1 ? undefined : this.#answers.splice(at, 1)[0]?.outcome;
   }

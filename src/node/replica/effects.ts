@@ -32,7 +32,7 @@ export interface DiskWrite {
 }
 
 /** The result of a local request. */
-export type Outcome =
+export type RequestOutcome =
   /** A v2 request was applied. `result` is undefined for internal requests. */
   | { readonly type: "applied"; readonly result: Event | V2Error | undefined }
   /** A v3 request was applied. */
@@ -46,10 +46,10 @@ export type Outcome =
   /** `message` is etcd's text. A request that timed out may still be applied later. */
   | { readonly type: "failed"; readonly reason: ApiErrorReason; readonly message: string };
 
-export interface TicketAnswer {
+export interface TicketOutcome {
   /** The ticket that `Requests` returned. */
   readonly ticket: number;
-  readonly outcome: Outcome;
+  readonly outcome: RequestOutcome;
 }
 
 export type Effect =
@@ -82,7 +82,7 @@ export type Effect =
   | { readonly type: "removePeer"; readonly id: NodeId }
   /** The snapshot at `index` was installed. Drop all peer connections and connect to these members. */
   | { readonly type: "resetPeers"; readonly index: number; readonly members: readonly Member[] }
-  | { readonly type: "answers"; readonly answers: readonly TicketAnswer[] }
+  | { readonly type: "answers"; readonly answers: readonly TicketOutcome[] }
   /** The leader changed. 0 means that no leader is known. */
   | { readonly type: "leader"; readonly leader: NodeId; readonly term: number; readonly isSelf: boolean }
   /** This member has published its name and client URLs and can serve clients. Emitted once. */

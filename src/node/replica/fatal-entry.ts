@@ -5,14 +5,17 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { isBareRequest } from "#wire/proto/payload.ts";
 import { decodeRequest } from "#wire/proto/request-codec.ts";
 import { crashesOnV2 } from "../membership/presented-version.ts";
-import { attributesOwner, VERSION_KEY } from "../membership/store-keys.ts";
+import { parseAttributesKey, VERSION_KEY } from "../membership/store-keys.ts";
 
 /** Returns the last of the entries that would crash a member of this version, if any. */
-export function lastFatalEntry(entries: readonly Entry[], version: string | undefined): Entry | undefined {
+export function findLastFatalEntry(
+  entries: readonly Entry[],
+  version: string | undefined,
+): Entry | undefined {
   if (entries.length === 0 || !crashesOnV2(version)) return undefined;
   return entries.findLast(({ type, data }) => type === EntryType.normal && isFatal(data, version));
 }
@@ -20,9 +23,9 @@ export function lastFatalEntry(entries: readonly Entry[], version: string | unde
 function isFatal(data: Uint8Array, version: string | undefined): boolean {
   try {
     if (!isBareRequest(data)) return false;
-    if (isAtLeast(version, "3.7")) return true;
+    if (isVersionAtLeast(version, "3.7")) return true;
     const { method, path } = decodeRequest(data);
-    return method !== "PUT" || (path !== VERSION_KEY && attributesOwner(path) === undefined);
+    return method !== "PUT" || (path !== VERSION_KEY && parseAttributesKey(path) === undefined);
   } catch (error) {
     // Every etcd crashes on an unreadable entry.
     if (error instanceof RefusedError) return true;

@@ -9,7 +9,7 @@ import type { NodeId } from "#raft/message.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { decideVersion } from "../membership/version.ts";
-import { ROOT } from "../state/auth/caller.ts";
+import { ROOT_NAME } from "../state/auth/caller.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { Now } from "./replica-options.ts";
@@ -30,17 +30,17 @@ export class LeaderTasks {
     this.#context = context;
   }
 
-  elected(): void {
+  onElected(): void {
     this.#versionsFetchedAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Starts the lease timers. The leader knows all leases once it has applied the first entry of its term. */
-  firstEntryApplied({ monotonicMs }: Now): void {
+  onFirstEntryApplied({ monotonicMs }: Now): void {
     const { state, settings } = this.#context;
     state.v3.lessor.promote(monotonicMs, settings.electionTicks * settings.heartbeatMs);
   }
 
-  steppedDown(): void {
+  onSteppedDown(): void {
     this.#context.state.v3.lessor.demote();
   }
 
@@ -52,12 +52,12 @@ export class LeaderTasks {
   fetchVersionsIfDue({ monotonicMs }: Now): void {
     if (monotonicMs - this.#versionsFetchedAt < VERSIONS_MS) return;
     this.#versionsFetchedAt = monotonicMs;
-    this.#context.effects.add({ type: "fetchVersions", members: this.#peers() });
+    this.#context.effects.add({ type: "fetchVersions", members: this.#listPeers() });
   }
 
   updateClusterVersion(fetched: ReadonlyMap<NodeId, string | undefined>): void {
     const { state, versions, core, requests } = this.#context;
-    const others = this.#peers().map(({ id }) => fetched.get(id));
+    const others = this.#listPeers().map(({ id }) => fetched.get(id));
     const val = decideVersion(
       state.cluster.version,
       [versions.forLeader, ...others],
@@ -89,7 +89,7 @@ export class LeaderTasks {
     const { lessor, auth } = state.v3;
     if (!lessor.isPrimary || now - this.#leasesExpiredAt < EXPIRY_MS) return;
     this.#leasesExpiredAt = now;
-    const root = auth.isEnabled ? { username: ROOT, authRevision: auth.revision } : undefined;
+    const root = auth.isEnabled ? { username: ROOT_NAME, authRevision: auth.revision } : undefined;
     for (const id of lessor.takeExpired(now))
       core.propose([requests.encodeUntrackedV3("leaseRevoke", { id }, root)]);
     const checkpoints = lessor.takeCheckpoints(now);
@@ -97,7 +97,7 @@ export class LeaderTasks {
     core.propose([requests.encodeUntrackedV3("leaseCheckpoint", { checkpoints }, undefined)]);
   }
 
-  #peers(): readonly Member[] {
+  #listPeers(): readonly Member[] {
     const { state, settings } = this.#context;
     return state.cluster.members.filter(({ id }) => id !== settings.memberId);
   }

@@ -33,17 +33,17 @@ export class LinearizableReads {
   flush(core: RawNode, now: number, ids: RequestIds): void {
     if (this.#round === undefined) {
       if (this.#waiting.length === 0) return;
-      this.#round = { id: ids.idOf(ids.next()), tickets: this.#waiting, sentAt: undefined };
+      this.#round = { id: ids.toFullId(ids.next()), tickets: this.#waiting, sentAt: undefined };
       this.#waiting = [];
     }
     const { id, sentAt } = this.#round;
     if (core.raft.leader === NONE || (sentAt !== undefined && now - sentAt < RETRY_MS)) return;
     this.#round = { ...this.#round, sentAt: now };
-    core.readIndex(contextOf(id));
+    core.readIndex(encodeReadContext(id));
   }
 
   /** Abandons the current round after a leader change. Returns its tickets, which the caller must fail. */
-  leaderChanged(): readonly number[] {
+  abandonRound(): readonly number[] {
     const round = this.#round;
     this.#round = undefined;
     return round?.tickets ?? [];
@@ -52,7 +52,7 @@ export class LinearizableReads {
   /** Records the index that the current round must wait for. */
   confirm({ index, context }: ReadState): void {
     const round = this.#round;
-    if (round === undefined || idIn(context) !== round.id) return;
+    if (round === undefined || decodeReadContext(context) !== round.id) return;
     this.#round = undefined;
     this.#confirmed.push({ index, tickets: round.tickets });
   }
@@ -74,14 +74,14 @@ export class LinearizableReads {
   }
 }
 
-function contextOf(id: bigint): Uint8Array {
+function encodeReadContext(id: bigint): Uint8Array {
   const bytes = new Uint8Array(CONTEXT_BYTES);
   new DataView(bytes.buffer).setBigUint64(0, id);
   return bytes;
 }
 
 /** Returns the round's id, or undefined if the context is malformed. */
-function idIn(context: Uint8Array): bigint | undefined {
+function decodeReadContext(context: Uint8Array): bigint | undefined {
   if (context.length !== CONTEXT_BYTES) return undefined;
   return new DataView(context.buffer, context.byteOffset).getBigUint64(0);
 }

@@ -7,12 +7,12 @@
 import type { Member } from "#etcd/members/member.ts";
 import { decodeContext, encodeMemberContext } from "#etcd/members/member-json.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { ConfState } from "#raft/conf.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Cluster } from "../membership/cluster.ts";
+import type { RaftCluster } from "../membership/raft-cluster.ts";
 import type { Backend } from "../storage/backend.ts";
 
 const VERSION = "clusterVersion";
@@ -40,7 +40,7 @@ export function storeMember(backend: Backend, member: Member): void {
 }
 
 /** Makes the buckets match `cluster`, which must be at the same log index as the backend. */
-export function repairMembers(backend: Backend, { members, removedIds, version }: Cluster): void {
+export function repairMembers(backend: Backend, { members, removedIds, version }: RaftCluster): void {
   const keys = new Set(members.map(({ id }) => formatId(id)));
   for (const [key] of backend.entries("members")) if (!keys.has(key)) backend.delete("members", key);
   for (const member of members) storeMember(backend, member);
@@ -69,7 +69,7 @@ export function storeRemoval(backend: Backend, id: bigint): void {
 /** Stores the cluster version. From 3.6 on, it is also the storage version. */
 export function storeVersion(backend: Backend, version: string): void {
   backend.put("cluster", VERSION, utf8Encode(version));
-  if (isAtLeast(version, "3.6")) backend.put("meta", STORAGE_VERSION, utf8Encode(version));
+  if (isVersionAtLeast(version, "3.6")) backend.put("meta", STORAGE_VERSION, utf8Encode(version));
   else backend.delete("meta", STORAGE_VERSION);
 }
 
@@ -79,7 +79,7 @@ export function readVersion(backend: Backend): string {
 }
 
 export function storeDowngrade(backend: Backend, { isEnabled, targetVersion }: Downgrade): void {
-  const json = `{"target-version":${goString(targetVersion)},"enabled":${isEnabled}}`;
+  const json = `{"target-version":${toGoJsonString(targetVersion)},"enabled":${isEnabled}}`;
   backend.put("cluster", DOWNGRADE, utf8Encode(json));
 }
 
@@ -93,11 +93,11 @@ export function readDowngrade(backend: Backend): Downgrade {
 }
 
 export function storeConfState(backend: Backend, state: ConfState): void {
-  backend.put("meta", CONF_STATE, utf8Encode(confStateJson(state)));
+  backend.put("meta", CONF_STATE, utf8Encode(renderConfStateJson(state)));
 }
 
 /** Encodes a configuration as Go's JSON encoder does. */
-export function confStateJson({
+export function renderConfStateJson({
   voters,
   learners,
   votersOutgoing,

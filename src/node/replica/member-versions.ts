@@ -4,9 +4,9 @@
  */
 
 import type { Entry, NodeId } from "#raft/message.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { presentedVersion } from "../membership/presented-version.ts";
-import { lastFatalEntry } from "./fatal-entry.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { choosePresentedVersion } from "../membership/presented-version.ts";
+import { findLastFatalEntry } from "./fatal-entry.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
 import type { ReplicatedState } from "./replicated-state.ts";
 
@@ -24,7 +24,7 @@ export class MemberVersions {
   }
 
   get forClients(): string {
-    return presentedVersion(this.#settings, [this.#state.cluster.version]);
+    return choosePresentedVersion(this.#settings, [this.#state.cluster.version]);
   }
 
   /**
@@ -37,7 +37,7 @@ export class MemberVersions {
   get forLeader(): string {
     const { cluster, downgrade, store } = this.#state;
     if (downgrade.isEnabled || store.hasUserKeys) return this.forClients;
-    return presentedVersion(this.#settings, [cluster.version, ...this.peers.values()]);
+    return choosePresentedVersion(this.#settings, [cluster.version, ...this.peers.values()]);
   }
 
   /**
@@ -45,8 +45,11 @@ export class MemberVersions {
    * that case the cluster has no etcd 3.4 either, which would need them.
    */
   get allowsV2(): boolean {
-    for (const version of this.peers.values()) if (isAtLeast(version, "3.6")) return false;
-    return !isAtLeast(this.#settings.version, "3.6") && !isAtLeast(this.#state.cluster.version, "3.6");
+    for (const version of this.peers.values()) if (isVersionAtLeast(version, "3.6")) return false;
+    return (
+      !isVersionAtLeast(this.#settings.version, "3.6") &&
+      !isVersionAtLeast(this.#state.cluster.version, "3.6")
+    );
   }
 
   /**
@@ -63,14 +66,14 @@ export class MemberVersions {
    * Whether a peer's proposal may enter the log. Below cluster version 3.7, older members may still publish their
    * attributes with a v2 entry.
    */
-  admits(entries: readonly Entry[]): boolean {
+  canAcceptProposal(entries: readonly Entry[]): boolean {
     if (this.allowsV2) return true;
-    const reader = isAtLeast(this.#state.cluster.version, "3.7") ? "3.7.0" : "3.6.0";
-    return lastFatalEntry(entries, reader) === undefined;
+    const reader = isVersionAtLeast(this.#state.cluster.version, "3.7") ? "3.7.0" : "3.6.0";
+    return findLastFatalEntry(entries, reader) === undefined;
   }
 
   /** Warns once if v2 keys have become read-only. */
-  warnOfV2Keys(): void {
+  warnAboutV2Keys(): void {
     if (this.#hasWarned || !this.#state.store.hasUserKeys || this.allowsV2) return;
     this.#hasWarned = true;
     this.#settings.logger.warn(

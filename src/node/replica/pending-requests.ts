@@ -13,7 +13,7 @@ const PENDING_MAX = 131_072;
 /** The same limit in bytes. Without a quorum, requests accumulate until they time out. */
 const PENDING_BYTES_MAX: number = 2 ** 28;
 
-export interface Pending {
+export interface PendingRequest {
   readonly ticket: number;
   /** Monotonic milliseconds. */
   readonly startedAt: number;
@@ -27,10 +27,10 @@ export interface Pending {
 }
 
 export class PendingRequests {
-  readonly #byTicket = new Map<number, Pending>();
-  readonly #byData = new Map<Uint8Array, Pending>();
+  readonly #byTicket = new Map<number, PendingRequest>();
+  readonly #byData = new Map<Uint8Array, PendingRequest>();
   /** Requests that expire before an earlier request does. */
-  readonly #outOfOrder = new Set<Pending>();
+  readonly #outOfOrder = new Set<PendingRequest>();
   /** The latest deadline of the other requests, which expire in insertion order. */
   #lastDeadline = 0;
   #dataBytes = 0;
@@ -47,7 +47,7 @@ export class PendingRequests {
     return this.#byTicket.has(ticket);
   }
 
-  add(pending: Pending): void {
+  add(pending: PendingRequest): void {
     this.#byTicket.set(pending.ticket, pending);
     this.#dataBytes += pending.data.length;
     if (pending.data.length > 0) this.#byData.set(pending.data, pending);
@@ -56,20 +56,20 @@ export class PendingRequests {
   }
 
   /** Removes and returns the request with this very array. Arrays are compared by identity, not by content. */
-  takeByData(data: Uint8Array): Pending | undefined {
+  takeByData(data: Uint8Array): PendingRequest | undefined {
     const pending = this.#byData.get(data);
     if (pending !== undefined) this.#remove(pending);
     return pending;
   }
 
-  take(ticket: number): Pending | undefined {
+  take(ticket: number): PendingRequest | undefined {
     const pending = this.#byTicket.get(ticket);
     if (pending !== undefined) this.#remove(pending);
     return pending;
   }
 
-  takeExpired(now: number): readonly Pending[] {
-    const expired: Pending[] = [];
+  takeExpired(now: number): readonly PendingRequest[] {
+    const expired: PendingRequest[] = [];
     for (const pending of this.#outOfOrder) if (pending.deadline <= now) expired.push(pending);
     for (const pending of this.#byTicket.values()) {
       if (this.#outOfOrder.has(pending)) continue;
@@ -80,7 +80,7 @@ export class PendingRequests {
     return expired;
   }
 
-  #remove(pending: Pending): void {
+  #remove(pending: PendingRequest): void {
     this.#byTicket.delete(pending.ticket);
     this.#dataBytes -= pending.data.length;
     if (pending.data.length > 0) this.#byData.delete(pending.data);

@@ -15,14 +15,14 @@ const BATCH_BYTES_MAX = 2 ** 20;
  */
 const BATCHES_MAX = 16;
 
-interface Waiting {
+interface QueuedProposal {
   readonly ticket: number;
   readonly data: Uint8Array;
   readonly change: ConfChangeV1 | undefined;
 }
 
 export class ProposalQueue {
-  #waiting: Waiting[] = [];
+  #waiting: QueuedProposal[] = [];
   /** Set when the core drops a batch. Nothing is proposed until `retry`. */
   #isHeld = false;
 
@@ -51,7 +51,7 @@ export class ProposalQueue {
     const waiting = this.#waiting;
     let at = 0;
     for (let count = 0; count < BATCHES_MAX && at < waiting.length && !this.#isHeld; count += 1) {
-      const next = this.#takeBatch(core, pending, at);
+      const next = this.#proposeBatch(core, pending, at);
       if (next === undefined) this.#isHeld = true;
       else at = next;
     }
@@ -64,7 +64,7 @@ export class ProposalQueue {
   }
 
   /** Proposes the batch that starts at `from`. Returns the position after it, or undefined if the core dropped it. */
-  #takeBatch(core: RawNode, pending: PendingRequests, from: number): number | undefined {
+  #proposeBatch(core: RawNode, pending: PendingRequests, from: number): number | undefined {
     const batch: Uint8Array[] = [];
     let bytes = 0;
     let at = from;

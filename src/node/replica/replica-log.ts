@@ -24,7 +24,7 @@ export class ReplicaLog extends MemoryStorage<typeof UNAVAILABLE> {
 
   constructor({ snapshot, hardState, entries }: StoredState) {
     super();
-    if (snapshot !== undefined) this.replaceBy(snapshot);
+    if (snapshot !== undefined) this.replaceWith(snapshot);
     this.setHardState(hardState);
     this.append(entries);
   }
@@ -79,7 +79,7 @@ export class ReplicaLog extends MemoryStorage<typeof UNAVAILABLE> {
   }
 
   /** Replaces the whole log with a snapshot. */
-  replaceBy(snapshot: Snapshot): void {
+  replaceWith(snapshot: Snapshot): void {
     this.withdraw();
     this.isSnapshotWanted = false;
     // The snapshot's data is restored into the v2 tree, so the log need not keep it.

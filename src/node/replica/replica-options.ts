@@ -34,9 +34,9 @@ export interface PeerConnections {
 
 /** Measures how long entries take to apply. The driver supplies it, because a replica has no clock. */
 export interface ApplyMeter {
-  applyBegins(): void;
+  onApplyStart(): void;
   /** @param operation For example `PUT` (v2) or `Put` (v3). */
-  applyEnds(version: "v2" | "v3", operation: string, succeeded: boolean): void;
+  onApplyEnd(version: "v2" | "v3", operation: string, succeeded: boolean): void;
 }
 
 export interface ReplicaSettings extends VersionRange {

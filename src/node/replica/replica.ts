@@ -24,13 +24,13 @@ import {
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready, SoftState } from "#raft/ready.ts";
 import type { Status } from "#raft/status.ts";
-import type { Cluster } from "../membership/cluster.ts";
+import type { RaftCluster } from "../membership/raft-cluster.ts";
 import type { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
 import { Applier } from "./applier.ts";
 import { EffectQueue } from "./effect-queue.ts";
-import type { DiskWrite, Effect, Outcome } from "./effects.ts";
-import { lastFatalEntry } from "./fatal-entry.ts";
+import type { DiskWrite, Effect, RequestOutcome } from "./effects.ts";
+import { findLastFatalEntry } from "./fatal-entry.ts";
 import { LeaderTasks } from "./leader-tasks.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
 import type { Downgrade } from "./member-buckets.ts";
@@ -40,12 +40,12 @@ import { ProposalQueue } from "./proposal-queue.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaLog } from "./replica-log.ts";
 import type { Now, ReplicaOptions, ReplicaSettings } from "./replica-options.ts";
-import { clusterIn, ReplicatedState } from "./replicated-state.ts";
+import { parseSnapshotMembership, ReplicatedState } from "./replicated-state.ts";
 import { RequestIds } from "./request-ids.ts";
-import { Requests, requestTimeoutMs } from "./requests.ts";
+import { getRequestTimeoutMs, Requests } from "./requests.ts";
 import { SelfAnnouncement } from "./self-announcement.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
-import { timeoutOutcome } from "./timeout-outcome.ts";
+import { buildTimeoutOutcome } from "./timeout-outcome.ts";
 
 /** etcd's values (`server/etcdserver/raft.go`). */
 const MESSAGE_BYTES_MAX = 2 ** 20;
@@ -120,7 +120,7 @@ export class Replica {
       reads: this.#reads,
       effects: this.#effects,
       requestBytesMax: options.requestBytesMax,
-      timeoutMs: requestTimeoutMs(this.#electionMs),
+      timeoutMs: getRequestTimeoutMs(this.#electionMs),
       applyGap: () => this.committed - this.applied,
     });
     this.requests.now = now.monotonicMs;
@@ -149,7 +149,7 @@ export class Replica {
   }
 
   /** The applied membership. */
-  get cluster(): Cluster {
+  get cluster(): RaftCluster {
     return this.#state.cluster;
   }
 
@@ -190,9 +190,9 @@ export class Replica {
     this.#now = now;
     this.requests.now = now.monotonicMs;
     for (const { ticket, startedAt, v3 } of this.#pending.takeExpired(now.monotonicMs)) {
-      if (this.#announcement.expired(ticket)) continue;
-      if (v3 !== undefined && this.#proposals.isWaiting(ticket)) this.#effects.answer(ticket, NOT_PROPOSED);
-      else this.#effects.answer(ticket, this.#timedOut(startedAt));
+      if (this.#announcement.handleTimeout(ticket)) continue;
+      if (v3 !== undefined && this.#proposals.isWaiting(ticket)) this.#effects.respond(ticket, NOT_PROPOSED);
+      else this.#effects.respond(ticket, this.#buildTimeoutOutcome(startedAt));
     }
   }
 
@@ -205,7 +205,7 @@ export class Replica {
     this.#proposals.retry();
     this.#reads.prune((ticket) => this.#pending.has(ticket));
     this.#announcement.proposeIfDue();
-    this.versions.warnOfV2Keys();
+    this.versions.warnAboutV2Keys();
     if (this.#isLeader) this.#leaderTasks.tick(this.#now);
   }
 
@@ -227,14 +227,14 @@ export class Replica {
       return;
     }
     // A v2 entry would be withheld from newer members, so it might never be committed.
-    if (m.type === MessageType.prop && !this.versions.admits(m.entries)) {
+    if (m.type === MessageType.prop && !this.versions.canAcceptProposal(m.entries)) {
       logger.warn(
         () => `dropped a proposal from ${hex(m.from)}: etcd 3.6 and later cannot apply its v2 request`,
       );
       return;
     }
     // Validate a snapshot before it reaches the disk.
-    const cluster = m.snapshot && clusterIn(m.snapshot.data);
+    const cluster = m.snapshot && parseSnapshotMembership(m.snapshot.data);
     if (cluster instanceof RefusedError) {
       logger.error(() => `dropped a snapshot from ${hex(m.from)}: ${cluster.message}`);
       return;
@@ -255,7 +255,7 @@ export class Replica {
    * Reports that a write with `mustSync` is durable. Writes must be reported in order.
    * @param v3 The state from the received database, if the write has a snapshot.
    */
-  written(write: DiskWrite, v3?: V3Machine): void {
+  onWritten(write: DiskWrite, v3?: V3Machine): void {
     assert(this.#writes[0] === write, () => "a disk write completed out of order, or twice");
     let done = this.#writes.shift();
     while (done !== undefined) {
@@ -266,13 +266,13 @@ export class Replica {
   }
 
   /** Completes a `gatherSnapshot` effect. */
-  snapshotGathered(data: Uint8Array): void {
-    this.#snapshots.gathered(data);
+  onSnapshotGathered(data: Uint8Array): void {
+    this.#snapshots.onGathered(data);
   }
 
   /** Completes a `saveSnapshot` effect. */
-  snapshotSaved(index: number): void {
-    this.#snapshots.saved(index);
+  onSnapshotSaved(index: number): void {
+    this.#snapshots.onSaved(index);
   }
 
   /** Reports that a message to `id` could not be sent. */
@@ -289,7 +289,7 @@ export class Replica {
   }
 
   /** Completes a `fetchVersions` effect. A member that did not respond maps to undefined. */
-  versionsSeen(versions: ReadonlyMap<NodeId, string | undefined>): void {
+  onVersionsFetched(versions: ReadonlyMap<NodeId, string | undefined>): void {
     if (this.#isLeader) this.#leaderTasks.updateClusterVersion(versions);
   }
 
@@ -314,18 +314,18 @@ export class Replica {
     while (this.#core.hasReady()) this.#handleReady(this.#core.ready());
     this.#applier.release();
     for (const ticket of this.#reads.takeReadable(this.applied)) {
-      if (this.#pending.take(ticket) !== undefined) this.#effects.answer(ticket, READABLE);
+      if (this.#pending.take(ticket) !== undefined) this.#effects.respond(ticket, READABLE);
     }
-    this.#announcement.checkAnswer();
+    this.#announcement.checkOutcome();
     if (this.#isLeader && this.#core.raft.hasCommittedInTerm()) {
       this.#leaderTasks.fetchVersionsIfDue(this.#now);
     }
-    this.#snapshots.begin();
+    this.#snapshots.startIfDue();
     this.#snapshots.dropUnneededEntries();
   }
 
   #handleReady(ready: Ready): void {
-    if (ready.softState !== undefined) this.#leadershipChanged(ready.softState);
+    if (ready.softState !== undefined) this.#onLeadershipChanged(ready.softState);
     for (const state of ready.readStates) this.#reads.confirm(state);
     for (const m of ready.messages) {
       if (m.to === APPEND_THREAD) this.#write(m, ready.mustSync);
@@ -334,24 +334,24 @@ export class Replica {
     }
   }
 
-  #leadershipChanged({ leader, role }: SoftState): void {
+  #onLeadershipChanged({ leader, role }: SoftState): void {
     this.#proposals.retry();
-    if (role !== "leader") this.#leaderTasks.steppedDown();
+    if (role !== "leader") this.#leaderTasks.onSteppedDown();
     if (leader === this.#reportedLeader) return;
     this.#reportedLeader = leader;
     const isSelf = role === "leader";
-    if (leader !== NONE) this.#refuseReads();
+    if (leader !== NONE) this.#rejectReads();
     if (isSelf) {
       this.#electedAt = this.#now.monotonicMs;
-      this.#leaderTasks.elected();
+      this.#leaderTasks.onElected();
     }
     this.#effects.add({ type: "leader", leader, term: this.term, isSelf });
   }
 
   /** Fails the reads that waited for the previous leader. */
-  #refuseReads(): void {
-    for (const ticket of this.#reads.leaderChanged()) {
-      if (this.#pending.take(ticket) !== undefined) this.#effects.answer(ticket, LEADER_CHANGED);
+  #rejectReads(): void {
+    for (const ticket of this.#reads.abandonRound()) {
+      if (this.#pending.take(ticket) !== undefined) this.#effects.respond(ticket, LEADER_CHANGED);
     }
   }
 
@@ -370,10 +370,10 @@ export class Replica {
   #complete({ snapshot, entries, responses }: DiskWrite, v3: V3Machine | undefined): void {
     if (snapshot !== undefined) {
       assert(v3 !== undefined, () => `the snapshot of ${snapshot.index} was stored without its database`);
-      this.#log.replaceBy(snapshot);
+      this.#log.replaceWith(snapshot);
       this.#applier.install(snapshot, v3);
-      this.#snapshots.installed(snapshot.index);
-      this.#announcement.installed();
+      this.#snapshots.onInstalled(snapshot.index);
+      this.#announcement.onSnapshotInstalled();
     }
     this.#log.append(entries);
     this.#respond(responses);
@@ -381,7 +381,7 @@ export class Replica {
 
   #apply({ entries, responses }: Message): void {
     this.#applier.apply(entries, this.#now);
-    this.#snapshots.applied(entries);
+    this.#snapshots.onApplied(entries);
     this.#respond(responses);
     this.#proposals.retry();
   }
@@ -397,16 +397,16 @@ export class Replica {
     if (this.cluster.isRemoved(m.to)) return;
     if (m.type === MessageType.snap && m.snapshot !== undefined)
       this.#effects.add({ type: "sendSnapshot", message: m, index: m.snapshot.index });
-    else if (!this.#withholds(m)) this.#effects.send(m);
+    else if (!this.#withholdIfFatal(m)) this.#effects.send(m);
   }
 
   /**
    * Returns true if the message must not be sent, because one of its entries would crash the peer. The log is then
    * compacted past that entry once it is applied, so that Raft sends the peer a snapshot instead.
    */
-  #withholds({ type, to, entries }: Message): boolean {
+  #withholdIfFatal({ type, to, entries }: Message): boolean {
     if (type !== MessageType.app && type !== MessageType.prop) return false;
-    const fatal = lastFatalEntry(entries, this.versions.peers.get(to));
+    const fatal = findLastFatalEntry(entries, this.versions.peers.get(to));
     if (fatal === undefined) return false;
     if (fatal.index > this.#reportedFatalIndex) {
       this.#reportedFatalIndex = fatal.index;
@@ -419,8 +419,8 @@ export class Replica {
     return true;
   }
 
-  #timedOut(startedAt: number): Outcome {
-    return timeoutOutcome(startedAt, {
+  #buildTimeoutOutcome(startedAt: number): RequestOutcome {
+    return buildTimeoutOutcome(startedAt, {
       memberId: this.#options.memberId,
       leader: this.leader,
       electedAt: this.#electedAt,
@@ -431,10 +431,14 @@ export class Replica {
   }
 }
 
-const READABLE: Outcome = { type: "readable" };
+const READABLE: RequestOutcome = { type: "readable" };
 /** The proposal timed out before a leader took it. etcd's v3 API, unlike v2, returns Go's error text. */
-const NOT_PROPOSED: Outcome = { type: "failed", reason: "timeout", message: "context deadline exceeded" };
-const LEADER_CHANGED: Outcome = {
+const NOT_PROPOSED: RequestOutcome = {
+  type: "failed",
+  reason: "timeout",
+  message: "context deadline exceeded",
+};
+const LEADER_CHANGED: RequestOutcome = {
   type: "failed",
   reason: "leaderChanged",
   message: "etcdserver: leader changed",

@@ -5,12 +5,12 @@
 
 import type { Member } from "#etcd/members/member.ts";
 import { assert } from "#lib/assert.ts";
-import { orRefusal, type RefusedError } from "#lib/errors.ts";
+import { catchRejection, type RefusedError } from "#lib/errors.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import type { Snapshot } from "#raft/message.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
-import { Cluster } from "../membership/cluster.ts";
+import { RaftCluster } from "../membership/raft-cluster.ts";
 import { VERSION_KEY } from "../membership/store-keys.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";
@@ -18,7 +18,7 @@ import { type Downgrade, readDowngrade, readVersion } from "./member-buckets.ts"
 
 export class ReplicatedState {
   readonly store = new TreeStore();
-  readonly cluster: Cluster;
+  readonly cluster: RaftCluster;
   /** May be more recent than the tree (see `v3-applier.ts`). A snapshot replaces this object. */
   v3: V3Machine;
   downgrade: Downgrade;
@@ -39,7 +39,7 @@ export class ReplicatedState {
     v3: V3Machine,
     snapshot: Snapshot | undefined,
   ) {
-    this.cluster = new Cluster(clusterId, this.store, initialMembers);
+    this.cluster = new RaftCluster(clusterId, this.store, initialMembers);
     this.v3 = v3;
     this.downgrade = readDowngrade(v3.backend);
     if (snapshot !== undefined) this.restore(snapshot, v3);
@@ -71,16 +71,16 @@ export class ReplicatedState {
    */
   #adoptStoredVersion(): void {
     const val = readVersion(this.v3.backend);
-    if (this.cluster.version !== undefined || !isAtLeast(val, "3.6")) return;
+    if (this.cluster.version !== undefined || !isVersionAtLeast(val, "3.6")) return;
     this.cluster.applyRequest({ ...EMPTY_REQUEST, id: 0n, method: "PUT", path: VERSION_KEY, val }, 0n);
   }
 }
 
 /** Parses all of a snapshot's data. Returns its membership, or the reason why it cannot be restored. */
-export function clusterIn(data: Uint8Array): Cluster | RefusedError {
-  return orRefusal(() => {
+export function parseSnapshotMembership(data: Uint8Array): RaftCluster | RefusedError {
+  return catchRejection(() => {
     const store = new TreeStore();
-    const cluster = new Cluster(0n, store);
+    const cluster = new RaftCluster(0n, store);
     store.recover(data);
     cluster.recover();
     return cluster;

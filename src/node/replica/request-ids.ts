@@ -27,7 +27,7 @@ export class RequestIds {
   }
 
   /** Returns the full id, as written to the log. */
-  idOf(suffix: number): bigint {
+  toFullId(suffix: number): bigint {
     return this.#prefix | BigInt(suffix);
   }
 
@@ -35,7 +35,7 @@ export class RequestIds {
    * Returns the suffix of an id. Returns undefined for another member's request, unless both member ids end in the same
    * 16 bits.
    */
-  suffixOf(id: bigint): number | undefined {
+  toSuffix(id: bigint): number | undefined {
     return id >> SUFFIX_BITS === this.#prefix >> SUFFIX_BITS
       ? Number(BigInt.asUintN(Number(SUFFIX_BITS), id))
       : undefined;

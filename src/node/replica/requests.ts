@@ -11,10 +11,10 @@ import type { Request } from "#wire/proto/request.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
-import type { Caller } from "../state/auth/caller.ts";
+import type { AuthCaller } from "../state/auth/caller.ts";
 import type { ApiErrorReason } from "./api-error.ts";
 import type { EffectQueue } from "./effect-queue.ts";
-import type { Outcome } from "./effects.ts";
+import type { RequestOutcome } from "./effects.ts";
 import type { LinearizableReads } from "./linearizable-reads.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { ProposalQueue } from "./proposal-queue.ts";
@@ -29,10 +29,10 @@ const APPLY_GAP_MAX = 5_000;
 /** Larger proposals are rejected, because etcd 3.4 cannot read a WAL record of 10 MiB. */
 const PROPOSAL_BYTES_MAX = 10 * 2 ** 20 - 2 ** 12;
 
-const TOO_LARGE: Outcome = { type: "rejected", error: RPC_ERRORS.requestTooLarge };
+const TOO_LARGE: RequestOutcome = { type: "rejected", error: RPC_ERRORS.requestTooLarge };
 
 /** etcd's request timeout (`server/config/config.go`, ReqTimeout). */
-export const requestTimeoutMs = (electionMs: number): number => 5_000 + 2 * electionMs;
+export const getRequestTimeoutMs = (electionMs: number): number => 5_000 + 2 * electionMs;
 
 export interface RequestsOptions {
   readonly ids: RequestIds;
@@ -59,25 +59,25 @@ export class Requests {
   proposeV2(request: Omit<Request, "id">, timeoutMs = this.#options.timeoutMs): number {
     const { ids, proposals } = this.#options;
     const ticket = ids.next();
-    const full = normalizeRequest({ ...request, id: ids.idOf(ticket) });
+    const full = normalizeRequest({ ...request, id: ids.toFullId(ticket) });
     const data = encodeRequest(full);
     if (data.length > PROPOSAL_BYTES_MAX) {
-      this.#refuse(ticket, "tooLarge", "etcdserver: request is too large");
+      this.#reject(ticket, "tooLarge", "etcdserver: request is too large");
     } else if (this.#admit(ticket, data, timeoutMs, full)) {
       proposals.addData(ticket, data);
     }
     return ticket;
   }
 
-  proposeV3<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): number {
+  proposeV3<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): number {
     const { ids, proposals, effects, requestBytesMax, timeoutMs } = this.#options;
     const ticket = ids.next();
-    const full = this.#v3Request(ticket, kind, request, caller);
+    const full = this.#buildV3Request(ticket, kind, request, caller);
     const data = encodeInternalRaftRequest(full);
     // The size limit is meant for clients, and must not keep a member from publishing its attributes.
     const isLimited = kind !== "clusterMemberAttrSet";
     if ((isLimited && data.length > requestBytesMax) || data.length > PROPOSAL_BYTES_MAX) {
-      effects.answer(ticket, TOO_LARGE);
+      effects.respond(ticket, TOO_LARGE);
     } else if (this.#admit(ticket, data, timeoutMs, undefined, full)) {
       proposals.addData(ticket, data);
     }
@@ -88,7 +88,7 @@ export class Requests {
     const { ids, proposals } = this.#options;
     const ticket = ids.next();
     if (this.#admit(ticket, NO_BYTES, this.#options.timeoutMs))
-      proposals.addChange(ticket, { version: 1, id: ids.idOf(ticket), ...change });
+      proposals.addChange(ticket, { version: 1, id: ids.toFullId(ticket), ...change });
     return ticket;
   }
 
@@ -101,7 +101,7 @@ export class Requests {
   /** Returns an id that is unique in the cluster. */
   nextId(): bigint {
     const { ids } = this.#options;
-    return ids.idOf(ids.next());
+    return ids.toFullId(ids.next());
   }
 
   /** Encodes a request that gets no ticket. The leader's periodic tasks repeat such a request if it is lost. */
@@ -112,19 +112,19 @@ export class Requests {
   encodeUntrackedV3<K extends V3Kind>(
     kind: K,
     request: V3Requests[K],
-    caller: Caller | undefined,
+    caller: AuthCaller | undefined,
   ): Uint8Array {
-    return encodeInternalRaftRequest(this.#v3Request(this.#options.ids.next(), kind, request, caller));
+    return encodeInternalRaftRequest(this.#buildV3Request(this.#options.ids.next(), kind, request, caller));
   }
 
-  #v3Request<K extends V3Kind>(
+  #buildV3Request<K extends V3Kind>(
     ticket: number,
     kind: K,
     request: V3Requests[K],
-    caller: Caller | undefined,
+    caller: AuthCaller | undefined,
   ): InternalRaftRequest {
     const { username = "", authRevision = 0 } = caller ?? {};
-    const header = { id: this.#options.ids.idOf(ticket), username, authRevision };
+    const header = { id: this.#options.ids.toFullId(ticket), username, authRevision };
     return newInternalRaftRequest({ header, [kind]: request });
   }
 
@@ -140,7 +140,7 @@ export class Requests {
     // Reads add nothing to the log, so they may wait until this member has caught up.
     const isBehind = data.length > 0 && applyGap() > APPLY_GAP_MAX;
     if (isBehind || !pending.hasRoomFor(data)) {
-      this.#refuse(ticket, "tooManyRequests", "etcdserver: too many requests");
+      this.#reject(ticket, "tooManyRequests", "etcdserver: too many requests");
       return false;
     }
     const { now } = this;
@@ -148,8 +148,8 @@ export class Requests {
     return true;
   }
 
-  #refuse(ticket: number, reason: ApiErrorReason, message: string): void {
-    this.#options.effects.answer(ticket, { type: "failed", reason, message });
+  #reject(ticket: number, reason: ApiErrorReason, message: string): void {
+    this.#options.effects.respond(ticket, { type: "failed", reason, message });
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { renderAttributes } from "#etcd/members/member-json.ts";
-import { isAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { attributesKey } from "../membership/store-keys.ts";
 import { canBeProposed } from "../state/old-members.ts";
@@ -19,7 +19,7 @@ export class SelfAnnouncement {
   readonly #proposals: ProposalQueue;
   #form: Form = "undecided";
   /** The cluster version when the last announcement was applied. Undefined before the first. */
-  #publishedAt: string | undefined = undefined;
+  #publishedAtVersion: string | undefined = undefined;
   /** A number is the ticket of the pending proposal. */
   #status: number | "due" | "done" = "due";
 
@@ -29,7 +29,7 @@ export class SelfAnnouncement {
   }
 
   proposeIfDue(): void {
-    if (this.#status === "done" && this.#mayBeForgotten) this.#status = "due";
+    if (this.#status === "done" && this.#needsRepublishing) this.#status = "due";
     if (this.#status !== "due") return;
     const { settings, requests } = this.#context;
     const { memberId, attributes } = settings;
@@ -61,27 +61,27 @@ export class SelfAnnouncement {
   }
 
   /** Call when a request times out. Returns true if it was the announcement, which is then due again. */
-  expired(ticket: number): boolean {
+  handleTimeout(ticket: number): boolean {
     if (ticket !== this.#status) return false;
     this.#status = "due";
     return true;
   }
 
-  checkAnswer(): void {
+  checkOutcome(): void {
     if (typeof this.#status !== "number") return;
-    const outcome = this.#context.effects.takeAnswer(this.#status);
+    const outcome = this.#context.effects.takeOutcome(this.#status);
     if (outcome === undefined) return;
     // Proposals are rejected while this member is far behind.
     if (outcome.type === "failed") this.#status = "due";
-    else this.#end();
+    else this.#finish();
   }
 
   /** Call after a snapshot was installed. If the snapshot already contains the announcement, no response will come. */
-  installed(): void {
+  onSnapshotInstalled(): void {
     const { memberId, attributes } = this.#context.settings;
     const known = this.#context.state.cluster.member(memberId);
     const isKnown = known !== undefined && renderAttributes(known) === renderAttributes(attributes);
-    if (this.#status !== "done" && isKnown) this.#end();
+    if (this.#status !== "done" && isKnown) this.#finish();
   }
 
   /**
@@ -89,8 +89,11 @@ export class SelfAnnouncement {
    * where 3.5.16 did not store them. etcd members publish again when they restart for the upgrade, but this member
    * keeps running.
    */
-  get #mayBeForgotten(): boolean {
-    return !isAtLeast(this.#publishedAt, "3.6") && isAtLeast(this.#context.state.cluster.version, "3.6");
+  get #needsRepublishing(): boolean {
+    return (
+      !isVersionAtLeast(this.#publishedAtVersion, "3.6") &&
+      isVersionAtLeast(this.#context.state.cluster.version, "3.6")
+    );
   }
 
   #chooseForm(): Form {
@@ -98,13 +101,15 @@ export class SelfAnnouncement {
     if (!versions.allowsV2 || canBeProposed("clusterMemberAttrSet", state.cluster.version)) return "v3";
     // A new member learns the cluster version from its first entries, so wait for them. If the leader is older than
     // 3.5, we already know that the form must be v2.
-    return state.applied === 0 && isAtLeast(versions.peers.get(core.raft.leader), "3.5") ? "undecided" : "v2";
+    return state.applied === 0 && isVersionAtLeast(versions.peers.get(core.raft.leader), "3.5")
+      ? "undecided"
+      : "v2";
   }
 
-  #end(): void {
+  #finish(): void {
     if (typeof this.#status === "number") this.#context.pending.take(this.#status);
     this.#status = "done";
-    if (this.#publishedAt === undefined) this.#context.effects.add({ type: "published" });
-    this.#publishedAt = this.#context.state.cluster.version ?? MIN_CLUSTER_VERSION;
+    if (this.#publishedAtVersion === undefined) this.#context.effects.add({ type: "published" });
+    this.#publishedAtVersion = this.#context.state.cluster.version ?? MIN_CLUSTER_VERSION;
   }
 }

@@ -6,7 +6,7 @@
  */
 import { assert } from "#lib/assert.ts";
 import { type Entry, payloadSize, type Snapshot } from "#raft/message.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /**
@@ -43,7 +43,7 @@ export class SnapshotKeeper {
     this.#lastIndex = context.state.applied;
   }
 
-  applied(entries: readonly Entry[]): void {
+  onApplied(entries: readonly Entry[]): void {
     this.#entryBytes += payloadSize(entries);
   }
 
@@ -59,7 +59,7 @@ export class SnapshotKeeper {
   }
 
   /** Starts a snapshot after enough entries or a new storage version, or if a peer needs one. */
-  begin(): void {
+  startIfDue(): void {
     const { settings, state, log, effects } = this.#context;
     const { applied, appliedTerm, confState } = state;
     log.withdrawIfOutdated(confState);
@@ -67,7 +67,7 @@ export class SnapshotKeeper {
     for (const index of log.takeDropped()) effects.add({ type: "dropSnapshot", index });
     if (this.#gathering !== undefined) return;
     const { snapshotCount, snapshotCountSince36 = snapshotCount } = settings;
-    const count = isAtLeast(state.cluster.version, "3.6") ? snapshotCountSince36 : snapshotCount;
+    const count = isVersionAtLeast(state.cluster.version, "3.6") ? snapshotCountSince36 : snapshotCount;
     const isDue =
       applied - this.#lastIndex > count ||
       this.#entryBytes > Math.max(ENTRY_BYTES_MAX, this.#snapshotBytes) ||
@@ -77,13 +77,13 @@ export class SnapshotKeeper {
     const shouldSave = isDue && !this.#isSaving;
     const isForPeers = log.isSnapshotWanted;
     if (!shouldSave && !isForPeers) return;
-    if (shouldSave) this.#startAt(applied);
+    if (shouldSave) this.#countFrom(applied);
     this.#gathering = { head: { index: applied, term: appliedTerm, confState }, shouldSave, isForPeers };
     const pieces = state.store.saveChunks();
     effects.add({ type: "gatherSnapshot", index: applied, pieces, isForPeers });
   }
 
-  gathered(data: Uint8Array): void {
+  onGathered(data: Uint8Array): void {
     const gathering = this.#gathering;
     assert(gathering !== undefined, () => "a snapshot was gathered without being requested");
     this.#gathering = undefined;
@@ -96,7 +96,7 @@ export class SnapshotKeeper {
     this.#context.effects.add({ type: "saveSnapshot", snapshot });
   }
 
-  saved(index: number): void {
+  onSaved(index: number): void {
     this.#isSaving = false;
     // A member without peers need not keep any entries, because a new member starts from a snapshot.
     const kept = this.#hasPeers ? this.#context.settings.snapshotCatchUpEntries : 0;
@@ -107,8 +107,8 @@ export class SnapshotKeeper {
   }
 
   /** Call after a snapshot from the leader was installed. */
-  installed(index: number): void {
-    this.#startAt(index);
+  onInstalled(index: number): void {
+    this.#countFrom(index);
     this.#compactTo = 0;
   }
 
@@ -123,7 +123,7 @@ export class SnapshotKeeper {
     return this.#context.state.cluster.memberCount > 1;
   }
 
-  #startAt(index: number): void {
+  #countFrom(index: number): void {
     this.#lastIndex = index;
     this.#entryBytes = 0;
   }

@@ -5,7 +5,7 @@
 
 import type { Member } from "#etcd/members/member.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
-import type { Outcome } from "./effects.ts";
+import type { RequestOutcome } from "./effects.ts";
 import type { PeerConnections } from "./replica-options.ts";
 
 export interface TimeoutContext {
@@ -22,12 +22,12 @@ export interface TimeoutContext {
  * Returns the outcome of a request that timed out.
  * @param startedAt When the request was made, in monotonic milliseconds.
  */
-export function timeoutOutcome(startedAt: number, context: TimeoutContext): Outcome {
-  const suffix = reasonFor(startedAt, context);
+export function buildTimeoutOutcome(startedAt: number, context: TimeoutContext): RequestOutcome {
+  const suffix = describeCause(startedAt, context);
   return { type: "failed", reason: "timeout", message: `etcdserver: request timed out${suffix}` };
 }
 
-function reasonFor(startedAt: number, context: TimeoutContext): string {
+function describeCause(startedAt: number, context: TimeoutContext): string {
   const { memberId, leader, electedAt, electionMs, members, connections } = context;
   // The previous leader failed some time before this member was elected.
   if (electedAt !== undefined && startedAt > electedAt - 2 * electionMs && startedAt < electedAt) {

@@ -16,7 +16,7 @@ interface SavedNode {
  * @param tree A snapshot's data: the v2 store as etcd saves it.
  * @throws RefusedError v2_content, in etcd's words.
  */
-export function refuseV2Content(tree: Uint8Array, stage: string): void {
+export function checkNoV2Content(tree: Uint8Array, stage: string): void {
   const { Root: root } = JSON.parse(utf8Decode(tree)) as { readonly Root?: SavedNode };
   for (const [name, folder] of Object.entries(root?.Children ?? {})) {
     // Hidden keys, which begin with an underscore, are ignored.

@@ -5,16 +5,16 @@
  */
 
 import type { Entry } from "#raft/message.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Responses } from "#wire/proto/v3-requests.ts";
-import { commandIn, isMembership, type MembershipCommand, operationIn } from "../state/command.ts";
+import { getOperationName, isMembership, type MembershipCommand, toV3Command } from "../state/command.ts";
 import type { Milliseconds } from "../state/lease/lease.ts";
 import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Backend } from "../storage/backend.ts";
-import type { Outcome } from "./effects.ts";
+import type { RequestOutcome } from "./effects.ts";
 import { repairMembers, storeConfState, wasEverMember } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
@@ -22,7 +22,7 @@ export class V3Applier {
   readonly #context: ReplicaContext;
   readonly #applyMembership: (command: MembershipCommand) => void;
   /** Responses that are held back until a NOSPACE alarm has been raised, by the alarm's ticket. */
-  readonly #heldBack = new Map<number, { readonly ticket: number; readonly outcome: Outcome }>();
+  readonly #heldBack = new Map<number, { readonly ticket: number; readonly outcome: RequestOutcome }>();
   /** Whether the backend lacks the current entry. */
   #isNew = false;
 
@@ -55,31 +55,31 @@ export class V3Applier {
   apply(request: InternalRaftRequest, index: number, ticket: number | undefined, now: Milliseconds): void {
     if (!this.#isNew) {
       // Membership requests also change the tree.
-      const command = commandIn(request);
+      const command = toV3Command(request);
       if (command !== undefined && isMembership(command)) this.#applyMembership(command);
       return;
     }
     const before = this.#context.state.v3.kv.compactRevision;
     const { applyMeter } = this.#context.settings;
-    applyMeter?.applyBegins();
+    applyMeter?.onApplyStart();
     const clusterVersion = this.#context.state.cluster.version;
     const hasOldMembers = mayHaveOldMembers(clusterVersion);
     const entry = { index, now, isServing: ticket !== undefined, hasOldMembers, clusterVersion };
     const outcome = this.#context.state.v3.apply(request, entry);
     const succeeded = outcome.type === "responded" || outcome.type === "membership";
-    applyMeter?.applyEnds("v3", operationIn(request), succeeded);
+    applyMeter?.onApplyEnd("v3", getOperationName(request), succeeded);
     switch (outcome.type) {
       case "responded":
         this.#emitCompaction(before);
-        this.#answer(ticket, { type: "responded", response: outcome.response });
+        this.#respond(ticket, { type: "responded", response: outcome.response });
         break;
       case "rejected":
-        if (outcome.error === RPC_ERRORS.noSpace) this.#outOfSpace(ticket, outcome);
-        else this.#answer(ticket, outcome);
+        if (outcome.error === RPC_ERRORS.noSpace) this.#raiseNoSpaceAlarm(ticket, outcome);
+        else this.#respond(ticket, outcome);
         break;
       case "membership":
         this.#applyMembership(outcome.command);
-        this.#answer(ticket, { type: "responded", response: DONE });
+        this.#respond(ticket, { type: "responded", response: DONE });
         break;
       case "skipped":
         break;
@@ -87,7 +87,7 @@ export class V3Applier {
         this.#context.settings.logger.error(
           () => `skipped entry ${index}: its request type does not exist in etcd 3.5`,
         );
-        this.#answer(ticket, { type: "rejected", error: RPC_ERRORS.notCapable });
+        this.#respond(ticket, { type: "rejected", error: RPC_ERRORS.notCapable });
         break;
       default:
         outcome satisfies never;
@@ -97,9 +97,9 @@ export class V3Applier {
   /** Releases the held responses whose alarm has been raised or has timed out. */
   release(): void {
     for (const [alarm, { ticket, outcome }] of this.#heldBack) {
-      if (this.#context.effects.takeAnswer(alarm) === undefined) continue;
+      if (this.#context.effects.takeOutcome(alarm) === undefined) continue;
       this.#heldBack.delete(alarm);
-      this.#context.effects.answer(ticket, outcome);
+      this.#context.effects.respond(ticket, outcome);
     }
   }
 
@@ -108,10 +108,10 @@ export class V3Applier {
    * limit is one. `--max-learners` may have changed since a replayed entry was first applied, so such an entry gets a
    * limit that reproduces the result in the backend.
    */
-  learnersMaxFor(id: bigint): number {
+  getLearnersMax(id: bigint): number {
     const { settings, state } = this.#context;
     if (!this.#isNew && wasEverMember(this.#backend, id)) return Number.POSITIVE_INFINITY;
-    if (!isAtLeast(state.cluster.version, "3.6")) return 1;
+    if (!isVersionAtLeast(state.cluster.version, "3.6")) return 1;
     return this.#isNew ? (settings.learnersMax ?? 1) : 0;
   }
 
@@ -129,15 +129,15 @@ export class V3Applier {
     return this.#context.state.v3.backend;
   }
 
-  #answer(ticket: number | undefined, outcome: Outcome): void {
-    if (ticket !== undefined) this.#context.effects.answer(ticket, outcome);
+  #respond(ticket: number | undefined, outcome: RequestOutcome): void {
+    if (ticket !== undefined) this.#context.effects.respond(ticket, outcome);
   }
 
   /** Raises the NOSPACE alarm before the client gets its response, so that every member rejects the next write. */
-  #outOfSpace(ticket: number | undefined, outcome: Outcome): void {
+  #raiseNoSpaceAlarm(ticket: number | undefined, outcome: RequestOutcome): void {
     if (ticket === undefined) return;
     if (this.#context.state.v3.alarms.isActive(AlarmType.nospace)) {
-      this.#context.effects.answer(ticket, outcome);
+      this.#context.effects.respond(ticket, outcome);
       return;
     }
     const { memberId } = this.#context.settings;

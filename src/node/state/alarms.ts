@@ -3,7 +3,7 @@
  * Source: etcd `server/etcdserver/api/v3alarm/alarms.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { type AlarmMember, AlarmType, decodeAlarmMember, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { Backend } from "../storage/backend.ts";
@@ -15,8 +15,7 @@ export class Alarms {
 
   constructor(backend: Backend) {
     this.#backend = backend;
-    for (const [key] of backend.entries("alarm"))
-      this.#active.set(key, decodeAlarmMember(bytesOfLatin1(key)));
+    for (const [key] of backend.entries("alarm")) this.#active.set(key, decodeAlarmMember(encodeLatin1(key)));
   }
 
   /** Whether any member has this alarm. */
@@ -29,7 +28,7 @@ export class Alarms {
   get(alarm: AlarmType): readonly AlarmMember[] {
     return [...this.#active.values()]
       .filter((member) => alarm === AlarmType.none || member.alarm === alarm)
-      .toSorted(inOrder);
+      .toSorted(compareAlarms);
   }
 
   /**
@@ -38,7 +37,7 @@ export class Alarms {
   activate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
     if (alarm !== AlarmType.nospace && alarm !== AlarmType.corrupt) return undefined;
     const member = { memberId, alarm };
-    const key = keyOf(member);
+    const key = toAlarmKey(member);
     if (!this.#active.has(key)) {
       this.#active.set(key, member);
       this.#backend.put("alarm", key, EMPTY_BYTES);
@@ -48,7 +47,7 @@ export class Alarms {
 
   /** Clears an alarm. Returns undefined if the member did not have it. */
   deactivate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
-    const key = keyOf({ memberId, alarm });
+    const key = toAlarmKey({ memberId, alarm });
     const member = this.#active.get(key);
     if (member === undefined) return undefined;
     this.#active.delete(key);
@@ -57,9 +56,9 @@ export class Alarms {
   }
 }
 
-const keyOf = (member: AlarmMember): string => latin1Of(encodeAlarmMember(member));
+const toAlarmKey = (member: AlarmMember): string => decodeLatin1(encodeAlarmMember(member));
 
-function inOrder(a: AlarmMember, b: AlarmMember): number {
+function compareAlarms(a: AlarmMember, b: AlarmMember): number {
   if (a.alarm !== b.alarm) return a.alarm - b.alarm;
   return a.memberId < b.memberId ? -1 : 1;
 }

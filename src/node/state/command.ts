@@ -60,17 +60,17 @@ const OPERATIONS = new Map<V3Kind | undefined, string>(
 );
 
 /** Returns etcd's name for the operation, such as `Put`, or `unknown`. */
-export function operationIn(request: InternalRaftRequest): string {
-  return OPERATIONS.get(kindIn(request)) ?? "unknown";
+export function getOperationName(request: InternalRaftRequest): string {
+  return OPERATIONS.get(findKind(request)) ?? "unknown";
 }
 
-function kindIn(request: InternalRaftRequest): V3Kind | undefined {
+function findKind(request: InternalRaftRequest): V3Kind | undefined {
   return KINDS.find((one) => request[one] !== undefined);
 }
 
 /** Extracts a request's command. Returns undefined for a kind that etcd 3.5 and older do not know. */
-export function commandIn(request: InternalRaftRequest): V3Command | undefined {
-  const kind = kindIn(request);
+export function toV3Command(request: InternalRaftRequest): V3Command | undefined {
+  const kind = findKind(request);
   // The compiler cannot see that `kind` and `request[kind]` belong to the same member of the union.
   return kind && ({ kind, request: request[kind] } as V3Command);
 }

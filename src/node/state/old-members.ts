@@ -3,7 +3,7 @@
  * on an unknown request, and again at every restart. Pure.
  * Source: etcd `etcdserver/apply.go@v3.4.23`, `auth/store.go@v3.4.23`.
  */
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { V3Kind } from "#wire/proto/v3-requests.ts";
 
 const SINCE_3_5: readonly V3Kind[] = [
@@ -18,7 +18,7 @@ const SINCE_3_5: readonly V3Kind[] = [
  * @param clusterVersion For example `3.4.0`. An unknown version is treated as old.
  */
 export function mayHaveOldMembers(clusterVersion: string | undefined): boolean {
-  return !isAtLeast(clusterVersion, "3.5");
+  return !isVersionAtLeast(clusterVersion, "3.5");
 }
 
 /** Whether every member can apply this kind of request. If not, the request must stay out of the log. */
@@ -31,7 +31,7 @@ export function canBeProposed(kind: V3Kind, clusterVersion: string | undefined):
  * With old members the log therefore contains the plain password, as it always does in 3.4.
  * @param hash The bcrypt hash in base64, or empty for no password.
  */
-export function passwordFields(
+export function buildPasswordFields(
   password: string,
   hash: string,
   clusterVersion: string | undefined,

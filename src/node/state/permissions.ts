@@ -18,7 +18,7 @@ import {
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
-import type { Caller } from "./auth/caller.ts";
+import type { AuthCaller } from "./auth/caller.ts";
 import type { V3Command } from "./command.ts";
 import type { Lessor } from "./lease/lessor.ts";
 
@@ -34,7 +34,7 @@ export interface Permissions {
  */
 export function checkApplied(
   state: Permissions,
-  caller: Caller,
+  caller: AuthCaller,
   command: V3Command,
   hasOldMembers = false,
 ): void {
@@ -45,8 +45,8 @@ export function checkApplied(
 }
 
 /** Checks a transaction's top-level ranges. Only the serving member does this, in addition to `checkApplied`. */
-export function checkReads({ auth }: Permissions, caller: Caller, request: TxnRequest): void {
-  for (const { requestRange: range } of opsOf(request)) {
+export function checkReads({ auth }: Permissions, caller: AuthCaller, request: TxnRequest): void {
+  for (const { requestRange: range } of listOps(request)) {
     if (range !== undefined) auth.checkRead(caller, range.key, range.rangeEnd);
   }
 }
@@ -55,7 +55,7 @@ export function checkReads({ auth }: Permissions, caller: Caller, request: TxnRe
  * Checks a command before it is proposed. This member's auth state may be stale, so if the check fails, or if
  * `needsCurrentAuthState` is true, catch up with a linearizable read and check again.
  */
-export function checkProposal(state: Permissions, caller: Caller, command: V3Command): void {
+export function checkProposal(state: Permissions, caller: AuthCaller, command: V3Command): void {
   const { auth } = state;
   if (!auth.isEnabled) return;
   switch (command.kind) {
@@ -79,34 +79,34 @@ export function checkProposal(state: Permissions, caller: Caller, command: V3Com
 }
 
 /** Whether `checkProposal` is stricter than `checkApplied` for this command, and so needs current state. */
-export function isBeyondApplied(command: V3Command): boolean {
+export function needsCurrentAuthState(command: V3Command): boolean {
   if (command.kind === "alarm") return command.request.action !== AlarmAction.get;
   if (command.kind === "compaction") return true;
   if (command.kind !== "txn") return false;
-  return opsOf(command.request).some(
+  return listOps(command.request).some(
     ({ requestPut: put, requestTxn }) =>
       requestTxn !== undefined || (put !== undefined && (put.prevKv || put.lease !== 0n)),
   );
 }
 
 /** Checks a lease renewal. It bypasses the log, and needs the same permissions as revoking the lease. */
-export function checkRenewal(state: Permissions, caller: Caller, lease: bigint): void {
+export function checkRenewal(state: Permissions, caller: AuthCaller, lease: bigint): void {
   state.auth.checkUser(caller);
   checkLeaseKeys(state, caller, lease);
 }
 
 /** Using or revoking a lease needs write permission on all its keys, because they are deleted with it. */
-function checkLeaseKeys(state: Permissions, caller: Caller, lease: bigint): void {
+function checkLeaseKeys(state: Permissions, caller: AuthCaller, lease: bigint): void {
   if (!state.auth.isAdmin(caller)) checkEachKey(state, caller, lease);
 }
 
-function checkEachKey({ auth, lessor }: Permissions, caller: Caller, lease: bigint): void {
-  for (const key of lessor.keysOf(lease) ?? []) auth.checkKey(caller, "write", key);
+function checkEachKey({ auth, lessor }: Permissions, caller: AuthCaller, lease: bigint): void {
+  for (const key of lessor.listKeys(lease) ?? []) auth.checkKey(caller, "write", key);
 }
 
 function checkSimple(
   state: Permissions,
-  caller: Caller,
+  caller: AuthCaller,
   { kind, request }: Exclude<V3Command, { kind: "txn" }>,
 ): void {
   const { auth } = state;
@@ -160,7 +160,7 @@ function checkSimple(
   }
 }
 
-function checkPut(state: Permissions, caller: Caller, { key, lease, prevKv }: PutRequest): void {
+function checkPut(state: Permissions, caller: AuthCaller, { key, lease, prevKv }: PutRequest): void {
   state.auth.checkWrite(caller, key);
   if (lease !== 0n) checkLeaseKeys(state, caller, lease);
   if (prevKv) state.auth.checkRead(caller, key);
@@ -169,18 +169,18 @@ function checkPut(state: Permissions, caller: Caller, { key, lease, prevKv }: Pu
 /** The order of the checks is etcd's, because it determines the error. */
 function checkDeleteInTxn(
   { auth }: Permissions,
-  caller: Caller,
+  caller: AuthCaller,
   { key, rangeEnd, prevKv }: DeleteRangeRequest,
 ): void {
   if (prevKv) auth.checkRead(caller, key, rangeEnd);
   auth.checkWrite(caller, key, rangeEnd);
 }
 
-function checkAppliedTxn(state: Permissions, caller: Caller, request: TxnRequest): void {
+function checkAppliedTxn(state: Permissions, caller: AuthCaller, request: TxnRequest): void {
   const { auth } = state;
   if (!auth.isEnabled) return;
   checkCompares(auth, caller, request);
-  for (const { requestPut: put, requestDeleteRange: deletion } of opsOf(request)) {
+  for (const { requestPut: put, requestDeleteRange: deletion } of listOps(request)) {
     if (put !== undefined) auth.checkWrite(caller, put.key);
     if (deletion !== undefined) checkDeleteInTxn(state, caller, deletion);
   }
@@ -192,12 +192,12 @@ function checkAppliedTxn(state: Permissions, caller: Caller, request: TxnRequest
  */
 export function checkWholeTxn(
   state: Permissions,
-  caller: Caller,
+  caller: AuthCaller,
   request: TxnRequest,
   withRanges = true,
 ): void {
   checkCompares(state.auth, caller, request);
-  for (const { requestRange: range, requestPut: put, requestDeleteRange: deletion, requestTxn } of opsOf(
+  for (const { requestRange: range, requestPut: put, requestDeleteRange: deletion, requestTxn } of listOps(
     request,
   )) {
     if (withRanges && range !== undefined) state.auth.checkRead(caller, range.key, range.rangeEnd);
@@ -207,8 +207,8 @@ export function checkWholeTxn(
   }
 }
 
-function checkCompares(auth: AuthStore, caller: Caller, { compare }: TxnRequest): void {
+function checkCompares(auth: AuthStore, caller: AuthCaller, { compare }: TxnRequest): void {
   for (const { key, rangeEnd } of compare) auth.checkRead(caller, key, rangeEnd);
 }
 
-const opsOf = ({ success, failure }: TxnRequest): readonly RequestOp[] => [...success, ...failure];
+const listOps = ({ success, failure }: TxnRequest): readonly RequestOp[] => [...success, ...failure];

@@ -10,13 +10,13 @@ const PUT_OVERHEAD = 256;
 const LEASE_COST = 64;
 
 /** Returns the cost in bytes, or 0 if the request does not grow the database. */
-export function quotaCostOf<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
-export function quotaCostOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
+export function estimateQuotaCost<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
+export function estimateQuotaCost(kind: V3Kind, request: V3Requests[V3Kind]): number {
   switch (kind) {
     case "put":
-      return putCost(request as PutRequest);
+      return getPutCost(request as PutRequest);
     case "txn":
-      return txnCost(request as TxnRequest);
+      return getTxnCost(request as TxnRequest);
     case "leaseGrant":
       return LEASE_COST;
     default:
@@ -24,11 +24,11 @@ export function quotaCostOf(kind: V3Kind, request: V3Requests[V3Kind]): number {
   }
 }
 
-const putCost = ({ key, value }: PutRequest): number => PUT_OVERHEAD + key.length + value.length;
+const getPutCost = ({ key, value }: PutRequest): number => PUT_OVERHEAD + key.length + value.length;
 
 /** Nested transactions cost nothing, as in etcd, because all members must reject the same writes. */
-const txnCost = ({ success, failure }: TxnRequest): number =>
-  Math.max(branchCost(success), branchCost(failure));
+const getTxnCost = ({ success, failure }: TxnRequest): number =>
+  Math.max(getBranchCost(success), getBranchCost(failure));
 
-const branchCost = (ops: readonly RequestOp[]): number =>
-  ops.reduce((sum, { requestPut }) => sum + (requestPut === undefined ? 0 : putCost(requestPut)), 0);
+const getBranchCost = (ops: readonly RequestOp[]): number =>
+  ops.reduce((sum, { requestPut }) => sum + (requestPut === undefined ? 0 : getPutCost(requestPut)), 0);

@@ -8,7 +8,7 @@
  */
 
 import { unreachable } from "#lib/assert.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,
@@ -20,24 +20,24 @@ import {
   type ResponseHeader,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
+import { catchRpcError, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Response } from "#wire/proto/v3-requests.ts";
 import type { Backend } from "../storage/backend.ts";
 import { Alarms } from "./alarms.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
-import { type Caller, NOBODY } from "./auth/caller.ts";
+import { type AuthCaller, NOBODY } from "./auth/caller.ts";
 import {
-  commandIn,
   isMembership,
   type MembershipCommand,
   type StoreCommand,
+  toV3Command,
   type V3Command,
 } from "./command.ts";
 import type { Milliseconds } from "./lease/lease.ts";
 import { Lessor, type LessorOptions } from "./lease/lessor.ts";
 import { KeySpace } from "./mvcc/key-space.ts";
 import { checkApplied, checkReads, checkWholeTxn } from "./permissions.ts";
-import { quotaCostOf } from "./quota.ts";
+import { estimateQuotaCost } from "./quota.ts";
 
 export interface V3Options {
   readonly leases: LessorOptions;
@@ -88,7 +88,7 @@ const READS: ReadonlySet<V3Kind> = new Set<V3Kind>([
   "authRoleList",
   "authStatus",
 ]);
-const REFUSED_WHEN_CORRUPT: ReadonlySet<V3Kind> = new Set<V3Kind>([
+const REJECTED_WHEN_CORRUPT: ReadonlySet<V3Kind> = new Set<V3Kind>([
   "range",
   "put",
   "deleteRange",
@@ -107,9 +107,9 @@ export class V3Machine {
   readonly #quotaBytes: number;
 
   /** Loads the state from the backend, and yields regularly so that the caller can do other work. */
-  static *opening(backend: Backend, options: V3Options): Generator<void, V3Machine, void> {
+  static *openInSteps(backend: Backend, options: V3Options): Generator<void, V3Machine, void> {
     const lessor = new Lessor(backend, options.leases);
-    return new V3Machine(backend, options, lessor, yield* KeySpace.opening(backend, lessor));
+    return new V3Machine(backend, options, lessor, yield* KeySpace.openInSteps(backend, lessor));
   }
 
   constructor(backend: Backend, options: V3Options, lessor: Lessor, kv: KeySpace) {
@@ -125,12 +125,12 @@ export class V3Machine {
    * Whether the command fits into the quota. This is checked both before a request is proposed and when it is applied.
    */
   isWithinQuota({ kind, request }: V3Command): boolean {
-    const cost = quotaCostOf(kind, request);
+    const cost = estimateQuotaCost(kind, request);
     return cost === 0 || this.backend.size + cost < this.#quotaBytes;
   }
 
   apply(request: InternalRaftRequest, entry: AppliedEntry): V3Outcome {
-    const command = commandIn(request);
+    const command = toV3Command(request);
     if (command === undefined) return UNKNOWN;
     if (isMembership(command)) return { type: "membership", command };
     if (!entry.isServing && READS.has(command.kind)) return SKIPPED;
@@ -143,17 +143,17 @@ export class V3Machine {
   }
 
   /** @throws RpcError */
-  #applyCommand(command: StoreCommand, caller: Caller, entry: AppliedEntry): V3Outcome {
+  #applyCommand(command: StoreCommand, caller: AuthCaller, entry: AppliedEntry): V3Outcome {
     this.#checkAlarms(command);
-    if (command.kind === "txn" && isAtLeast(entry.clusterVersion, "3.6"))
-      this.#checkTxn(command.request, caller, isAtLeast(entry.clusterVersion, "3.7"));
+    if (command.kind === "txn" && isVersionAtLeast(entry.clusterVersion, "3.6"))
+      this.#checkTxn(command.request, caller, isVersionAtLeast(entry.clusterVersion, "3.7"));
     checkApplied(this, caller, command, entry.hasOldMembers);
     // The check adds the write's cost to the size, so it must run before the write.
     const isWithinQuota = this.isWithinQuota(command);
     const outcome =
       command.kind === "txn"
         ? this.#applyTxn(command.request, caller, entry.isServing)
-        : answered(this.#execute(command, entry));
+        : respondWith(this.#execute(command, entry));
     return isWithinQuota || outcome.type === "rejected"
       ? outcome
       : { type: "rejected", error: RPC_ERRORS.noSpace };
@@ -164,8 +164,9 @@ export class V3Machine {
    * @throws RpcError corrupt, noSpace
    */
   #checkAlarms({ kind, request }: StoreCommand): void {
-    if (this.alarms.isActive(AlarmType.corrupt) && REFUSED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
-    if (this.alarms.isActive(AlarmType.nospace) && quotaCostOf(kind, request) > 0) throw RPC_ERRORS.noSpace;
+    if (this.alarms.isActive(AlarmType.corrupt) && REJECTED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
+    if (this.alarms.isActive(AlarmType.nospace) && estimateQuotaCost(kind, request) > 0)
+      throw RPC_ERRORS.noSpace;
   }
 
   /**
@@ -173,7 +174,7 @@ export class V3Machine {
    * that fails also prevents the writes.
    * @throws RpcError
    */
-  #checkTxn(request: TxnRequest, caller: Caller, withRanges: boolean): void {
+  #checkTxn(request: TxnRequest, caller: AuthCaller, withRanges: boolean): void {
     if (this.auth.isEnabled) checkWholeTxn(this, caller, request, withRanges);
     if (withRanges) this.kv.checkTxnNow(request);
   }
@@ -182,11 +183,11 @@ export class V3Machine {
    * Applies a transaction. Missing read permissions only affect the response, because the other members do not check
    * them.
    */
-  #applyTxn(request: TxnRequest, caller: Caller, isServing: boolean): V3Outcome {
-    const refusal = isServing ? rpcErrorOf(() => checkReads(this, caller, request)) : undefined;
-    const done = this.kv.txn(request, isServing && refusal === undefined);
-    if (refusal !== undefined) return { type: "rejected", error: refusal };
-    return "error" in done ? { type: "rejected", error: done.error } : answered(done.response);
+  #applyTxn(request: TxnRequest, caller: AuthCaller, isServing: boolean): V3Outcome {
+    const rejection = isServing ? catchRpcError(() => checkReads(this, caller, request)) : undefined;
+    const done = this.kv.txn(request, isServing && rejection === undefined);
+    if (rejection !== undefined) return { type: "rejected", error: rejection };
+    return "error" in done ? { type: "rejected", error: done.error } : respondWith(done.response);
   }
 
   /** @throws RpcError, leaving the state unchanged. */
@@ -207,20 +208,20 @@ export class V3Machine {
       case "leaseGrant": {
         const { id, ttl } = command.request;
         const granted = lessor.grant(id, ttl, now);
-        return { header: this.#header(), id, ttl: granted, error: "" };
+        return { header: this.#buildHeader(), id, ttl: granted, error: "" };
       }
       case "leaseRevoke":
         this.#revokeLease(command.request.id);
         break;
       case "leaseCheckpoint":
         for (const { id, remainingTtl } of command.request.checkpoints)
-          lessor.checkpoint(id, remainingTtl, now, isAtLeast(clusterVersion, "3.6"));
+          lessor.checkpoint(id, remainingTtl, now, isVersionAtLeast(clusterVersion, "3.6"));
         break;
       case "alarm":
         return this.#changeAlarm(command.request);
       case "authenticate": {
         const { name, simpleToken } = command.request;
-        return { token: auth.authenticate(name, simpleToken, index, now), header: this.#header() };
+        return { token: auth.authenticate(name, simpleToken, index, now), header: this.#buildHeader() };
       }
       case "authEnable":
         auth.enable();
@@ -229,7 +230,7 @@ export class V3Machine {
         auth.disable();
         break;
       case "authStatus":
-        return { header: this.#header(), enabled: auth.isEnabled, authRevision: auth.revision };
+        return { header: this.#buildHeader(), enabled: auth.isEnabled, authRevision: auth.revision };
       case "authUserAdd":
         auth.addUser(command.request);
         break;
@@ -246,9 +247,9 @@ export class V3Machine {
         auth.revokeRole(command.request.name, command.request.role);
         break;
       case "authUserGet":
-        return { header: this.#header(), roles: auth.rolesOf(command.request.name) };
+        return { header: this.#buildHeader(), roles: auth.getUserRoles(command.request.name) };
       case "authUserList":
-        return { header: this.#header(), users: auth.userNames };
+        return { header: this.#buildHeader(), users: auth.userNames };
       case "authRoleAdd":
         auth.addRole(command.request.name);
         break;
@@ -256,7 +257,7 @@ export class V3Machine {
         auth.deleteRole(command.request.role);
         break;
       case "authRoleGet":
-        return { header: this.#header(), perm: auth.permissionsOf(command.request.role) };
+        return { header: this.#buildHeader(), perm: auth.getRolePermissions(command.request.role) };
       case "authRoleGrantPermission":
         auth.grantPermission(command.request);
         break;
@@ -264,16 +265,16 @@ export class V3Machine {
         auth.revokePermission(command.request);
         break;
       case "authRoleList":
-        return { header: this.#header(), roles: auth.roleNames };
+        return { header: this.#buildHeader(), roles: auth.roleNames };
       default:
         unreachable(command);
     }
-    return { header: this.#header() };
+    return { header: this.#buildHeader() };
   }
 
   /** Deletes the lease's keys, if it has any, in one revision. @throws RpcError leaseNotFound */
   #revokeLease(id: bigint): void {
-    const keys = this.lessor.keysOf(id);
+    const keys = this.lessor.listKeys(id);
     if (keys === undefined) throw RPC_ERRORS.leaseNotFound;
     this.kv.deleteKeys(keys);
     this.lessor.revoke(id);
@@ -285,7 +286,7 @@ export class V3Machine {
    */
   #changeAlarm({ action, memberId, alarm }: AlarmRequest): AlarmResponse {
     const { alarms } = this;
-    const header = this.#header();
+    const header = this.#buildHeader();
     if (action === AlarmAction.get) return { header, alarms: alarms.get(alarm) };
     let changed: AlarmMember | undefined;
     if (action === AlarmAction.activate) changed = alarms.activate(memberId, alarm);
@@ -293,9 +294,9 @@ export class V3Machine {
     return { header, alarms: changed === undefined ? [] : [changed] };
   }
 
-  #header(): ResponseHeader {
+  #buildHeader(): ResponseHeader {
     return { ...RESPONSE_HEADER, revision: this.kv.revision };
   }
 }
 
-const answered = (response: V3Response): V3Outcome => ({ type: "responded", response });
+const respondWith = (response: V3Response): V3Outcome => ({ type: "responded", response });

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type Database from "better-sqlite3";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { readBatch } from "./batch.ts";
-import { generationPath, promote, removeGeneration } from "./generations.ts";
-import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
-import { attempt, configureWriter, createEmpty, openFile, PAGE_BYTES } from "./sqlite-file.ts";
+import { getGenerationPath, promoteToGeneration, removeGeneration } from "./generations.ts";
+import { type SqliteFailure, toSqliteFailure } from "./sqlite-failure.ts";
+import { configureWriter, createEmpty, openFile, PAGE_BYTES, withSqliteErrors } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 import {
   BARRIER,
@@ -14,8 +14,8 @@ import {
   BARRIER_STATE,
   BARRIER_WAIT_MS,
   markReady,
-  NUMBER,
-  WORD,
+  SHARED_NUMBER,
+  SHARED_WORD,
   type WriterCommand,
   type WriterData,
   type WriterMessage,
@@ -54,7 +54,7 @@ export class BackendWriter {
     this.#data = data;
     this.#send = send;
     this.#generation = data.generation;
-    this.#state = attempt(this.#path, () => this.#open());
+    this.#state = withSqliteErrors(this.#path, () => this.#open());
   }
 
   /** The reason why nothing more is written, or undefined while the writer is healthy. */
@@ -69,12 +69,12 @@ export class BackendWriter {
     } catch (error) {
       this.#state = this.#fail(error);
     }
-    if (this.failure !== undefined) this.refuse(command, this.failure);
+    if (this.failure !== undefined) this.reject(command, this.failure);
     if (command.type === "close") this.#send({ type: "closed" });
   }
 
   /** Fails a command that will not be executed, so that its caller stops waiting. */
-  refuse(command: WriterCommand, failure: SqliteFailure): void {
+  reject(command: WriterCommand, failure: SqliteFailure): void {
     if (command.type === "sync" || command.type === "defragment")
       this.#send({ type: "done", call: command.call, failure });
     if (command.type === "view") {
@@ -94,7 +94,7 @@ export class BackendWriter {
   }
 
   get #path(): string {
-    return generationPath(this.#data.folder, this.#generation);
+    return getGenerationPath(this.#data.folder, this.#generation);
   }
 
   #execute(command: WriterCommand, { db, target, log }: OpenFile): void {
@@ -140,8 +140,8 @@ export class BackendWriter {
     if (db.inTransaction) db.exec("COMMIT");
     const seconds = (performance.now() - start) / 1000;
     this.#publishSizes(db);
-    Atomics.store(words, WORD.committed, batch);
-    Atomics.notify(words, WORD.committed);
+    Atomics.store(words, SHARED_WORD.committed, batch);
+    Atomics.notify(words, SHARED_WORD.committed);
     this.#send({ type: "committed", seconds });
     this.#logBytes += COMMIT_BYTES;
     if (this.#logBytes < CHECKPOINT_BYTES) return;
@@ -160,14 +160,14 @@ export class BackendWriter {
     } catch (error) {
       rmSync(copy, { force: true });
       // The current file is intact, so only this request fails.
-      this.#send({ type: "done", call, failure: toFailure(this.#path, error, "request") });
+      this.#send({ type: "done", call, failure: toSqliteFailure(this.#path, error, "request") });
       return;
     }
     this.release();
-    promote(copy, folder, this.#generation + 1);
+    promoteToGeneration(copy, folder, this.#generation + 1);
     this.#generation += 1;
     this.#state = this.#open();
-    Atomics.store(shared.words, WORD.generation, this.#generation);
+    Atomics.store(shared.words, SHARED_WORD.generation, this.#generation);
     removeGeneration(folder, this.#generation - 1);
     this.#send({ type: "done", call, value: undefined });
   }
@@ -196,15 +196,15 @@ export class BackendWriter {
     const { numbers } = this.#data.shared;
     const pages = Number(db.pragma("page_count", { simple: true }));
     const free = Number(db.pragma("freelist_count", { simple: true }));
-    numbers[NUMBER.size] = pages * PAGE_BYTES;
-    numbers[NUMBER.sizeInUse] = (pages - free) * PAGE_BYTES;
+    numbers[SHARED_NUMBER.size] = pages * PAGE_BYTES;
+    numbers[SHARED_NUMBER.sizeInUse] = (pages - free) * PAGE_BYTES;
   }
 
   #fail(error: unknown): SqliteFailure {
     const { words } = this.#data.shared;
-    const failure = toFailure(this.#path, error);
-    Atomics.store(words, WORD.failed, 1);
-    Atomics.notify(words, WORD.committed);
+    const failure = toSqliteFailure(this.#path, error);
+    Atomics.store(words, SHARED_WORD.failed, 1);
+    Atomics.notify(words, SHARED_WORD.committed);
     this.#send({ type: "failed", failure });
     return failure;
   }

@@ -25,7 +25,7 @@ export const BUCKETS = [
   "members_removed",
   "meta",
 ] as const;
-export type Bucket = (typeof BUCKETS)[number];
+export type BackendBucket = (typeof BUCKETS)[number];
 
 /** Identifies a change: `main` is the store's revision, and `sub` is the change's position in its transaction. */
 export interface RevisionId {
@@ -61,12 +61,12 @@ export interface Backend {
   revisions(fromMain: number, lifetime?: ValueLifetime): Iterable<StoredRevision>;
 
   /** @param key A non-empty latin1 string. */
-  get(bucket: Bucket, key: string): Uint8Array | undefined;
+  get(bucket: BackendBucket, key: string): Uint8Array | undefined;
   /** @param value Not copied, so the caller must not modify it. */
-  put(bucket: Bucket, key: string, value: Uint8Array): void;
-  delete(bucket: Bucket, key: string): void;
+  put(bucket: BackendBucket, key: string, value: Uint8Array): void;
+  delete(bucket: BackendBucket, key: string): void;
   /** Returns the current items in byte order of their keys. */
-  entries(bucket: Bucket): readonly BucketEntry[];
+  entries(bucket: BackendBucket): readonly BucketEntry[];
 
   /** The index of the last Raft entry applied to this backend, initially 0. */
   readonly consistentIndex: number;
@@ -120,12 +120,12 @@ export interface BackendView {
    * Streams the equivalent bbolt file. `chunks` stays readable after the view is closed.
    * @throws EnvironmentError backend_read, disk_full.
    */
-  bboltFile(): Promise<BboltStream>;
+  streamBboltFile(): Promise<BboltStream>;
   /**
    * Streams the SQLite file, including its free pages. Only a backend in SQLite has this method.
    * @throws EnvironmentError disk_full, view_too_old …, also while it streams.
    */
-  sqliteFile?(): Promise<SqliteStream>;
+  streamSqliteFile?(): Promise<SqliteStream>;
   /** The CRC-32C for Maintenance.Hash. It covers everything except `consistent_index` and `term`. */
   hash(): Promise<number>;
   /**

@@ -3,7 +3,7 @@
  * one by one. Pure.
  */
 import { assert } from "#lib/assert.ts";
-import { BUCKETS, type Bucket } from "./backend.ts";
+import { type BackendBucket, BUCKETS } from "./backend.ts";
 
 const PUT_REVISION = 1;
 const PUT_TOMBSTONE = 2;
@@ -27,23 +27,23 @@ export class BatchWriter {
   }
 
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
-    this.#head(isTombstone ? PUT_TOMBSTONE : PUT_REVISION, main, sub, LENGTH_BYTES + value.length);
-    this.#value(value);
+    this.#writeHead(isTombstone ? PUT_TOMBSTONE : PUT_REVISION, main, sub, LENGTH_BYTES + value.length);
+    this.#writeValue(value);
   }
 
   deleteRevision(main: number, sub: number): void {
-    this.#head(DELETE_REVISION, main, sub, 0);
+    this.#writeHead(DELETE_REVISION, main, sub, 0);
   }
 
-  put(bucket: Bucket, key: string, value: Uint8Array): void {
-    this.#head(PUT, BUCKETS.indexOf(bucket), key.length, key.length + LENGTH_BYTES + value.length);
-    this.#key(key);
-    this.#value(value);
+  put(bucket: BackendBucket, key: string, value: Uint8Array): void {
+    this.#writeHead(PUT, BUCKETS.indexOf(bucket), key.length, key.length + LENGTH_BYTES + value.length);
+    this.#writeKey(key);
+    this.#writeValue(value);
   }
 
-  delete(bucket: Bucket, key: string): void {
-    this.#head(DELETE, BUCKETS.indexOf(bucket), key.length, key.length);
-    this.#key(key);
+  delete(bucket: BackendBucket, key: string): void {
+    this.#writeHead(DELETE, BUCKETS.indexOf(bucket), key.length, key.length);
+    this.#writeKey(key);
   }
 
   /** Hands the written bytes over to the caller and starts a new buffer. */
@@ -56,7 +56,7 @@ export class BatchWriter {
     return taken;
   }
 
-  #head(kind: number, first: number, second: number, more: number): void {
+  #writeHead(kind: number, first: number, second: number, more: number): void {
     this.#reserve(HEAD_BYTES + more);
     this.#bytes[this.#length] = kind;
     this.#view.setFloat64(this.#length + 1, first);
@@ -64,12 +64,12 @@ export class BatchWriter {
     this.#length += HEAD_BYTES;
   }
 
-  #key(key: string): void {
+  #writeKey(key: string): void {
     for (let i = 0; i < key.length; i += 1) this.#bytes[this.#length + i] = key.charCodeAt(i);
     this.#length += key.length;
   }
 
-  #value(value: Uint8Array): void {
+  #writeValue(value: Uint8Array): void {
     this.#view.setUint32(this.#length, value.length);
     this.#bytes.set(value, this.#length + LENGTH_BYTES);
     this.#length += LENGTH_BYTES + value.length;
@@ -88,8 +88,8 @@ export class BatchWriter {
 export interface BatchTarget {
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void;
   deleteRevision(main: number, sub: number): void;
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
-  delete(bucket: Bucket, key: Uint8Array): void;
+  put(bucket: BackendBucket, key: Uint8Array, value: Uint8Array): void;
+  delete(bucket: BackendBucket, key: Uint8Array): void;
 }
 
 export function readBatch(bytes: Uint8Array, target: BatchTarget): void {

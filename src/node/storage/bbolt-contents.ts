@@ -1,21 +1,21 @@
 /** Converts a backend's contents to etcd's bbolt format. Pure. Source: etcd `server/mvcc/buckets/bucket.go`. */
 
 import { type BboltBucket, type BboltFile, layOutFile } from "#etcd/bbolt/writer.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { BUCKETS, KEY_BUCKET } from "./backend.ts";
-import type { Contents } from "./contents.ts";
+import type { BackendContents } from "./contents.ts";
 import { encodeRevisionKey } from "./revision-key.ts";
 
 /** Lays out a bbolt file. It reads `contents` twice: at once for the file size, and lazily for the pages. */
-export function bboltFileOf(contents: Contents): BboltFile {
+export function buildBboltFile(contents: BackendContents): BboltFile {
   const small = BUCKETS.map((name): BboltBucket => {
-    const items = contents.entries(name).map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
+    const items = contents.entries(name).map(([key, value]) => ({ key: encodeLatin1(key), value }));
     return { name, items: () => items };
   });
-  return layOutFile([...small, keyBucket(contents)]);
+  return layOutFile([...small, buildKeyBucket(contents)]);
 }
 
-function keyBucket(contents: Contents): BboltBucket {
+function buildKeyBucket(contents: BackendContents): BboltBucket {
   return {
     name: KEY_BUCKET,
     *sizes() {

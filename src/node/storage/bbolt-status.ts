@@ -2,7 +2,7 @@
 import { crc32c } from "@node-rs/crc32";
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { latestRevision } from "./restored-database.ts";
+import { readLatestRevision } from "./restored-database.ts";
 
 export interface BboltStatus {
   /** CRC-32C over names, keys and values of all buckets. */
@@ -19,15 +19,15 @@ export interface BboltStatus {
  * Computes the summary. It reads the whole database, so it also detects damage.
  * @throws RefusedError bbolt_damaged
  */
-export function bboltStatus(database: BboltDatabase): BboltStatus {
+export function computeBboltStatus(database: BboltDatabase): BboltStatus {
   let hash = 0;
   let totalKey = 0;
-  for (const name of database.bucketNames()) {
+  for (const name of database.listBuckets()) {
     hash = crc32c(utf8Encode(name), hash);
     for (const { key, value } of database.items(name)) {
       hash = crc32c(value, crc32c(key, hash));
       totalKey += 1;
     }
   }
-  return { hash, revision: latestRevision(database), totalKey, totalSize: database.size };
+  return { hash, revision: readLatestRevision(database), totalKey, totalSize: database.size };
 }

@@ -3,16 +3,16 @@
  * Source: etcd `server/etcdserver/cindex/cindex.go`.
  */
 
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { Backend } from "./backend.ts";
-import { uint64Of } from "./revision-key.ts";
+import { decodeUint64 } from "./revision-key.ts";
 
 /** The keys of the two items. Each value is a 64-bit big-endian integer. */
 export const CONSISTENT_INDEX = "consistent_index";
 export const TERM = "term";
 
 /** Decodes either item. A missing item means 0. */
-const consistentIndexIn = (item: Uint8Array | undefined): number => (item?.length === 8 ? uint64Of(item) : 0);
+const decodeItem = (item: Uint8Array | undefined): number => (item?.length === 8 ? decodeUint64(item) : 0);
 
 /** Reads the index and the term, which are 0 if they were never committed. etcd 3.4 does not store the term. */
 export function readConsistentIndex(backend: Pick<Backend, "get">): {
@@ -20,14 +20,14 @@ export function readConsistentIndex(backend: Pick<Backend, "get">): {
   readonly term: number;
 } {
   return {
-    index: consistentIndexIn(backend.get("meta", CONSISTENT_INDEX)),
-    term: consistentIndexIn(backend.get("meta", TERM)),
+    index: decodeItem(backend.get("meta", CONSISTENT_INDEX)),
+    term: decodeItem(backend.get("meta", TERM)),
   };
 }
 
 /** Reads the index from a stopped member's file, in either format. */
-export function consistentIndexOf(file: {
+export function readFileConsistentIndex(file: {
   get(bucket: "meta", key: Uint8Array): Uint8Array | undefined;
 }): number {
-  return consistentIndexIn(file.get("meta", bytesOfLatin1(CONSISTENT_INDEX)));
+  return decodeItem(file.get("meta", encodeLatin1(CONSISTENT_INDEX)));
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { layOutFile } from "#etcd/bbolt/writer.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { generationPath, newestGeneration } from "./generations.ts";
+import { findNewestGeneration, getGenerationPath } from "./generations.ts";
 import { openFile } from "./sqlite-file.ts";
 
 export interface DefragmentResult {
@@ -22,8 +22,8 @@ const MODE = 0o600;
  * @throws RefusedError bbolt_damaged; EnvironmentError
  */
 export async function defragmentFile(folder: string): Promise<DefragmentResult> {
-  const generation = newestGeneration(folder);
-  const path = generation > 0 ? generationPath(folder, generation) : join(folder, "db");
+  const generation = findNewestGeneration(folder);
+  const path = generation > 0 ? getGenerationPath(folder, generation) : join(folder, "db");
   const bytesBefore = statSync(path).size;
   if (generation > 0) vacuum(path);
   else await rewriteBbolt(path);
@@ -42,7 +42,7 @@ function vacuum(path: string): void {
 async function rewriteBbolt(path: string): Promise<void> {
   const reader = BboltReader.open(path);
   try {
-    const buckets = reader.bucketNames().map((name) => ({ name, items: () => reader.items(name) }));
+    const buckets = reader.listBuckets().map((name) => ({ name, items: () => reader.items(name) }));
     await writeFileDurably(path, MODE, layOutFile(buckets).chunks());
   } finally {
     reader.close();

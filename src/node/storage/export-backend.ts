@@ -3,11 +3,11 @@ import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import { hasBboltData, readBbolt } from "#etcd/bbolt/reader.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { bboltFileOf } from "./bbolt-contents.ts";
-import { consistentIndexOf } from "./consistent-index.ts";
-import { generationPath, newestGeneration } from "./generations.ts";
+import { buildBboltFile } from "./bbolt-contents.ts";
+import { readFileConsistentIndex } from "./consistent-index.ts";
+import { findNewestGeneration, getGenerationPath } from "./generations.ts";
 import { withHash } from "./snapshot-file.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 
@@ -31,7 +31,7 @@ export async function exportForEtcd(folder: string): Promise<ExportResult> {
   const result = await exportDatabase(folder, join(folder, "db"));
   // The member may have stopped before it installed a database from the leader. etcd looks for that database under the
   // name `INDEX.snap.db`.
-  for (const received of filesEnding(".snap.sqlite", folder)) {
+  for (const received of listFilesWithSuffix(".snap.sqlite", folder)) {
     const index = Number.parseInt(basename(received), 16);
     if (index > result.consistentIndex) await convertReceived(received);
   }
@@ -41,7 +41,7 @@ export async function exportForEtcd(folder: string): Promise<ExportResult> {
 async function convertReceived(file: string): Promise<void> {
   const db = openFile(file, "read");
   try {
-    const { chunks } = bboltFileOf(new FileContents(db, file));
+    const { chunks } = buildBboltFile(new FileContents(db, file));
     await writeFileDurably(file.replace(/\.sqlite$/, ".db"), MODE, chunks());
   } finally {
     db.close();
@@ -71,27 +71,27 @@ async function exportTo(
   path: string,
   transform: (chunks: Iterable<Uint8Array>) => Iterable<Uint8Array>,
 ): Promise<ExportResult> {
-  const generation = newestGeneration(folder);
+  const generation = findNewestGeneration(folder);
   if (generation === 0) {
     throw new RefusedError("no_database", `there is no quorate v3 database in ${folder}: v3-*.sqlite`);
   }
-  const file = generationPath(folder, generation);
+  const file = getGenerationPath(folder, generation);
   const db = openFile(file, "read");
   try {
     db.exec("BEGIN");
     const contents = new FileContents(db, file);
-    const consistentIndex = consistentIndexOf(contents);
-    refuseNewer(join(folder, "db"), consistentIndex);
-    const { size, chunks } = bboltFileOf(contents);
+    const consistentIndex = readFileConsistentIndex(contents);
+    checkNotNewer(join(folder, "db"), consistentIndex);
+    const { size, chunks } = buildBboltFile(contents);
     await writeFileDurably(path, MODE, transform(chunks()));
-    return { path, revision: contents.last()?.main ?? 0, consistentIndex, bytes: size };
+    return { path, revision: contents.readLastRevision()?.main ?? 0, consistentIndex, bytes: size };
   } finally {
     db.close();
   }
 }
 
-function refuseNewer(path: string, consistentIndex: number): void {
-  const index = hasBboltData(path) ? readBbolt(path, consistentIndexOf) : 0;
+function checkNotNewer(path: string, consistentIndex: number): void {
+  const index = hasBboltData(path) ? readBbolt(path, readFileConsistentIndex) : 0;
   if (index <= consistentIndex) return;
   throw new RefusedError(
     "newer_database",

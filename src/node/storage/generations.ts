@@ -7,7 +7,7 @@
  */
 import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
@@ -15,17 +15,17 @@ const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;
 /** The suffixes of a database file and of SQLite's auxiliary files. */
 const COMPANIONS = ["", "-wal", "-shm"] as const;
 
-export function generationPath(folder: string, generation: number): string {
-  return join(folder, `v3-${paddedHex(generation)}.sqlite`);
+export function getGenerationPath(folder: string, generation: number): string {
+  return join(folder, `v3-${toPaddedHex(generation)}.sqlite`);
 }
 
 /** Returns the highest generation in the folder, or 0 if it has no database. */
-export function newestGeneration(folder: string): number {
+export function findNewestGeneration(folder: string): number {
   return Math.max(0, ...readdirSync(folder).map((name) => Number.parseInt(NAME.exec(name)?.[1] ?? "0", 16)));
 }
 
 /** Removes all files of generations before this one. */
-export function removeOlder(folder: string, generation: number): void {
+export function removeOlderGenerations(folder: string, generation: number): void {
   for (const name of readdirSync(folder)) {
     const found = LEFTOVER.exec(name)?.[1];
     if (found !== undefined && Number.parseInt(found, 16) < generation)
@@ -35,14 +35,14 @@ export function removeOlder(folder: string, generation: number): void {
 
 /** Removes a generation's database and SQLite's auxiliary files. Missing files are ignored. */
 export function removeGeneration(folder: string, generation: number): void {
-  const path = generationPath(folder, generation);
+  const path = getGenerationPath(folder, generation);
   for (const companion of COMPANIONS) rmSync(`${path}${companion}`, { force: true });
 }
 
 /** Durably renames the complete file `temporary` to the given generation. */
-export function promote(temporary: string, folder: string, generation: number): void {
+export function promoteToGeneration(temporary: string, folder: string, generation: number): void {
   syncPath(temporary);
-  const path = generationPath(folder, generation);
+  const path = getGenerationPath(folder, generation);
   // An earlier file of the same name may have left these behind.
   for (const companion of ["-wal", "-shm"]) rmSync(`${path}${companion}`, { force: true });
   renameSync(temporary, path);

@@ -4,14 +4,14 @@
  */
 
 import { Crc } from "#lib/bytes/crc.ts";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { Reader } from "#wire/proto/wire.ts";
-import { BUCKETS, type Bucket, KEY_BUCKET, type StoredRevision } from "./backend.ts";
-import type { Contents } from "./contents.ts";
+import { type BackendBucket, BUCKETS, KEY_BUCKET, type StoredRevision } from "./backend.ts";
+import type { BackendContents } from "./contents.ts";
 import { decodeRevisionKey, encodeRevisionKey, FINISHED_COMPACTION } from "./revision-key.ts";
 
-type Revisions = Pick<Contents, "revisions" | "entries">;
+type Revisions = Pick<BackendContents, "revisions" | "entries">;
 
 /**
  * These items are not hashed, because members with equal data may be at different log positions (etcd
@@ -20,12 +20,12 @@ type Revisions = Pick<Contents, "revisions" | "entries">;
 const IGNORED_META: ReadonlySet<string> = new Set(["consistent_index", "term", "storageVersion"]);
 
 /** Implements `BackendView.hash`. */
-export function hashOf(contents: Contents): number {
+export function computeBackendHash(contents: BackendContents): number {
   const crc = new Crc();
-  const names: (Bucket | typeof KEY_BUCKET)[] = [...BUCKETS, KEY_BUCKET];
+  const names: (BackendBucket | typeof KEY_BUCKET)[] = [...BUCKETS, KEY_BUCKET];
   for (const bucket of names.toSorted()) {
     crc.add(utf8Encode(bucket));
-    for (const [key, value] of itemsOf(contents, bucket)) {
+    for (const [key, value] of readItems(contents, bucket)) {
       crc.add(key);
       crc.add(value);
     }
@@ -33,9 +33,9 @@ export function hashOf(contents: Contents): number {
   return crc.value();
 }
 
-function* itemsOf(
-  contents: Contents,
-  bucket: Bucket | typeof KEY_BUCKET,
+function* readItems(
+  contents: BackendContents,
+  bucket: BackendBucket | typeof KEY_BUCKET,
 ): Generator<readonly [key: Uint8Array, value: Uint8Array]> {
   if (bucket === KEY_BUCKET) {
     for (const { main, sub, isTombstone, value } of contents.revisions(0, "borrowed"))
@@ -43,14 +43,14 @@ function* itemsOf(
     return;
   }
   for (const [key, value] of contents.entries(bucket))
-    if (bucket !== "meta" || !IGNORED_META.has(key)) yield [bytesOfLatin1(key), value];
+    if (bucket !== "meta" || !IGNORED_META.has(key)) yield [encodeLatin1(key), value];
 }
 
 /**
  * Implements `BackendView.hashKv`. Members with the same compact revision get the same hash, even if some have not
  * finished deleting the compacted revisions.
  */
-export function hashKvOf(
+export function computeKvHash(
   contents: Revisions,
   revision: number,
   compactRevision: number,
@@ -65,12 +65,12 @@ export function hashKvOf(
     if (main > revision) break;
     addRevision(newer, stored);
     // A compaction keeps a tombstone at exactly its revision, so etcd counts that key as live.
-    if (isCompacted) changed.set(keyOf(value), !isTombstone || (isCompaction && main === revision));
+    if (isCompacted) changed.set(readKey(value), !isTombstone || (isCompaction && main === revision));
   }
   const older = new Crc();
   older.add(utf8Encode(KEY_BUCKET));
   if (isCompacted) {
-    const isKept = keptOf(contents, compactRevision, changed);
+    const isKept = createKeptFilter(contents, compactRevision, changed);
     for (const stored of contents.revisions(0, "borrowed")) {
       if (stored.main > Math.min(revision, compactRevision)) break;
       if (isKept(stored)) addRevision(older, stored);
@@ -93,36 +93,36 @@ function addRevision(crc: Crc, { main, sub, isTombstone, value }: StoredRevision
  * @param changed The keys that have changed between the compaction and the hashed revision, and whether each is still
  * live.
  */
-function keptOf(
+function createKeptFilter(
   contents: Revisions,
   compactRevision: number,
   changed: Map<string, boolean>,
 ): (stored: StoredRevision) => boolean {
-  const isAnyLeft = [...changed.values()].includes(true);
+  const isAnyLive = [...changed.values()].includes(true);
   // A finished compaction leaves one revision of each key. In this usual case, we need neither another scan nor a list
   // of all keys.
   const finished = contents.entries("meta").find(([name]) => name === FINISHED_COMPACTION)?.[1];
   const isFinished = finished !== undefined && decodeRevisionKey(finished).main === compactRevision;
-  if (isFinished && (isAnyLeft || changed.size === 0))
-    return ({ isTombstone, value }) => !isTombstone && !changed.has(keyOf(value));
-  const newest = newestAt(contents, compactRevision);
-  if (!isAnyLeft && [...newest.keys()].every((key) => changed.has(key))) changed.clear();
+  if (isFinished && (isAnyLive || changed.size === 0))
+    return ({ isTombstone, value }) => !isTombstone && !changed.has(readKey(value));
+  const newest = findNewestOrdinals(contents, compactRevision);
+  if (!isAnyLive && [...newest.keys()].every((key) => changed.has(key))) changed.clear();
   let ordinal = 0;
   return ({ value }) => {
-    const isNewest = newest.get(keyOf(value)) === ordinal;
+    const isNewest = newest.get(readKey(value)) === ordinal;
     ordinal += 1;
-    return isNewest && !changed.has(keyOf(value));
+    return isNewest && !changed.has(readKey(value));
   };
 }
 
 /** Returns the ordinal of each live key's newest revision up to `revision`. */
-function newestAt(contents: Revisions, revision: number): ReadonlyMap<string, number> {
+function findNewestOrdinals(contents: Revisions, revision: number): ReadonlyMap<string, number> {
   const ordinals = new Map<string, number>();
   let ordinal = 0;
   for (const { main, isTombstone, value } of contents.revisions(0, "borrowed")) {
     if (main > revision) break;
-    if (isTombstone) ordinals.delete(keyOf(value));
-    else ordinals.set(keyOf(value), ordinal);
+    if (isTombstone) ordinals.delete(readKey(value));
+    else ordinals.set(readKey(value), ordinal);
     ordinal += 1;
   }
   return ordinals;
@@ -131,13 +131,14 @@ function newestAt(contents: Revisions, revision: number): ReadonlyMap<string, nu
 const KEY_TAG = 0x0a;
 
 /** Returns the key of an encoded mvccpb.KeyValue. */
-function keyOf(value: StoredRevision["value"]): string {
+function readKey(value: StoredRevision["value"]): string {
   const length = value[1] ?? 0;
   // Fast path: the key is the first field, and usually has a one-byte length.
-  if (value[0] === KEY_TAG && length < 0x80) return latin1Of(value, 2, Math.min(2 + length, value.length));
+  if (value[0] === KEY_TAG && length < 0x80)
+    return decodeLatin1(value, 2, Math.min(2 + length, value.length));
   const reader = new Reader(value, "key value");
   while (reader.next()) {
-    if (reader.field === 1) return latin1Of(reader.bytes());
+    if (reader.field === 1) return decodeLatin1(reader.bytes());
     reader.skip();
   }
   return "";

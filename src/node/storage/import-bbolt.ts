@@ -7,7 +7,7 @@ import { syncPath } from "#lib/files/sync-directory.ts";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { BUCKETS, type RevisionId } from "./backend.ts";
 import { compareRevisions, decodeRevisionKey } from "./revision-key.ts";
-import { fromFailure, type SqliteFailure, toFailure } from "./sqlite-failure.ts";
+import { fromSqliteFailure, type SqliteFailure, toSqliteFailure } from "./sqlite-failure.ts";
 import { configureLoader, createFile, openFile } from "./sqlite-file.ts";
 import { FileWriter } from "./sqlite-writer.ts";
 
@@ -40,7 +40,7 @@ export async function importBbolt(from: string, to: string): Promise<void> {
   const { failure } = result;
   throw result.type === "rejected"
     ? new RefusedError(failure.code, failure.problem, { advice: failure.advice })
-    : fromFailure(failure);
+    : fromSqliteFailure(failure);
 }
 
 function convertOnThread(workerData: ImportData): Promise<ImportResult> {
@@ -67,7 +67,7 @@ export async function convertBbolt(data: ImportData): Promise<ImportResult> {
   } catch (error) {
     if (error instanceof RefusedError)
       return { type: "rejected", failure: { code: error.code, ...toProblem(error) } };
-    return { type: "failed", failure: toFailure(to, error) };
+    return { type: "failed", failure: toSqliteFailure(to, error) };
   }
 }
 

@@ -8,18 +8,18 @@ import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
 import { type BboltDatabase } from "#etcd/bbolt/database.ts";
 import { readBbolt } from "#etcd/bbolt/reader.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { consistentIndexOf } from "./consistent-index.ts";
-import { newestGeneration, promote, removeOlder } from "./generations.ts";
+import { readFileConsistentIndex } from "./consistent-index.ts";
+import { findNewestGeneration, promoteToGeneration, removeOlderGenerations } from "./generations.ts";
 import { importBbolt } from "./import-bbolt.ts";
-import { FINISHED_COMPACTION, SCHEDULED_COMPACTION, uint64Of } from "./revision-key.ts";
+import { decodeUint64, FINISHED_COMPACTION, SCHEDULED_COMPACTION } from "./revision-key.ts";
 import { SqliteBackend, type SqliteBackendOptions } from "./sqlite-backend.ts";
-import { sqliteFailure } from "./sqlite-failure.ts";
+import { wrapSqliteError } from "./sqlite-failure.ts";
 import { createFile } from "./sqlite-file.ts";
 
 export interface OpenBackendOptions extends Omit<SqliteBackendOptions, "generation"> {
@@ -41,17 +41,18 @@ const ETCD_DATABASE = "db";
  */
 const IMPORTED = "db.imported-by-quorate";
 /** A marker file next to the folder. It distinguishes a lost database from one that never existed. */
-const MARK = "v3-database";
+const MARKER_FILE = "v3-database";
 
 /** The path of the bbolt file that came with the snapshot at `index` (etcd `snap/db.go`). */
-const receivedPath = (folder: string, index: number): string => join(folder, `${paddedHex(index)}.snap.db`);
+const getReceivedPath = (folder: string, index: number): string =>
+  join(folder, `${toPaddedHex(index)}.snap.db`);
 /**
  * The path of a received database once it is in our format and has been checked. It was either converted or sent that
  * way.
  */
-const preparedPath = (folder: string, index: number): string =>
-  join(folder, `${paddedHex(index)}.snap.sqlite`);
-const temporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}.sqlite`);
+const getPreparedPath = (folder: string, index: number): string =>
+  join(folder, `${toPaddedHex(index)}.snap.sqlite`);
+const newTemporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}.sqlite`);
 
 /**
  * Returns a database that is at least as new as the newest snapshot.
@@ -60,13 +61,13 @@ const temporaryPath = (folder: string): string => join(folder, `tmp-${nanoid(8)}
 export async function openBackend(options: OpenBackendOptions, log: LogState): Promise<SqliteBackend> {
   const { folder } = options;
   try {
-    const backend = await find(options, log);
-    removeOlder(folder, newestGeneration(folder));
+    const backend = await findOrCreateDatabase(options, log);
+    removeOlderGenerations(folder, findNewestGeneration(folder));
     await removePrepared(folder, log.snapshotIndex);
-    await leaveMark(folder);
+    await writeMarker(folder);
     return backend;
   } catch (error) {
-    throw sqliteFailure(folder, error);
+    throw wrapSqliteError(folder, error);
   }
 }
 
@@ -76,13 +77,13 @@ export async function openBackend(options: OpenBackendOptions, log: LogState): P
  * the database does.
  */
 async function removePrepared(folder: string, snapshotIndex: number): Promise<void> {
-  for (const path of filesEnding(".snap.sqlite", folder)) {
+  for (const path of listFilesWithSuffix(".snap.sqlite", folder)) {
     const index = Number.parseInt(basename(path), 16);
-    if (index <= snapshotIndex || existsSync(receivedPath(folder, index))) await rm(path, { force: true });
+    if (index <= snapshotIndex || existsSync(getReceivedPath(folder, index))) await rm(path, { force: true });
   }
 }
 
-async function find(options: OpenBackendOptions, log: LogState): Promise<SqliteBackend> {
+async function findOrCreateDatabase(options: OpenBackendOptions, log: LogState): Promise<SqliteBackend> {
   const { folder } = options;
   const { snapshotIndex } = log;
   const own = openOwn(options);
@@ -108,7 +109,7 @@ async function find(options: OpenBackendOptions, log: LogState): Promise<SqliteB
       await opened.close();
       return fresh;
     }
-    return await advance(opened, options, snapshotIndex);
+    return await advanceToSnapshot(opened, options, snapshotIndex);
   } catch (error) {
     await opened?.close();
     throw error;
@@ -153,7 +154,7 @@ function checkAgainstLog(
 }
 
 function openOwn(options: OpenBackendOptions): SqliteBackend | undefined {
-  const generation = newestGeneration(options.folder);
+  const generation = findNewestGeneration(options.folder);
   return generation === 0 ? undefined : new SqliteBackend({ ...options, generation });
 }
 
@@ -167,7 +168,7 @@ async function adoptEtcdDatabase(
   const logger = options.logger.named("node/storage/open-backend");
   const path = join(folder, ETCD_DATABASE);
   if (own !== undefined && own.consistentIndex >= index) {
-    const to = await putAside(folder);
+    const to = await moveAside(folder);
     logger.warn("moved etcd's database aside because it has no newer data", {
       path,
       to,
@@ -178,11 +179,11 @@ async function adoptEtcdDatabase(
   }
   logger.info("importing etcd's database", { path, "consistent-index": index });
   const start = performance.now();
-  const imported = temporaryPath(folder);
+  const imported = newTemporaryPath(folder);
   await readLocal(path, () => importBbolt(path, imported));
   const backend = await openNextGeneration(options, own, imported);
   await own?.close();
-  const to = await putAside(folder);
+  const to = await moveAside(folder);
   logger.info("imported etcd's database and renamed the original", {
     path,
     to,
@@ -196,11 +197,11 @@ async function createDatabase(options: OpenBackendOptions, snapshotIndex: number
   const { folder } = options;
   if (isReceived(folder, snapshotIndex)) {
     await prepareReceived(options, snapshotIndex);
-    const backend = await openNextGeneration(options, undefined, preparedPath(folder, snapshotIndex));
-    await rm(receivedPath(folder, snapshotIndex), { force: true });
+    const backend = await openNextGeneration(options, undefined, getPreparedPath(folder, snapshotIndex));
+    await rm(getReceivedPath(folder, snapshotIndex), { force: true });
     return backend;
   }
-  if (snapshotIndex > 0 && existsSync(markPath(folder))) {
+  if (snapshotIndex > 0 && existsSync(getMarkerPath(folder))) {
     throw new EnvironmentError(
       "backend_gone",
       `the v3 database in ${folder} is missing, and the log begins after the snapshot at index ${snapshotIndex}: put ` +
@@ -208,16 +209,16 @@ async function createDatabase(options: OpenBackendOptions, snapshotIndex: number
         "data directory",
     );
   }
-  const temporary = temporaryPath(folder);
+  const temporary = newTemporaryPath(folder);
   createFile(temporary);
-  return advance(await openNextGeneration(options, undefined, temporary), options, snapshotIndex);
+  return advanceToSnapshot(await openNextGeneration(options, undefined, temporary), options, snapshotIndex);
 }
 
 /**
  * Advances an unused database to the snapshot index. No v3 data can be missing: the snapshot was taken by a member
  * without a v3 database, and such a member stops at the first v3 request.
  */
-async function advance(
+async function advanceToSnapshot(
   backend: SqliteBackend,
   { logger }: OpenBackendOptions,
   snapshotIndex: number,
@@ -239,9 +240,9 @@ async function advance(
  * @throws RefusedError bbolt_damaged, revision_key, database_behind: the sender's fault; EnvironmentError disk_full …
  */
 export async function prepareReceived({ folder }: OpenBackendOptions, index: number): Promise<void> {
-  const prepared = preparedPath(folder, index);
+  const prepared = getPreparedPath(folder, index);
   if (existsSync(prepared)) return;
-  const received = receivedPath(folder, index);
+  const received = getReceivedPath(folder, index);
   const held = inspectBbolt(received).consistentIndex;
   if (held < index) {
     throw new RefusedError(
@@ -249,7 +250,7 @@ export async function prepareReceived({ folder }: OpenBackendOptions, index: num
       `the database received with the snapshot at index ${index} is at entry ${held}`,
     );
   }
-  const temporary = temporaryPath(folder);
+  const temporary = newTemporaryPath(folder);
   await importBbolt(received, temporary);
   await rename(temporary, prepared);
 }
@@ -265,15 +266,15 @@ export async function installReceived(
   index: number,
 ): Promise<SqliteBackend> {
   const { folder } = options;
-  const received = receivedPath(folder, index);
+  const received = getReceivedPath(folder, index);
   await readLocal(received, () => prepareReceived(options, index));
-  const fresh = await openNextGeneration(options, backend, preparedPath(folder, index));
+  const fresh = await openNextGeneration(options, backend, getPreparedPath(folder, index));
   await rm(received, { force: true });
   return fresh;
 }
 
 const isReceived = (folder: string, index: number): boolean =>
-  existsSync(receivedPath(folder, index)) || existsSync(preparedPath(folder, index));
+  existsSync(getReceivedPath(folder, index)) || existsSync(getPreparedPath(folder, index));
 
 /** Opens the complete file at `path` as the generation after `own`. */
 function openNextGeneration(
@@ -282,7 +283,7 @@ function openNextGeneration(
   path: string,
 ): Promise<SqliteBackend> {
   if (own !== undefined) return own.replaceWith(path);
-  promote(path, options.folder, 1);
+  promoteToGeneration(path, options.folder, 1);
   return Promise.resolve(new SqliteBackend({ ...options, generation: 1 }));
 }
 
@@ -306,13 +307,13 @@ async function readLocal<T>(path: string, work: () => T | Promise<T>): Promise<T
 export function inspectBbolt(path: string): FoundDatabase {
   return readBbolt(path, (file) => ({
     path,
-    consistentIndex: consistentIndexOf(file),
+    consistentIndex: readFileConsistentIndex(file),
     isUnused: isUntouched(file),
   }));
 }
 
 /** Renames etcd's database without overwriting an earlier one. */
-async function putAside(folder: string): Promise<string> {
+async function moveAside(folder: string): Promise<string> {
   let to = join(folder, IMPORTED);
   for (let count = 2; existsSync(to); count += 1) to = join(folder, `${IMPORTED}.${count}`);
   await rename(join(folder, ETCD_DATABASE), to);
@@ -323,9 +324,9 @@ async function putAside(folder: string): Promise<string> {
 /** Whether the cluster's v3 API has never been used. */
 function isUntouched(reader: BboltDatabase): boolean {
   for (const bucket of USED_BUCKETS) for (const _ of reader.items(bucket)) return false;
-  if (COMPACTIONS.some((key) => reader.get("meta", bytesOfLatin1(key)) !== undefined)) return false;
-  const authRevision = reader.get("auth", bytesOfLatin1("authRevision"));
-  return authRevision === undefined || uint64Of(authRevision) <= FIRST_AUTH_REVISION;
+  if (COMPACTIONS.some((key) => reader.get("meta", encodeLatin1(key)) !== undefined)) return false;
+  const authRevision = reader.get("auth", encodeLatin1("authRevision"));
+  return authRevision === undefined || decodeUint64(authRevision) <= FIRST_AUTH_REVISION;
 }
 
 const USED_BUCKETS = ["key", "lease", "alarm", "authUsers", "authRoles"] as const;
@@ -336,10 +337,10 @@ const USED_BUCKETS = ["key", "lease", "alarm", "authUsers", "authRoles"] as cons
 const COMPACTIONS = [SCHEDULED_COMPACTION, FINISHED_COMPACTION];
 const FIRST_AUTH_REVISION = 1;
 
-const markPath = (folder: string): string => join(dirname(folder), MARK);
+const getMarkerPath = (folder: string): string => join(dirname(folder), MARKER_FILE);
 
-async function leaveMark(folder: string): Promise<void> {
-  const mark = markPath(folder);
+async function writeMarker(folder: string): Promise<void> {
+  const mark = getMarkerPath(folder);
   if (existsSync(mark)) return;
   await writeFile(mark, "", { mode: 0o600 });
   await syncDirectory(dirname(mark));

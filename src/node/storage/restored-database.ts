@@ -7,12 +7,12 @@
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "#etcd/bbolt/writer.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
 import { BUCKETS } from "./backend.ts";
 import { CONSISTENT_INDEX, TERM } from "./consistent-index.ts";
-import { decodeRevisionKey, encodeRevisionKey, SCHEDULED_COMPACTION, uint64Bytes } from "./revision-key.ts";
+import { decodeRevisionKey, encodeRevisionKey, encodeUint64, SCHEDULED_COMPACTION } from "./revision-key.ts";
 
 export interface RestoreOptions {
   /** The index of the last bootstrap entry in the new log. */
@@ -39,31 +39,34 @@ export interface RestoreOptions {
 }
 
 /** Returns the input for `layOutFile`. @throws RefusedError bbolt_damaged */
-export function restoredBuckets(from: BboltDatabase, options: RestoreOptions): BboltBucket[] {
+export function buildRestoredBuckets(from: BboltDatabase, options: RestoreOptions): BboltBucket[] {
   const { leaseTtlSeconds } = options;
   const replaced: Readonly<Record<string, readonly BboltItem[]>> = {
     members: options.members,
     members_removed: [],
-    meta: metaOf(from, options),
+    meta: buildMetaItems(from, options),
     ...(options.clearsAlarms === true && { alarm: [] }),
     ...(leaseTtlSeconds !== undefined && { lease: extendLeases(from, leaseTtlSeconds) }),
   };
-  const names = new Set([...from.bucketNames(), ...BUCKETS, "key"]);
+  const names = new Set([...from.listBuckets(), ...BUCKETS, "key"]);
   return [...names].map((name) => {
     const items = replaced[name]?.toSorted((a, b) => compareBytes(a.key, b.key));
     if (items !== undefined) return { name, items: () => items };
-    if (name === "key") return { name, items: () => bumped(from, options) };
+    if (name === "key") return { name, items: () => readRevisionsWithBump(from, options) };
     return { name, items: () => from.items(name) };
   });
 }
 
-function metaOf(from: BboltDatabase, { index, term, confState, bumpTo }: RestoreOptions): BboltItem[] {
-  const meta = new Map([...from.items("meta")].map(({ key, value }) => [latin1Of(key), value]));
-  meta.set(CONSISTENT_INDEX, uint64Bytes(index));
-  meta.set(TERM, uint64Bytes(term));
+function buildMetaItems(
+  from: BboltDatabase,
+  { index, term, confState, bumpTo }: RestoreOptions,
+): BboltItem[] {
+  const meta = new Map([...from.items("meta")].map(({ key, value }) => [decodeLatin1(key), value]));
+  meta.set(CONSISTENT_INDEX, encodeUint64(index));
+  meta.set(TERM, encodeUint64(term));
   meta.set("confState", utf8Encode(confState));
   if (bumpTo !== undefined) meta.set(SCHEDULED_COMPACTION, encodeRevisionKey(bumpTo, 0, false));
-  return [...meta].map(([key, value]) => ({ key: bytesOfLatin1(key), value }));
+  return [...meta].map(([key, value]) => ({ key: encodeLatin1(key), value }));
 }
 
 function extendLeases(from: BboltDatabase, ttl: number): BboltItem[] {
@@ -77,13 +80,16 @@ function extendLeases(from: BboltDatabase, ttl: number): BboltItem[] {
  * Yields the revisions to keep. Like etcd, it bumps the revision by adding one without key and value, which the
  * compaction later removes.
  */
-function* bumped(from: BboltDatabase, { bumpTo, omitsRevision }: RestoreOptions): Generator<BboltItem> {
+function* readRevisionsWithBump(
+  from: BboltDatabase,
+  { bumpTo, omitsRevision }: RestoreOptions,
+): Generator<BboltItem> {
   for (const item of from.items("key")) if (omitsRevision?.(item.value) !== true) yield item;
   if (bumpTo !== undefined) yield { key: encodeRevisionKey(bumpTo, 0, false), value: new Uint8Array(0) };
 }
 
 /** Returns the newest revision, or 0 if the database has none. @throws RefusedError bbolt_damaged, revision_key */
-export function latestRevision(database: BboltDatabase): number {
+export function readLatestRevision(database: BboltDatabase): number {
   let latest: Uint8Array | undefined;
   for (const { key } of database.items("key")) latest = key;
   return latest === undefined ? 0 : decodeRevisionKey(latest).main;

@@ -118,7 +118,7 @@ export class RevisionCache {
   }
 
   /** Allows the eviction of all revisions before `main`, which are now in the file. */
-  written(main: number): void {
+  markWritten(main: number): void {
     if (this.#young.bytes < this.#halfBytes || this.#old.newestMain >= main) return;
     this.#old = this.#young;
     this.#young = new Half();

@@ -21,10 +21,10 @@ export function encodeRevisionKey(main: number, sub: number, isTombstone: boolea
 /** @throws RefusedError revision_key */
 export function decodeRevisionKey(key: Uint8Array): Omit<StoredRevision, "value"> {
   const isTombstone = key.length === KEY_BYTES + 1 && key[KEY_BYTES] === TOMBSTONE;
-  if ((key.length !== KEY_BYTES && !isTombstone) || key[8] !== SEPARATOR) throw malformed(key);
+  if ((key.length !== KEY_BYTES && !isTombstone) || key[8] !== SEPARATOR) throw malformedKeyError(key);
   const main = readNumber(key, 0);
   const sub = readNumber(key, 9);
-  if (!Number.isSafeInteger(main) || !Number.isSafeInteger(sub)) throw malformed(key);
+  if (!Number.isSafeInteger(main) || !Number.isSafeInteger(sub)) throw malformedKeyError(key);
   return { main, sub, isTombstone };
 }
 
@@ -34,14 +34,14 @@ export function compareRevisions(a: RevisionId, b: RevisionId): number {
 }
 
 /** Encodes a number as 8 big-endian bytes. */
-export function uint64Bytes(value: number): Uint8Array {
+export function encodeUint64(value: number): Uint8Array {
   const bytes = new Uint8Array(8);
   writeNumber(bytes, 0, value);
   return bytes;
 }
 
 /** Decodes 8 big-endian bytes. The result may exceed Number.MAX_SAFE_INTEGER. */
-export function uint64Of(bytes: Uint8Array): number {
+export function decodeUint64(bytes: Uint8Array): number {
   return readNumber(bytes, 0);
 }
 
@@ -63,7 +63,7 @@ function readNumber(bytes: Uint8Array, at: number): number {
   return value;
 }
 
-const malformed = (key: Uint8Array): RefusedError =>
+const malformedKeyError = (key: Uint8Array): RefusedError =>
   new RefusedError("revision_key", `invalid revision key ${[...key.subarray(0, 32)].join(" ")}`);
 
 /** The items in the bucket `meta` whose values are the revision keys of the last requested and completed compactions. */

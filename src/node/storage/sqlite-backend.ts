@@ -5,16 +5,23 @@
 
 import type Database from "better-sqlite3";
 import { assert } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { type EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import type { Backend, BackendView, Bucket, BucketEntry, RevisionId, StoredRevision } from "./backend.ts";
+import type {
+  Backend,
+  BackendBucket,
+  BackendView,
+  BucketEntry,
+  RevisionId,
+  StoredRevision,
+} from "./backend.ts";
 import { BatchWriter } from "./batch.ts";
 import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "./consistent-index.ts";
-import { generationPath, promote, removeGeneration } from "./generations.ts";
+import { getGenerationPath, promoteToGeneration, removeGeneration } from "./generations.ts";
 import { RevisionCache } from "./revision-cache.ts";
-import { type RevisionKey, toMapKey, uint64Bytes } from "./revision-key.ts";
-import { fromFailure } from "./sqlite-failure.ts";
+import { encodeUint64, type RevisionKey, toMapKey } from "./revision-key.ts";
+import { fromSqliteFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile } from "./sqlite-file.ts";
 import { SqliteView } from "./sqlite-view.ts";
 import { ThreadCalls } from "./thread-calls.ts";
@@ -27,8 +34,8 @@ import {
   createBarrier,
   createSharedState,
   markReady,
-  NUMBER,
-  WORD,
+  SHARED_NUMBER,
+  SHARED_WORD,
   type WriterMessage,
 } from "./writer-protocol.ts";
 
@@ -121,7 +128,7 @@ export class SqliteBackend implements Backend {
   constructor(options: SqliteBackendOptions) {
     const { folder, generation, unsafeNoFsync = false } = options;
     const shared = this.#shared;
-    shared.words[WORD.generation] = generation;
+    shared.words[SHARED_WORD.generation] = generation;
     this.#options = options;
     this.#generation = generation;
     this.failed = this.#failing.promise;
@@ -130,7 +137,7 @@ export class SqliteBackend implements Backend {
     );
     try {
       [this.#db, this.#file] = this.#openFile();
-      this.#last = this.#file.last() ?? { main: 0, sub: 0 };
+      this.#last = this.#file.readLastRevision() ?? { main: 0, sub: 0 };
       this.#consistent = readConsistentIndex(this);
     } catch (error) {
       this.#writer.send({ type: "close" });
@@ -147,11 +154,11 @@ export class SqliteBackend implements Backend {
   }
 
   get size(): number {
-    return (this.#shared.numbers[NUMBER.size] ?? 0) + this.#unwritten;
+    return (this.#shared.numbers[SHARED_NUMBER.size] ?? 0) + this.#unwritten;
   }
 
   get sizeInUse(): number {
-    return (this.#shared.numbers[NUMBER.sizeInUse] ?? 0) + this.#unwritten;
+    return (this.#shared.numbers[SHARED_NUMBER.sizeInUse] ?? 0) + this.#unwritten;
   }
 
   putRevision(main: number, sub: number, isTombstone: boolean, value: Uint8Array): void {
@@ -163,7 +170,7 @@ export class SqliteBackend implements Backend {
     this.#last = { main, sub };
     this.#recent.add(main, sub, isTombstone, value);
     this.#chunk.putRevision(main, sub, isTombstone, value);
-    this.#changed();
+    this.#countChange();
   }
 
   getRevision(main: number, sub: number): Uint8Array | undefined {
@@ -184,7 +191,7 @@ export class SqliteBackend implements Backend {
       this.#recent.delete(main, sub);
       this.#values.delete(key);
       this.#chunk.deleteRevision(main, sub);
-      this.#changed();
+      this.#countChange();
     }
   }
 
@@ -192,7 +199,7 @@ export class SqliteBackend implements Backend {
     let from: RevisionId = { main: fromMain, sub: 0 };
     for (;;) {
       // The file has the older revisions, and the cache has all that the file lacks.
-      const inFile = this.#file.slice(from);
+      const inFile = this.#file.readSliceFrom(from);
       const slice = inFile.length > 0 ? inFile : this.#recent.slice(from, SLICE_PUTS);
       const last = slice.at(-1);
       if (last === undefined) return;
@@ -203,23 +210,23 @@ export class SqliteBackend implements Backend {
     }
   }
 
-  get(bucket: Bucket, key: string): Uint8Array | undefined {
+  get(bucket: BackendBucket, key: string): Uint8Array | undefined {
     const change = this.#items.get(`${bucket}\0${key}`);
-    return change === undefined ? this.#file.get(bucket, bytesOfLatin1(key)) : change.value;
+    return change === undefined ? this.#file.get(bucket, encodeLatin1(key)) : change.value;
   }
 
-  put(bucket: Bucket, key: string, value: Uint8Array): void {
+  put(bucket: BackendBucket, key: string, value: Uint8Array): void {
     assert(key !== "", () => `an item in the bucket ${bucket} has no key`);
     this.#chunk.put(bucket, key, value);
     this.#changeItem(`${bucket}\0${key}`, value);
   }
 
-  delete(bucket: Bucket, key: string): void {
+  delete(bucket: BackendBucket, key: string): void {
     this.#chunk.delete(bucket, key);
     this.#changeItem(`${bucket}\0${key}`, undefined);
   }
 
-  entries(bucket: Bucket): readonly BucketEntry[] {
+  entries(bucket: BackendBucket): readonly BucketEntry[] {
     const inFile = this.#file.entries(bucket);
     const prefix = `${bucket}\0`;
     const changed = [...this.#items].filter(([key]) => key.startsWith(prefix));
@@ -243,8 +250,8 @@ export class SqliteBackend implements Backend {
     if (!this.#isCommitting) return;
     if (this.#isIndexChanged) {
       this.#isIndexChanged = false;
-      this.put("meta", CONSISTENT_INDEX, uint64Bytes(this.#consistent.index));
-      this.put("meta", TERM, uint64Bytes(this.#consistent.term));
+      this.put("meta", CONSISTENT_INDEX, encodeUint64(this.#consistent.index));
+      this.put("meta", TERM, encodeUint64(this.#consistent.term));
     }
     this.#changes = 0;
     this.#sendChunk();
@@ -306,7 +313,7 @@ export class SqliteBackend implements Backend {
   }
 
   get path(): string {
-    return generationPath(this.#options.folder, this.#generation);
+    return getGenerationPath(this.#options.folder, this.#generation);
   }
 
   /**
@@ -321,7 +328,7 @@ export class SqliteBackend implements Backend {
     this.#releaseCommitted();
     this.#isReplaced = true;
     const generation = this.#generation + 1;
-    promote(path, this.#options.folder, generation);
+    promoteToGeneration(path, this.#options.folder, generation);
     return new SqliteBackend({ ...this.#options, generation });
   }
 
@@ -354,17 +361,17 @@ export class SqliteBackend implements Backend {
   /** Whether a pending transaction deletes the revision, which the file may still contain. */
   #isDeleted(main: number, sub: number): boolean {
     // The size check avoids building a key for each revision during the scan at start-up.
-    const isIn = ({ deleted }: Batch): boolean => deleted.size > 0 && deleted.has(toMapKey(main, sub));
-    return isIn(this.#batch) || this.#batches.some(isIn);
+    const isDeletedIn = ({ deleted }: Batch): boolean => deleted.size > 0 && deleted.has(toMapKey(main, sub));
+    return isDeletedIn(this.#batch) || this.#batches.some(isDeletedIn);
   }
 
   #changeItem(key: string, value: Uint8Array | undefined): void {
     this.#items.set(key, { batch: this.#batch.number, value });
     this.#batch.items.push(key);
-    this.#changed();
+    this.#countChange();
   }
 
-  #changed(): void {
+  #countChange(): void {
     this.#changes += 1;
     if (this.#chunk.length >= CHUNK_BYTES) this.#sendChunk();
   }
@@ -380,8 +387,8 @@ export class SqliteBackend implements Backend {
   /** Releases the transactions that the writer has committed. */
   #releaseCommitted(): void {
     // Read `committed` first. Otherwise we could see a commit to the next generation without seeing that generation.
-    const committed = Atomics.load(this.#shared.words, WORD.committed);
-    const generation = Atomics.load(this.#shared.words, WORD.generation);
+    const committed = Atomics.load(this.#shared.words, SHARED_WORD.committed);
+    const generation = Atomics.load(this.#shared.words, SHARED_WORD.generation);
     if (generation !== this.#generation) {
       this.#generation = generation;
       this.#releaseRawFile();
@@ -396,17 +403,17 @@ export class SqliteBackend implements Backend {
   }
 
   #release({ number, items, bytes, lastMain }: Batch): void {
-    this.#recent.written(lastMain);
+    this.#recent.markWritten(lastMain);
     for (const key of items) if (this.#items.get(key)?.batch === number) this.#items.delete(key);
     this.#unwritten -= bytes;
   }
 
   #waitForDisk(unwrittenMax: number, deadline = Number.POSITIVE_INFINITY): void {
     const { words } = this.#shared;
-    while (this.#unwritten > unwrittenMax && Atomics.load(words, WORD.failed) === 0) {
+    while (this.#unwritten > unwrittenMax && Atomics.load(words, SHARED_WORD.failed) === 0) {
       if (performance.now() > deadline) return;
       const [oldest] = this.#batches;
-      Atomics.wait(words, WORD.committed, (oldest?.number ?? 0) - 1, DISK_WAIT_MS);
+      Atomics.wait(words, SHARED_WORD.committed, (oldest?.number ?? 0) - 1, DISK_WAIT_MS);
       this.#releaseCommitted();
     }
   }
@@ -428,7 +435,7 @@ export class SqliteBackend implements Backend {
         this.#calls.settle(message);
         break;
       case "failed":
-        this.#failure = fromFailure(message.failure);
+        this.#failure = fromSqliteFailure(message.failure);
         this.#failing.resolve(this.#failure);
         break;
       case "closed":

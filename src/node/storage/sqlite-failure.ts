@@ -27,7 +27,7 @@ const RETRY: Readonly<Record<Scope, string>> = {
 };
 
 /** Wraps an error that the environment caused, and returns any other error unchanged. */
-export function sqliteFailure(path: string, error: unknown, scope: Scope = "member"): unknown {
+export function wrapSqliteError(path: string, error: unknown, scope: Scope = "member"): unknown {
   const failure = explainSqliteError(error, {
     ...ADVICE,
     diskFull: { code: "disk_full", advice: RETRY[scope] },
@@ -40,7 +40,7 @@ export function sqliteFailure(path: string, error: unknown, scope: Scope = "memb
 }
 
 /** The error for a valid SQLite file that this version of quorate did not write. */
-export function damaged(path: string, reason: string): EnvironmentError {
+export function damagedBackendError(path: string, reason: string): EnvironmentError {
   return new EnvironmentError("backend_damaged", `v3 database ${path}: ${reason}`, { advice: REPLACE });
 }
 
@@ -50,11 +50,11 @@ export interface SqliteFailure extends Problem {
 }
 
 /** Converts an error to plain data. Rethrows it if it is a bug of ours, which ends the thread. */
-export function toFailure(path: string, error: unknown, scope?: Scope): SqliteFailure {
-  const failure = sqliteFailure(path, error, scope);
+export function toSqliteFailure(path: string, error: unknown, scope?: Scope): SqliteFailure {
+  const failure = wrapSqliteError(path, error, scope);
   if (!(failure instanceof EnvironmentError)) throw error;
   return { code: failure.code, ...toProblem(failure) };
 }
 
-export const fromFailure = ({ code, problem, advice }: SqliteFailure): EnvironmentError =>
+export const fromSqliteFailure = ({ code, problem, advice }: SqliteFailure): EnvironmentError =>
   new EnvironmentError(code, problem, { advice });

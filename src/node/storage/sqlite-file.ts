@@ -8,18 +8,18 @@
 import { closeSync, openSync } from "node:fs";
 import Database from "better-sqlite3";
 import { assert, must } from "#lib/assert.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import {
-  type Bucket,
+  type BackendBucket,
   type BucketEntry,
   type RevisionId,
   SQLITE_FORMAT,
   type StoredRevision,
   type ValueLifetime,
 } from "./backend.ts";
-import type { Contents, RevisionSize } from "./contents.ts";
-import { damaged, sqliteFailure } from "./sqlite-failure.ts";
+import type { BackendContents, RevisionSize } from "./contents.ts";
+import { damagedBackendError, wrapSqliteError } from "./sqlite-failure.ts";
 
 export const PAGE_BYTES = 4096;
 
@@ -89,7 +89,7 @@ export function createEmpty(path: string): void {
 
 /** Creates an empty database, which is not durable until `syncPath`. @throws EnvironmentError */
 export function createFile(path: string): void {
-  attempt(path, () => {
+  withSqliteErrors(path, () => {
     createEmpty(path);
     const db = new Database(path);
     try {
@@ -111,7 +111,7 @@ export function initializeFile(db: Database.Database): void {
 
 /** @throws EnvironmentError backend_damaged, backend_newer … */
 export function openFile(path: string, mode: "read" | "write"): Database.Database {
-  return attempt(path, () => {
+  return withSqliteErrors(path, () => {
     const db = new Database(path, { readonly: mode === "read", fileMustExist: true });
     try {
       checkFormat(db, path);
@@ -145,7 +145,8 @@ export function configureLoader(db: Database.Database): void {
 
 function checkFormat(db: Database.Database, path: string): void {
   const pragma = (name: string): number => Number(db.pragma(name, { simple: true }));
-  if (pragma("application_id") !== APPLICATION_ID) throw damaged(path, "it is not a quorate database");
+  if (pragma("application_id") !== APPLICATION_ID)
+    throw damagedBackendError(path, "it is not a quorate database");
   if (pragma("user_version") !== SQLITE_FORMAT)
     throw new EnvironmentError(
       "newer_database",
@@ -155,7 +156,7 @@ function checkFormat(db: Database.Database, path: string): void {
 }
 
 /** Reads the committed contents of a file. */
-export class FileContents implements Contents {
+export class FileContents implements BackendContents {
   readonly #path: string;
   readonly #beforeSlice: () => void;
   readonly #value: Database.Statement<[number, number], Buffer>;
@@ -200,27 +201,27 @@ export class FileContents implements Contents {
   }
 
   getRevision(main: number, sub: number): Uint8Array | undefined {
-    return attempt(this.#path, () => this.#value.get(main, sub));
+    return withSqliteErrors(this.#path, () => this.#value.get(main, sub));
   }
 
-  last(): RevisionId | undefined {
-    return attempt(this.#path, () => this.#last.get());
+  readLastRevision(): RevisionId | undefined {
+    return withSqliteErrors(this.#path, () => this.#last.get());
   }
 
   /** Returns one slice that starts at `from`. It is empty at the end of the table. */
-  slice(from: RevisionId): readonly StoredRevision[] {
-    return attempt(this.#path, () => {
+  readSliceFrom(from: RevisionId): readonly StoredRevision[] {
+    return withSqliteErrors(this.#path, () => {
       const first = this.#numberFrom.get(from.main, from.sub);
       return first === undefined ? [] : this.#slice(first).revisions;
     });
   }
 
   *revisions(fromMain = 0, lifetime: ValueLifetime = "owned"): Generator<StoredRevision> {
-    const first = attempt(this.#path, () => this.#numberFrom.get(fromMain, 0));
+    const first = withSqliteErrors(this.#path, () => this.#numberFrom.get(fromMain, 0));
     for (let next = first ?? Number.MAX_SAFE_INTEGER; ; ) {
       const from = next;
       this.#beforeSlice();
-      const slice = attempt(this.#path, () => this.#slice(from));
+      const slice = withSqliteErrors(this.#path, () => this.#slice(from));
       if (slice.revisions.length === 0) return;
       yield* slice.revisions;
       // Free the slice now. The garbage collector would let dozens pile up, and each new slice would need fresh pages
@@ -234,28 +235,28 @@ export class FileContents implements Contents {
     for (let next = 0; ; ) {
       this.#beforeSlice();
       const from = next;
-      const row = attempt(this.#path, () => this.#sizes.get(from, SLICE_ROWS_MAX));
+      const row = withSqliteErrors(this.#path, () => this.#sizes.get(from, SLICE_ROWS_MAX));
       if (row === undefined || row[0] === null) return;
-      yield* sizesIn(row);
+      yield* parseSizes(row);
       next = row[0] + 1;
     }
   }
 
-  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    return attempt(this.#path, () => this.#item.get(bucket, key));
+  get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined {
+    return withSqliteErrors(this.#path, () => this.#item.get(bucket, key));
   }
 
-  entries(bucket: Bucket): readonly BucketEntry[] {
-    return attempt(this.#path, () =>
-      this.#items.all(bucket).map(([key, value]) => [latin1Of(key), value] as const),
+  entries(bucket: BackendBucket): readonly BucketEntry[] {
+    return withSqliteErrors(this.#path, () =>
+      this.#items.all(bucket).map(([key, value]) => [decodeLatin1(key), value] as const),
     );
   }
 
   #readSlice(number: number): Slice {
     const row = this.#sizes.get(number, this.#sliceRows);
     if (row === undefined || row[0] === null) return { revisions: [], next: number };
-    const sizes = sizesIn(row);
-    const rows = rowsWithin(sizes);
+    const sizes = parseSizes(row);
+    const rows = countFittingRows(sizes);
     const bytes = this.#values.get(number, rows) ?? Buffer.alloc(0);
     let at = 0;
     const revisions = sizes.slice(0, rows).map(({ main, sub, isTombstone, valueBytes }) => {
@@ -265,12 +266,12 @@ export class FileContents implements Contents {
     const fittingRows = Math.floor((rows * SLICE_BYTES_MAX) / Math.max(at, 1));
     assert(at === bytes.length, () => `${this.#path} returned ${bytes.length} bytes of ${at}`);
     this.#sliceRows = Math.max(1, Math.min(fittingRows, rows * 2, SLICE_ROWS_MAX));
-    const next = rows === sizes.length ? row[0] + 1 : this.#after(revisions);
+    const next = rows === sizes.length ? row[0] + 1 : this.#findRowAfter(revisions);
     return { revisions, next, buffer: bytes.buffer };
   }
 
   /** Returns the number of the row after the last of `revisions`. */
-  #after(revisions: readonly RevisionId[]): number {
+  #findRowAfter(revisions: readonly RevisionId[]): number {
     const { main, sub } = must(revisions.at(-1), () => "a slice has no revisions");
     return must(this.#numberFrom.get(main, sub + 1), () => `no revision follows ${main}/${sub}`);
   }
@@ -287,7 +288,7 @@ export function readSqlite<T>(path: string, read: (contents: FileContents) => T)
 }
 
 /** Returns how many of the rows fit into one slice, at least one. */
-function rowsWithin(sizes: readonly RevisionSize[]): number {
+function countFittingRows(sizes: readonly RevisionSize[]): number {
   let bytes = 0;
   const beyond = sizes.findIndex(({ valueBytes }) => {
     bytes += valueBytes;
@@ -296,7 +297,7 @@ function rowsWithin(sizes: readonly RevisionSize[]): number {
   return beyond === -1 ? sizes.length : Math.max(beyond, 1);
 }
 
-function sizesIn([, mains, marks, lengths]: Numbers): RevisionSize[] {
+function parseSizes([, mains, marks, lengths]: Numbers): RevisionSize[] {
   const eachMark = parseNumbers(marks);
   const eachLength = parseNumbers(lengths);
   return parseNumbers(mains).map((main, i) => {
@@ -309,11 +310,11 @@ function sizesIn([, mains, marks, lengths]: Numbers): RevisionSize[] {
 const parseNumbers = (list: string): number[] => JSON.parse(`[${list}]`) as number[];
 
 /** Turns SQLite and file system errors into EnvironmentErrors. */
-export function attempt<T>(path: string, work: () => T): T {
+export function withSqliteErrors<T>(path: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    throw sqliteFailure(path, error);
+    throw wrapSqliteError(path, error);
   }
 }
 

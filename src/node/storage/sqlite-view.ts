@@ -9,8 +9,8 @@ import { nanoid } from "nanoid";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import type { BackendView, BboltStream, SqliteStream } from "./backend.ts";
-import { generationPath } from "./generations.ts";
-import { sqliteFailure } from "./sqlite-failure.ts";
+import { getGenerationPath } from "./generations.ts";
+import { wrapSqliteError } from "./sqlite-failure.ts";
 import { ThreadCalls, type ThreadReply } from "./thread-calls.ts";
 import { markStandalone } from "./transfer/file-header.ts";
 import type { RawFile } from "./transfer/raw-file.ts";
@@ -62,17 +62,17 @@ export class SqliteView implements BackendView {
     });
   }
 
-  bboltFile(): Promise<BboltStream> {
+  streamBboltFile(): Promise<BboltStream> {
     return this.#streamCopy("bbolt");
   }
 
-  async sqliteFile(): Promise<SqliteStream> {
+  async streamSqliteFile(): Promise<SqliteStream> {
     // The reply also shows that the writer has filled in the barrier.
     const size = await this.#call({ type: "renew" });
     const file = this.#rawFile;
     const isInPlace =
       Atomics.load(this.#barrier, BARRIER_CHECKPOINTED) === 1 &&
-      file?.path === generationPath(this.#folder, Atomics.load(this.#barrier, BARRIER_GENERATION));
+      file?.path === getGenerationPath(this.#folder, Atomics.load(this.#barrier, BARRIER_GENERATION));
     const chunks = isInPlace ? this.#readInPlace(file, size) : (await this.#streamCopy("sqlite")).chunks;
     return { isInPlace, chunks: markStandalone(chunks) };
   }
@@ -91,7 +91,7 @@ export class SqliteView implements BackendView {
     Atomics.store(this.#barrier, BARRIER_STATE, BARRIER.ended);
     Atomics.notify(this.#barrier, BARRIER_STATE);
     this.#send({ type: "close" });
-    this.#calls.rejectAll(this.#failure ?? closed());
+    this.#calls.rejectAll(this.#failure ?? viewClosedError());
     this.#rawFile?.release();
     this.#onClose();
   }
@@ -107,13 +107,13 @@ export class SqliteView implements BackendView {
       return { size, chunks: file.createReadStream({ highWaterMark: CHUNK_BYTES }) };
     } catch (error) {
       await rm(path, { force: true });
-      throw sqliteFailure(path, error);
+      throw wrapSqliteError(path, error);
     }
   }
 
   async *#readInPlace(file: RawFile, size: number): AsyncGenerator<Uint8Array> {
     for (let position = 0; position < size; position += IN_PLACE_BYTES) {
-      if (this.#isClosed) throw this.#failure ?? closed();
+      if (this.#isClosed) throw this.#failure ?? viewClosedError();
       const chunk = await file.read(position, Math.min(IN_PLACE_BYTES, size - position));
       // Only the view's read transaction keeps checkpoints from changing the file, so confirm that it was still open
       // after the read.
@@ -123,10 +123,10 @@ export class SqliteView implements BackendView {
   }
 
   #call(request: ViewRequest): Promise<number> {
-    if (this.#isClosed) return Promise.reject(this.#failure ?? closed());
+    if (this.#isClosed) return Promise.reject(this.#failure ?? viewClosedError());
     return this.#calls.start((call) => this.#send({ ...request, call }));
   }
 }
 
-const closed = (): EnvironmentError =>
+const viewClosedError = (): EnvironmentError =>
   new EnvironmentError("view_closed", "the view of the v3 database is closed");

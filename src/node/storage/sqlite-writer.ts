@@ -1,6 +1,6 @@
 /** Writes changes to a backend's file. The caller manages the transaction, and calls `flush` before it ends. */
 import type Database from "better-sqlite3";
-import type { Bucket } from "./backend.ts";
+import type { BackendBucket } from "./backend.ts";
 import type { BatchTarget } from "./batch.ts";
 
 /** With the default of ABORT, SQLite would keep a journal for each statement. Any error ends the transaction anyway. */
@@ -65,11 +65,11 @@ export class FileWriter implements BatchTarget {
     this.#run = { main, sub, lastMain: main, lastSub: sub };
   }
 
-  put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
+  put(bucket: BackendBucket, key: Uint8Array, value: Uint8Array): void {
     this.#put.run(bucket, key, value);
   }
 
-  delete(bucket: Bucket, key: Uint8Array): void {
+  delete(bucket: BackendBucket, key: Uint8Array): void {
     this.#delete.run(bucket, key);
   }
 

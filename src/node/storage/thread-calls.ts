@@ -1,6 +1,6 @@
 /** Matches the replies of a worker thread to the calls that wait for them. */
 import type { EnvironmentError } from "#lib/errors.ts";
-import { fromFailure, type SqliteFailure } from "./sqlite-failure.ts";
+import { fromSqliteFailure, type SqliteFailure } from "./sqlite-failure.ts";
 
 export type ThreadReply<T> =
   | { readonly call: number; readonly value: T }
@@ -22,7 +22,7 @@ export class ThreadCalls<T> {
   settle(reply: ThreadReply<T>): void {
     const pending = this.#pending.get(reply.call);
     this.#pending.delete(reply.call);
-    if ("failure" in reply) pending?.reject(fromFailure(reply.failure));
+    if ("failure" in reply) pending?.reject(fromSqliteFailure(reply.failure));
     else pending?.resolve(reply.value);
   }
 

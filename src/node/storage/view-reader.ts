@@ -7,10 +7,10 @@ import type Database from "better-sqlite3";
 import { unreachable } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { Pacer } from "#lib/limits/pacer.ts";
-import { bboltFileOf } from "./bbolt-contents.ts";
-import { generationPath } from "./generations.ts";
-import { hashKvOf, hashOf } from "./hashes.ts";
-import { type SqliteFailure, toFailure } from "./sqlite-failure.ts";
+import { buildBboltFile } from "./bbolt-contents.ts";
+import { getGenerationPath } from "./generations.ts";
+import { computeBackendHash, computeKvHash } from "./hashes.ts";
+import { type SqliteFailure, toSqliteFailure } from "./sqlite-failure.ts";
 import { FileContents, openFile, PAGE_BYTES } from "./sqlite-file.ts";
 import type { ThreadReply } from "./thread-calls.ts";
 import { BARRIER, BARRIER_GENERATION, BARRIER_STATE } from "./writer-protocol.ts";
@@ -68,7 +68,7 @@ export class ViewReader {
   #state: FileView | SqliteFailure;
   #running = 0;
   /** Called between the slices of a paced scan. */
-  #rest: (() => void) | undefined;
+  #pause: (() => void) | undefined;
   /** Restarted after each response. */
   readonly #idle = setTimeout(() => this.#running === 0 && this.#close(), IDLE_MS).unref();
   /** Starts with the first transfer of the SQLite file. */
@@ -79,11 +79,11 @@ export class ViewReader {
     this.#barrier = new Int32Array(barrier);
     this.#send = send;
     Atomics.wait(this.#barrier, BARRIER_STATE, BARRIER.requested);
-    const path = generationPath(folder, this.#barrier[BARRIER_GENERATION] ?? 0);
+    const path = getGenerationPath(folder, this.#barrier[BARRIER_GENERATION] ?? 0);
     try {
-      this.#state = this.#open(path) ?? toFailure("", CLOSED);
+      this.#state = this.#open(path) ?? toSqliteFailure("", CLOSED);
     } catch (error) {
-      this.#state = toFailure(path, error);
+      this.#state = toSqliteFailure(path, error);
     }
   }
 
@@ -99,7 +99,7 @@ export class ViewReader {
     try {
       // The scan of a closed view is aborted, to save disk bandwidth.
       const view = new FileView(path, () => {
-        this.#rest?.();
+        this.#pause?.();
         if (Atomics.load(barrier, BARRIER_STATE) === BARRIER.ended) throw CLOSED;
       });
       if (Atomics.compareExchange(barrier, BARRIER_STATE, BARRIER.ready, BARRIER.begun) === BARRIER.ready)
@@ -119,11 +119,11 @@ export class ViewReader {
       this.#diskCheck ??= setInterval(() => this.#checkDisk(view), DISK_CHECK_MS).unref();
     this.#running += 1;
     const isPaced = request.type === "hashKv" && request.isCompaction;
-    this.#rest = isPaced ? startPacing(this.#barrier) : undefined;
+    this.#pause = isPaced ? startPacing(this.#barrier) : undefined;
     try {
       return { call, value: await view.execute(request) };
     } catch (error) {
-      return { call, failure: toFailure(view.path, error) };
+      return { call, failure: toSqliteFailure(view.path, error) };
     } finally {
       this.#running -= 1;
       this.#idle.refresh();
@@ -140,12 +140,12 @@ export class ViewReader {
     try {
       view.checkDiskUse();
     } catch (error) {
-      this.#close(toFailure(view.path, error));
+      this.#close(toSqliteFailure(view.path, error));
     }
   }
 
   /** Ends the read transaction, so that SQLite can truncate its log. */
-  #close(reason = toFailure("", CLOSED)): void {
+  #close(reason = toSqliteFailure("", CLOSED)): void {
     clearTimeout(this.#idle);
     clearInterval(this.#diskCheck);
     if (this.#state instanceof FileView) this.#state.close();
@@ -163,10 +163,10 @@ function startPacing(barrier: Int32Array): () => void {
   const pacedFromMs = before.wallMs + FULL_SPEED_MS;
   return () => {
     const { wallMs, cpuMs } = readClocks();
-    const restMs = wallMs < pacedFromMs ? 0 : pacer.recordStep(wallMs - before.wallMs, cpuMs - before.cpuMs);
-    if (restMs > 0) Atomics.wait(barrier, BARRIER_STATE, BARRIER.begun, restMs);
+    const pauseMs = wallMs < pacedFromMs ? 0 : pacer.recordStep(wallMs - before.wallMs, cpuMs - before.cpuMs);
+    if (pauseMs > 0) Atomics.wait(barrier, BARRIER_STATE, BARRIER.begun, pauseMs);
     // Any time spent waiting for a core after the pause counts towards the next step.
-    before = { wallMs: wallMs + restMs, cpuMs };
+    before = { wallMs: wallMs + pauseMs, cpuMs };
   };
 }
 
@@ -205,9 +205,9 @@ class FileView {
         this.checkDiskUse();
         return this.#bytes;
       case "hash":
-        return hashOf(this.#contents);
+        return computeBackendHash(this.#contents);
       case "hashKv":
-        return hashKvOf(this.#contents, request.revision, request.compactRevision, request.isCompaction);
+        return computeKvHash(this.#contents, request.revision, request.compactRevision, request.isCompaction);
       default:
         return unreachable(request);
     }
@@ -245,7 +245,7 @@ class FileView {
 
 /** Writes a bbolt file and returns its size. The file is temporary, so it is not synced. */
 async function writeBbolt(contents: FileContents, path: string): Promise<number> {
-  const { size, chunks } = bboltFileOf(contents);
+  const { size, chunks } = buildBboltFile(contents);
   await writeTemporary(path, size, () => writeFile(path, chunks(), { flag: "wx", mode: 0o600 }));
   return size;
 }

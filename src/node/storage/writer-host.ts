@@ -6,7 +6,7 @@
  * started once quorate's files have been upgraded.
  */
 import type { Worker } from "node:worker_threads";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { BackendWriter } from "./backend-writer.ts";
 import type { WriterCommand, WriterData, WriterMessage } from "./writer-protocol.ts";
@@ -65,7 +65,7 @@ export class WriterHost {
     if (command.type === "view" || (command.type === "defragment" && !isUpgraded())) {
       const problem = `cannot start the database's thread: ${reason}`;
       const advice = "check the limits on files and threads, and try again";
-      this.#inline.refuse(command, this.#inline.failure ?? { code: "thread_failed", problem, advice });
+      this.#inline.reject(command, this.#inline.failure ?? { code: "thread_failed", problem, advice });
     } else this.#inline.handle(command);
   }
 
@@ -91,7 +91,7 @@ export class WriterHost {
       if (commands === undefined) throw error;
       this.#worker = undefined;
       this.#unconfirmed = undefined;
-      for (const command of commands) this.#handleInline(command, messageOf(error));
+      for (const command of commands) this.#handleInline(command, getErrorMessage(error));
     });
   }
 }

@@ -32,7 +32,7 @@ export type WriterMessage =
   | { readonly type: "closed" };
 
 /** Indexes into `SharedState.words`. */
-export const WORD = {
+export const SHARED_WORD = {
   /** The number of the last committed batch. */
   committed: 0,
   generation: 1,
@@ -41,7 +41,7 @@ export const WORD = {
 const WORDS = 4;
 
 /** Indexes into `SharedState.numbers`. */
-export const NUMBER = { size: 0, sizeInUse: 1 } as const;
+export const SHARED_NUMBER = { size: 0, sizeInUse: 1 } as const;
 const NUMBERS = 2;
 
 export interface SharedState {

@@ -1,22 +1,22 @@
 /** `quorate ctl`: finds a command, reads flags and environment variables, and reports failures. */
 
-import { type Environment, valuesOf, withVariables } from "#lib/flags/parse.ts";
-import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { type Environment, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
+import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
-import { suggestion } from "#lib/suggestion.ts";
+import { suggestName } from "#lib/suggest-name.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { RemovedCommandError, refuseRemoved } from "../removed-commands.ts";
+import { checkCommandNotRemoved, RemovedCommandError } from "../removed-commands.ts";
 import type { CommandEntry, CommandGroup } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
 import { findCommand } from "./command-line/find-command.ts";
-import { ROOT } from "./commands.ts";
-import { ExitCode, Failure, textOf } from "./exit.ts";
-import { hintFor } from "./explain.ts";
+import { CTL_ROOT } from "./commands.ts";
+import { CtlError, ExitCode, formatCtlError } from "./exit.ts";
+import { findHint } from "./explain.ts";
 import { GLOBAL_FLAGS } from "./global-flags.ts";
-import { Session } from "./session.ts";
+import { CtlSession } from "./session.ts";
 
 const PREFIX = ETCDCTL_DIALECT.variablePrefix;
 const NAME = "quorate ctl";
@@ -39,46 +39,48 @@ export async function runCtl(
   const [first = ""] = argv;
   const api = environment["ETCDCTL_API"] || "3";
   if (api !== "3" && !FILE_COMMANDS.includes(first)) {
-    refuseRemoved(`ETCDCTL_API=${api} ${NAME}`);
+    checkCommandNotRemoved(`ETCDCTL_API=${api} ${NAME}`);
     process.stderr.write(`unsupported API version: ${api}\n`);
-    return fail(ExitCode.error, "", `ETCDCTL_API must be 3, not ${quoted(api)}`);
+    return fail(ExitCode.error, "", `ETCDCTL_API must be 3, not ${goQuote(api)}`);
   }
   exitOnOutputError();
   const line = first === "help" ? argv.slice(1) : VERSION_FLAGS.includes(first) ? ["version"] : argv;
-  const { words, entry, rest, unknown } = findCommand(ROOT, GLOBAL_FLAGS, line);
+  const { words, entry, rest, unknown } = findCommand(CTL_ROOT, GLOBAL_FLAGS, line);
   const name = [NAME, ...words].join(" ");
   if ("commands" in entry) {
     if (unknown === undefined) return help(name, entry);
-    refuseRemoved(`${name} ${unknown}`);
-    const near = suggestion("", unknown, Object.keys(entry.commands));
+    checkCommandNotRemoved(`${name} ${unknown}`);
+    const near = suggestName("", unknown, Object.keys(entry.commands));
     const hint = `${near ?? ""} Run '${name} --help' for usage.`.trim();
-    return fail(ExitCode.error, `unknown command ${quoted(unknown)} for ${quoted(name)}`, hint);
+    return fail(ExitCode.error, `unknown command ${goQuote(unknown)} for ${goQuote(name)}`, hint);
   }
   const command = await entry.load();
-  let session: Session | undefined;
+  let session: CtlSession | undefined;
   try {
     const read = readFlags({ ...GLOBAL_FLAGS, ...command.flags }, rest);
     if (read.isHelp || first === "help") return await help(name, entry);
     const given = withVariables(GLOBAL_FLAGS, read.given, environment, ETCDCTL_DIALECT);
-    warnOfUnknown(environment);
-    session = new Session({
-      values: valuesOf(GLOBAL_FLAGS, given),
+    warnAboutUnknownVariables(environment);
+    session = new CtlSession({
+      values: resolveFlagValues(GLOBAL_FLAGS, given),
       given: new Set(given.keys()),
       typed: new Set(read.given.keys()),
       environment,
     });
-    await command.run(session, read.args, valuesOf(command.flags, given), read.afterDashes);
+    await command.run(session, read.args, resolveFlagValues(command.flags, given), read.afterDashes);
     return 0;
   } catch (error) {
     if (error instanceof RemovedCommandError) throw error;
     const { exitCode, message, hint, cause } =
-      error instanceof Failure ? error : new Failure(ExitCode.error, textOf(error), undefined, error);
+      error instanceof CtlError
+        ? error
+        : new CtlError(ExitCode.error, formatCtlError(error), undefined, error);
     if (error instanceof FlagError)
       return fail(exitCode, message, hint || `'${name} --help' lists the flags`);
     return fail(
       exitCode,
       message,
-      session && cause instanceof RpcError ? await hintFor(session, textOf(cause)) : hint,
+      session && cause instanceof RpcError ? await findHint(session, formatCtlError(cause)) : hint,
     );
   } finally {
     session?.close();
@@ -89,11 +91,11 @@ export async function runCtl(
  * Warns about unknown `ETCDCTL_` variables. A misspelled flag is rejected, but a misspelled variable would otherwise be
  * ignored silently.
  */
-function warnOfUnknown(environment: Environment): void {
+function warnAboutUnknownVariables(environment: Environment): void {
   const known = [{ flags: GLOBAL_FLAGS }];
-  for (const name of unknownVariables(environment, known, PREFIX))
+  for (const name of findUnknownVariables(environment, known, PREFIX))
     if (!OTHER_VARIABLES.includes(name))
-      process.stderr.write(`warning: ${unknownVariableWarning(name, known, PREFIX)}\n`);
+      process.stderr.write(`warning: ${describeUnknownVariable(name, known, PREFIX)}\n`);
 }
 
 /**
@@ -102,6 +104,6 @@ function warnOfUnknown(environment: Environment): void {
  */
 function fail(exitCode: number, message: string, hint = ""): number {
   const text = `${message === "" ? "" : `Error: ${message}\n`}${hint === "" ? "" : `hint: ${hint}\n`}`;
-  process.stderr.write(hideUrlSecrets(text).split("\n").map(printable).join("\n"));
+  process.stderr.write(hideUrlSecrets(text).split("\n").map(toPrintable).join("\n"));
   return exitCode;
 }

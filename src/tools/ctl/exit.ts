@@ -1,6 +1,6 @@
 /** The error that ends a command, and etcdctl's exit codes, which scripts rely on. */
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
-import { goErrorText } from "#wire/proto/go-error-text.ts";
+import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Source: etcd `pkg/cobrautl/error.go`. */
@@ -20,7 +20,7 @@ export const ExitCode = {
  * use that message. An empty message means that the command has already printed the error. If `cause` is a failed call,
  * the hint is derived from it.
  */
-export class Failure extends Error {
+export class CtlError extends Error {
   readonly exitCode: number;
   readonly hint: string | undefined;
 
@@ -33,14 +33,14 @@ export class Failure extends Error {
 }
 
 /** Rejects the command's arguments. @throws CtlError with exit code 128. */
-export function refuse(message: string, hint?: string): never {
-  throw new Failure(ExitCode.badArguments, message, hint);
+export function rejectArguments(message: string, hint?: string): never {
+  throw new CtlError(ExitCode.badArguments, message, hint);
 }
 
 /** Returns the command's single argument. @throws Failure with exit code 128. */
-export function singleArgument(args: readonly string[], message: string, hint?: string): string {
+export function getSingleArgument(args: readonly string[], message: string, hint?: string): string {
   const [first] = args;
-  return first === undefined || args.length > 1 ? refuse(message, hint) : first;
+  return first === undefined || args.length > 1 ? rejectArguments(message, hint) : first;
 }
 
 /**
@@ -49,15 +49,17 @@ export function singleArgument(args: readonly string[], message: string, hint?: 
  */
 export function failWith(exitCode: number, wrap = (why: string) => why): (error: unknown) => never {
   return (error) => {
-    throw error instanceof Failure ? error : new Failure(exitCode, wrap(textOf(error)), undefined, error);
+    throw error instanceof CtlError
+      ? error
+      : new CtlError(exitCode, wrap(formatCtlError(error)), undefined, error);
   };
 }
 
 /** Returns etcdctl's message for a failed call, or for a problem such as a full disk. Rethrows any other error. */
-export function textOf(error: unknown): string {
-  if (error instanceof RpcError) return isKnownToGo(error) ? error.message : goErrorText(error);
-  if ([Failure, EnvironmentError, RefusedError].some((kind) => error instanceof kind))
-    return messageOf(error);
+export function formatCtlError(error: unknown): string {
+  if (error instanceof RpcError) return isKnownToGo(error) ? error.message : formatGoRpcError(error);
+  if ([CtlError, EnvironmentError, RefusedError].some((kind) => error instanceof kind))
+    return getErrorMessage(error);
   if (!(error instanceof Error && "syscall" in error)) throw error;
   // Node writes `ENOENT: no such file or directory, open 'x.db'`, and Go `open x.db: no such file or directory`.
   return error.message.replace(/^E[A-Z]+: (.*), (\w+) '(.*)'$/s, "$2 $3: $1");

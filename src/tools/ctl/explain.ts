@@ -1,11 +1,11 @@
 /** Suggests a fix for a failed call. */
 
-import { grpcTarget } from "#wire/client/grpc-target.ts";
+import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
 import { DISCOVERY_ONLY } from "#wire/discovery/service-marks.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Session } from "./session.ts";
+import type { CtlSession } from "./session.ts";
 
-const NO_ANSWER = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
+const NO_RESPONSE = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;
 /** Matches the failures that occur if the endpoint is some other server and not a member. */
 const WRONG_SERVER = /code = Unimplemented |unexpected HTTP status|^Unable to fetch the alarm/;
 
@@ -54,19 +54,20 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
  * @param text The result of `formatCtlError`.
  * @param endpoints The endpoints of the call, by default all.
  */
-export async function hintFor(
-  session: Session,
+export async function findHint(
+  session: CtlSession,
   text: string,
   endpoints?: readonly string[],
 ): Promise<string | undefined> {
   for (const [name, hint] of Object.entries(HINTS))
     if (RPC_ERRORS[name as keyof typeof RPC_ERRORS].message === text) return hint;
-  const otherwise = NO_ANSWER.test(text) ? NO_MAJORITY : undefined;
+  const otherwise = NO_RESPONSE.test(text) ? NO_MAJORITY : undefined;
   if (otherwise === undefined && !WRONG_SERVER.test(text) && !text.includes(DISCOVERY_ONLY)) return undefined;
-  const { diagnose } = await import("./connection/diagnose.ts");
+  const { diagnoseEndpoint } = await import("./connection/diagnose-endpoint.ts");
   const { endpoints: all, isSecure, tls } = await session.clientOptions();
   const hints = (endpoints ?? all).map(
-    async (each) => (await diagnose(grpcTarget(each, isSecure).text, tls, session.environment)) ?? otherwise,
+    async (each) =>
+      (await diagnoseEndpoint(parseGrpcTarget(each, isSecure).text, tls, session.environment)) ?? otherwise,
   );
   return joinHints(await Promise.all(hints));
 }

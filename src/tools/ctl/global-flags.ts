@@ -5,10 +5,10 @@ import {
   boolean,
   choice,
   type FlagValues,
-  formerly,
   QUORATE_PREFIX,
   text,
   withChoices,
+  withFormerName,
   withShort,
   withVariablePrefix,
 } from "#lib/flags/flags.ts";
@@ -24,7 +24,7 @@ export const GLOBAL_FLAGS = {
   "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints", "", "DOMAIN")),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
   "name-server": NAME_SERVER_FLAG,
-  discovery: formerly("discovery-url", {
+  discovery: withFormerName("discovery-url", {
     ...text(
       "join URL or discovery URL of the cluster; without endpoints, it defaults to QUORATE_JOIN_URL",
       "",
@@ -68,7 +68,7 @@ export const GLOBAL_FLAGS = {
 export type GlobalValues = FlagValues<typeof GLOBAL_FLAGS>;
 
 /** The global flags of one command, and where they came from. */
-export interface Invocation {
+export interface CtlInvocation {
   readonly values: GlobalValues;
   /** The names of the flags set on the command line or in the environment. */
   readonly given: ReadonlySet<string>;

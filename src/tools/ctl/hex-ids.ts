@@ -1,13 +1,15 @@
 /** Parses 64-bit hexadecimal ids from the command line. Pure. */
-import { quoted } from "#lib/go/quote.ts";
-import { refuse } from "./exit.ts";
+import { goQuote } from "#lib/go/quote.ts";
+import { rejectArguments } from "./exit.ts";
 
 const SIGNED_MAX = 2n ** 63n - 1n;
 const UNSIGNED_MAX = 2n ** 64n - 1n;
 
 /** Parses a lease ID, which is signed. @param prefix The start of the error message. @throws CtlError */
-export function leaseId(text: string, prefix = "bad lease ID arg"): bigint {
-  return parse(text, "ParseInt", SIGNED_MAX, (why) => refuse(`${prefix} (${why}), expecting ID in Hex`));
+export function parseLeaseId(text: string, prefix = "bad lease ID arg"): bigint {
+  return parse(text, "ParseInt", SIGNED_MAX, (why) =>
+    rejectArguments(`${prefix} (${why}), expecting ID in Hex`),
+  );
 }
 
 /** Parses a member ID, which is unsigned. @throws CtlError */
@@ -16,15 +18,15 @@ export function parseMemberId(
   message = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,
 ): bigint {
   return parse(text, "ParseUint", UNSIGNED_MAX, (why) =>
-    refuse(message(why), "'member list' shows the member IDs"),
+    rejectArguments(message(why), "'member list' shows the member IDs"),
   );
 }
 
 function parse(text: string, name: string, max: bigint, fail: (why: string) => never): bigint {
   const [, sign = "", digits = ""] = /^([+-]?)([0-9a-f]+)$/i.exec(text) ?? [];
   if (digits === "" || (sign !== "" && name === "ParseUint"))
-    return fail(`strconv.${name}: parsing ${quoted(text)}: invalid syntax`);
+    return fail(`strconv.${name}: parsing ${goQuote(text)}: invalid syntax`);
   const value = BigInt(`0x${digits}`);
-  if (value > max) return fail(`strconv.${name}: parsing ${quoted(text)}: value out of range`);
+  if (value > max) return fail(`strconv.${name}: parsing ${goQuote(text)}: value out of range`);
   return sign === "-" ? -value : value;
 }

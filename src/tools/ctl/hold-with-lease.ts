@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { holdLease } from "#wire/etcd/hold-lease.ts";
 import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
-import { ExitCode, Failure } from "./exit.ts";
+import { CtlError, ExitCode } from "./exit.ts";
 import { GET } from "./printers/keys.ts";
-import { NO_TIMEOUT, type Session } from "./session.ts";
+import { type CtlSession, NO_TIMEOUT } from "./session.ts";
 
 export interface LeaseHold {
   readonly lease: bigint;
@@ -23,17 +23,17 @@ export interface LeaseHold {
  * @param ttl The seconds until the lease expires if this process dies.
  */
 export async function holdWithLease(
-  session: Session,
+  session: CtlSession,
   ttl: number,
   run: (hold: LeaseHold) => Promise<void>,
 ): Promise<void> {
   const client = await session.client();
-  const signal = session.interruption();
+  const signal = session.trapInterrupts();
   const { id, lost, release } = await holdLease(client, ttl, Number.POSITIVE_INFINITY);
   const keep: LeaseHold["keep"] = async (key, expired) => {
     await session.callAndPrint(KV.Range, newRangeRequest({ key }), GET, NO_TIMEOUT);
     if (!lost.aborted && !signal.aborted) await Promise.race([once(lost, "abort"), once(signal, "abort")]);
-    if (lost.aborted) throw new Failure(ExitCode.error, expired);
+    if (lost.aborted) throw new CtlError(ExitCode.error, expired);
   };
   try {
     await run({ lease: id, signal, keep });

@@ -1,8 +1,8 @@
 /** Reads standard input: line by line, or as a password without echo. */
-import { ExitCode, Failure } from "./exit.ts";
+import { CtlError, ExitCode } from "./exit.ts";
 
 /** Yields lines as they arrive. A last line without a newline is dropped. */
-export async function* inputLines(): AsyncGenerator<string, void, void> {
+export async function* readInputLines(): AsyncGenerator<string, void, void> {
   let rest = "";
   for await (const chunk of process.stdin.setEncoding("utf8")) {
     const lines = (rest + String(chunk)).split("\n");
@@ -12,7 +12,7 @@ export async function* inputLines(): AsyncGenerator<string, void, void> {
 }
 
 /** Reads one line and leaves the rest of the input unread. Returns an empty string at the end of the input. */
-export function nextLine(): Promise<string> {
+export function readNextLine(): Promise<string> {
   const { stdin } = process;
   if (stdin.readableEnded) return Promise.resolve("");
   return new Promise((resolve) => {
@@ -32,15 +32,15 @@ export function nextLine(): Promise<string> {
 
 /** Prompts without echo. Without a terminal, reads a line of standard input. @throws Failure */
 export async function promptPassword(prompt: string): Promise<string> {
-  if (!process.stdin.isTTY) return nextLine();
+  if (!process.stdin.isTTY) return readNextLine();
   process.stderr.write(prompt);
   const { createInterface } = await import("node:readline");
   const lines = createInterface({ input: process.stdin, terminal: true });
   try {
     return await new Promise((resolve, reject) => {
       lines.once("line", resolve);
-      lines.once("SIGINT", () => reject(new Failure(ExitCode.interrupted, "interrupted")));
-      lines.once("close", () => reject(new Failure(ExitCode.badArguments, "failed to ask password: EOF")));
+      lines.once("SIGINT", () => reject(new CtlError(ExitCode.interrupted, "interrupted")));
+      lines.once("close", () => reject(new CtlError(ExitCode.badArguments, "failed to ask password: EOF")));
     });
   } finally {
     lines.close();

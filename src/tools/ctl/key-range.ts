@@ -1,9 +1,9 @@
 /** Builds a key range from a command's arguments. Source: etcd `client/v3/op.go`. Pure. */
 
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { prefixEnd } from "#wire/proto/prefix-end.ts";
-import { refuse } from "./exit.ts";
+import { getPrefixEnd } from "#wire/proto/prefix-end.ts";
+import { rejectArguments } from "./exit.ts";
 
 export interface RequestedKeyRange {
   readonly key: Uint8Array;
@@ -25,25 +25,26 @@ export function parseKeyRange(
   { prefix, fromKey }: FlagValues<typeof RANGE_FLAGS>,
 ): RequestedKeyRange {
   const [first = "", end] = args;
-  if (prefix && fromKey) refuse("`--prefix` and `--from-key` cannot be set at the same time, choose one");
+  if (prefix && fromKey)
+    rejectArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");
   if (end !== undefined && (prefix || fromKey))
-    refuse("too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
-  const key = rawOfText(first);
-  if (!prefix && !fromKey) return { key, rangeEnd: end === undefined ? NONE : rawOfText(end) };
+    rejectArguments("too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
+  const key = encodeRawText(first);
+  if (!prefix && !fromKey) return { key, rangeEnd: end === undefined ? NONE : encodeRawText(end) };
   if (key.length === 0) return { key: ZERO, rangeEnd: ZERO };
-  return { key, rangeEnd: fromKey ? ZERO : prefixEnd(key) };
+  return { key, rangeEnd: fromKey ? ZERO : getPrefixEnd(key) };
 }
 
 /** Like `parseKeyRange`, except that an empty key alone means the key `\0`. @throws Failure */
-export function permissionRange(
+export function parsePermissionRange(
   [first = "", end]: readonly string[],
   { prefix, fromKey }: FlagValues<typeof RANGE_FLAGS>,
 ): RequestedKeyRange {
-  if (prefix && fromKey) refuse("--from-key and --prefix flags are mutually exclusive");
+  if (prefix && fromKey) rejectArguments("--from-key and --prefix flags are mutually exclusive");
   if (first === "") return { key: ZERO, rangeEnd: prefix || fromKey ? ZERO : NONE };
-  const key = rawOfText(first);
-  if (end !== undefined && prefix) refuse("unexpected endkey argument with --prefix flag");
-  if (end !== undefined && fromKey) refuse("unexpected endkey argument with --from-key flag");
-  if (end !== undefined) return { key, rangeEnd: rawOfText(end) };
-  return { key, rangeEnd: prefix ? prefixEnd(key) : fromKey ? ZERO : NONE };
+  const key = encodeRawText(first);
+  if (end !== undefined && prefix) rejectArguments("unexpected endkey argument with --prefix flag");
+  if (end !== undefined && fromKey) rejectArguments("unexpected endkey argument with --from-key flag");
+  if (end !== undefined) return { key, rangeEnd: encodeRawText(end) };
+  return { key, rangeEnd: prefix ? getPrefixEnd(key) : fromKey ? ZERO : NONE };
 }

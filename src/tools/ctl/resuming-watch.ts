@@ -71,7 +71,7 @@ export class ResumingWatch {
 }
 
 /** The reason why the server canceled a watch, in the wording of etcd's client. */
-export function cancelReasonOf({ compactRevision, cancelReason }: WatchResponse): string {
+export function getCancelReason({ compactRevision, cancelReason }: WatchResponse): string {
   if (compactRevision !== 0) return RPC_ERRORS.compacted.message;
   return cancelReason === "" ? RPC_ERRORS.futureRevision.message : cancelReason;
 }

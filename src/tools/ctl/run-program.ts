@@ -1,7 +1,7 @@
 /** Runs a child program that shares this process's standard output and standard error. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { codeOf, messageOf } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 
 export interface ProgramFailure {
@@ -23,8 +23,10 @@ export async function runProgram(
     const message = code === null ? `signal: ${signal}` : `exit status ${code}`;
     return { exitCode: code ?? 1, message };
   } catch (error) {
-    const isUnknown = codeOf(error) === "ENOENT";
-    const message = isUnknown ? `exec: "${program}": executable file not found in $PATH` : messageOf(error);
+    const isUnknown = getErrorCode(error) === "ENOENT";
+    const message = isUnknown
+      ? `exec: "${program}": executable file not found in $PATH`
+      : getErrorMessage(error);
     return { exitCode: 1, message };
   }
 }

@@ -1,18 +1,18 @@
 /** The context of a command: global flags, output, and clients that connect on demand. */
 
 import type { Environment } from "#lib/flags/parse.ts";
-import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
+import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { ClientOptions } from "./connection/client-options.ts";
 import { ExitCode, failWith } from "./exit.ts";
-import type { GlobalValues, Invocation } from "./global-flags.ts";
+import type { CtlInvocation, GlobalValues } from "./global-flags.ts";
 import { write } from "./output.ts";
-import { type Formats, formatNamed, printed, responseFormats } from "./printers/formats.ts";
+import { type Formats, formatResult, parseFormatName, responseFormats } from "./printers/formats.ts";
 
 /** The options for the calls of a long-running command, to which `--command-timeout` does not apply. */
-export const NO_TIMEOUT: CallOptions = { timeoutMs: undefined };
+export const NO_TIMEOUT: GrpcCallOptions = { timeoutMs: undefined };
 
-export class Session implements Invocation {
+export class CtlSession implements CtlInvocation {
   readonly values: GlobalValues;
   readonly given: ReadonlySet<string>;
   readonly typed: ReadonlySet<string>;
@@ -21,7 +21,7 @@ export class Session implements Invocation {
   #options: Promise<ClientOptions> | undefined;
   #client: Promise<GrpcClient> | undefined;
 
-  constructor({ values, given, typed, environment }: Invocation) {
+  constructor({ values, given, typed, environment }: CtlInvocation) {
     this.values = values;
     this.given = given;
     this.typed = typed;
@@ -38,9 +38,9 @@ export class Session implements Invocation {
    * @throws CtlError
    */
   async clientOptions(): Promise<ClientOptions> {
-    formatNamed(this.values.writeOut);
-    const { clientOptions } = await import("./connection/client-options.ts");
-    this.#options ??= clientOptions(this);
+    parseFormatName(this.values.writeOut);
+    const { resolveClientOptions } = await import("./connection/client-options.ts");
+    this.#options ??= resolveClientOptions(this);
     return this.#options;
   }
 
@@ -61,7 +61,7 @@ export class Session implements Invocation {
   }
 
   /** Makes a unary call. @throws RpcError; CtlError if the client cannot be opened. */
-  async call<Q, R>(method: RpcMethod<Q, R>, request: Q, options: CallOptions = this): Promise<R> {
+  async call<Q, R>(method: RpcMethod<Q, R>, request: Q, options: GrpcCallOptions = this): Promise<R> {
     return (await this.client()).call(method, request, options);
   }
 
@@ -73,7 +73,7 @@ export class Session implements Invocation {
     method: RpcMethod<Q, R>,
     request: Q,
     formats: Formats<NoInfer<R>>,
-    options: CallOptions = this,
+    options: GrpcCallOptions = this,
   ): Promise<R> {
     const response = await this.call(method, request, options);
     this.print(responseFormats(method, formats), response);
@@ -82,14 +82,14 @@ export class Session implements Invocation {
 
   /** Prints a result. @throws CtlError if the result does not support the format of `--write-out`. */
   print<R>(formats: Formats<R>, result: R): void {
-    write(printed(formats, result, this.values));
+    write(formatResult(formats, result, this.values));
   }
 
   /**
    * Returns a signal that aborts on SIGINT or SIGTERM, so that the command can stop cleanly. Sending the same signal
    * again ends the process.
    */
-  interruption(): AbortSignal {
+  trapInterrupts(): AbortSignal {
     const controller = new AbortController();
     for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort());
     return controller.signal;

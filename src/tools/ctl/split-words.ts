@@ -1,6 +1,6 @@
 /** Splits an input line into words, honoring quotes. Source: etcd `etcdctl/ctlv3/command/util.go`. Pure. */
-import { unquoted } from "#lib/go/quote.ts";
-import { ExitCode, Failure } from "./exit.ts";
+import { goUnquote } from "#lib/go/quote.ts";
+import { CtlError, ExitCode } from "./exit.ts";
 
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g;
 
@@ -9,9 +9,9 @@ export function splitWords(line: string): readonly string[] {
   return (line.match(WORD) ?? []).map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
-    const text = unquoted(word);
+    const text = goUnquote(word);
     if (text !== undefined) return text;
-    throw new Failure(
+    throw new CtlError(
       ExitCode.invalidInput,
       `bad quoted text ${word}`,
       'use Go escape sequences: \\n, \\", \\x00',

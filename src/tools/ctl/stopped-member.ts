@@ -37,7 +37,7 @@ export async function withStoppedMember<T>(
  * Checks that a directory that a command is about to fill is empty or missing.
  * @throws RefusedError dir_used, with etcdutl's message.
  */
-export function refuseUsed(flag: string, directory: string): void {
+export function checkDirectoryIsEmpty(flag: string, directory: string): void {
   try {
     if (!existsSync(directory) || readdirSync(directory).length === 0) return;
   } catch {

@@ -9,8 +9,8 @@ import type { BboltBucket, BboltItem } from "#etcd/bbolt/writer.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { Cluster } from "#node/membership/cluster.ts";
-import { attributesOwner, MEMBERS_KEY, REMOVED_KEY } from "#node/membership/store-keys.ts";
+import { RaftCluster } from "#node/membership/raft-cluster.ts";
+import { MEMBERS_KEY, parseAttributesKey, REMOVED_KEY } from "#node/membership/store-keys.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
@@ -28,7 +28,7 @@ function isKept({ type, data }: Entry): boolean {
   if (payload.type === "empty") return true;
   if (payload.type === "v3") return payload.name !== "cluster_member_attr_set";
   const { method, path } = payload.request;
-  return method !== "PUT" || attributesOwner(path) === undefined;
+  return method !== "PUT" || parseAttributesKey(path) === undefined;
 }
 
 /** Replaces the members in a v2 store with the single new member. @param tree A saved v2 store. */
@@ -36,7 +36,10 @@ export function translateTree(tree: Uint8Array, clusterId: bigint, member: Membe
   const store = new TreeStore();
   store.recover(tree);
   for (const key of [MEMBERS_KEY, REMOVED_KEY]) store.delete(key, true, true, 0n);
-  new Cluster(clusterId, store).apply(confChangeV1("addNode", member.id, encodeMemberContext(member)), 0n);
+  new RaftCluster(clusterId, store).apply(
+    confChangeV1("addNode", member.id, encodeMemberContext(member)),
+    0n,
+  );
   return store.save();
 }
 
@@ -47,6 +50,6 @@ export function translateBuckets(from: BboltDatabase, member: Member): BboltBuck
     members: [{ key: utf8Encode(formatId(member.id)), value: encodeMemberContext(member) }],
     members_removed: [],
   };
-  const names = new Set([...Object.keys(replaced), ...from.bucketNames()]);
+  const names = new Set([...Object.keys(replaced), ...from.listBuckets()]);
   return [...names].map((name) => ({ name, items: () => replaced[name] ?? from.items(name) }));
 }

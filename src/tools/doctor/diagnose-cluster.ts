@@ -1,6 +1,6 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
-import { isSame } from "#agent/membership/verify-member.ts";
+import { isSameMemberList } from "#agent/membership/verify-member.ts";
 import type { AgentAccess } from "#agent/operator/agent-access.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
@@ -8,25 +8,25 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { systemResolver } from "#lib/resolver.ts";
-import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
+import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { DiskFacts } from "./ask/disk.ts";
-import { askDns } from "./ask/dns.ts";
-import { askHealth } from "./ask/health.ts";
-import { askPeer, type PeerAddress, type PeerFacts } from "./ask/peers.ts";
-import { error, type Finding, moveAway, type ReportSection, unchecked } from "./finding.ts";
+import { queryDns } from "./ask/dns.ts";
+import { queryHealth } from "./ask/health.ts";
+import { type PeerAddress, type PeerFacts, queryPeer } from "./ask/peers.ts";
+import { adviseMovingData, error, type Finding, type ReportSection, unchecked } from "./finding.ts";
 import type { FindingCode } from "./finding-code.ts";
-import { type AdvertisedMember, hostOf, listedMembers } from "./hosts.ts";
-import { type DnsFacts, judgeDns, recordsOf } from "./judge/dns.ts";
-import { judgeHealth } from "./judge/health.ts";
-import { judgeListing, type Listing } from "./judge/listing.ts";
-import { judgePeers } from "./judge/peers.ts";
-import { judgeMajority, judgeSignedToken, type SignedFacts } from "./judge/signed-token.ts";
-import { type ExaminedMember, judgeToken, type TokenFacts, type TokenUse } from "./judge/token.ts";
+import { type AdvertisedMember, getUrlHost, parseListedMembers } from "./hosts.ts";
+import { assessDns, type DnsFacts, getSrvRecords } from "./judge/dns.ts";
+import { assessRunningCluster } from "./judge/health.ts";
+import { assessListing, type TokenListing } from "./judge/listing.ts";
+import { assessPeers } from "./judge/peers.ts";
+import { assessMajority, assessSignedToken, type SignedFacts } from "./judge/signed-token.ts";
+import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./judge/token.ts";
 import { tryJoin } from "./try/bootstrap.ts";
 
 export interface DiagnoseOptions {
@@ -55,7 +55,7 @@ const CLIENT_URL_CODES: Partial<Record<FindingCode, FindingCode>> = {
   version_skew: "version_skew",
 };
 
-export interface Founders {
+export interface FoundingPeers {
   readonly section: ReportSection | undefined;
   readonly peers: readonly PeerAddress[];
   /** True while some founding members have not registered. */
@@ -63,7 +63,7 @@ export interface Founders {
   /** True for a signed token, where `quorate join` opens no port until all founders have registered. */
   readonly startsLate?: boolean;
   /** The cluster as its complete token describes it. */
-  readonly listing?: Listing | undefined;
+  readonly listing?: TokenListing | undefined;
   /** The messages of a signed token, which name the agents. */
   readonly signed?: VerifiedState;
 }
@@ -74,12 +74,12 @@ export function diagnoseToken(
   facts: TokenFacts | SignedFacts,
   self: ExaminedMember | undefined,
   use: TokenUse,
-): Founders & { readonly section: ReportSection } {
+): FoundingPeers & { readonly section: ReportSection } {
   const section =
-    facts.type === "signed" ? judgeSignedToken(what, facts, self) : judgeToken(what, facts, self, use);
+    facts.type === "signed" ? assessSignedToken(what, facts, self) : assessToken(what, facts, self, use);
   if (facts.type === "found") {
     const values = facts.values.slice(0, Number(facts.size));
-    const members = values.flatMap(listedMembers);
+    const members = values.flatMap(parseListedMembers);
     const isIncomplete = values.length < Number(facts.size);
     const listing = facts.service?.founders ?? {
       clusterId: undefined,
@@ -87,7 +87,7 @@ export function diagnoseToken(
     };
     return {
       section,
-      peers: peerAddressesOf(members),
+      peers: listPeerAddresses(members),
       isIncomplete,
       listing: isIncomplete ? undefined : listing,
     };
@@ -97,7 +97,7 @@ export function diagnoseToken(
   const { descriptor, registrations, report } = facts.state;
   return {
     section,
-    peers: peerAddressesOf(
+    peers: listPeerAddresses(
       (report?.members ?? registrations).map(({ name, peerUrls }) => ({ name, urls: peerUrls })),
     ),
     isIncomplete: report === undefined && registrations.length !== descriptor?.size,
@@ -112,16 +112,16 @@ export async function diagnoseDns(
   question: Pick<DnsFacts, "domain" | "suffix" | "reader">,
   self: ExaminedMember | undefined,
   { timeoutMs, nameServers = [] }: DiagnoseOptions,
-): Promise<Founders & { readonly section: ReportSection }> {
+): Promise<FoundingPeers & { readonly section: ReportSection }> {
   const nameServer = nameServers.map(({ host, port }) => joinHostPort(host, port)).join(",");
-  const facts = await askDns({ ...question, nameServer }, (self?.urls ?? []).map(hostOf), timeoutMs);
+  const facts = await queryDns({ ...question, nameServer }, (self?.urls ?? []).map(getUrlHost), timeoutMs);
   const peers = (["https", "http"] as const).flatMap((scheme) =>
-    recordsOf(facts.answers[scheme])
+    getSrvRecords(facts.answers[scheme])
       // The DNS section reports targets without an address.
       .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
       .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` })),
   );
-  return { section: judgeDns(facts, self), peers, isIncomplete: false };
+  return { section: assessDns(facts, self), peers, isIncomplete: false };
 }
 
 interface Context {
@@ -138,36 +138,37 @@ interface Context {
 
 /** Examines the peers, and then the health of their cluster. */
 export async function diagnosePeers(
-  { peers: known, isIncomplete, startsLate = false, listing }: Founders,
+  { peers: known, isIncomplete, startsLate = false, listing }: FoundingPeers,
   context: Context,
   { timeoutMs }: Pick<DiagnoseOptions, "timeoutMs">,
 ): Promise<readonly ReportSection[]> {
   if (known.length === 0) return [];
   const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
-  const own = await ownUrlsAmong(known, config);
-  const askAll = async (peers: readonly PeerAddress[]): Promise<readonly PeerFacts[]> =>
+  const own = await findOwnUrls(known, config);
+  const queryAll = async (peers: readonly PeerAddress[]): Promise<readonly PeerFacts[]> =>
     Promise.all(
       peers
         .filter(({ url }) => !isStopped || !own.has(url))
-        .map(async (peer) => askPeer(peer, new ServerProbe(tls, timeoutMs), isIncomplete)),
+        .map(async (peer) => queryPeer(peer, new ServerProbe(tls, timeoutMs), isIncomplete)),
     );
-  let peers = await askAll(known);
+  let peers = await queryAll(known);
   if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
   // A running cluster's member list is more current than the list that founded it.
-  const running = likeliestCluster(peers, listing);
+  const running = findLikeliestCluster(peers, listing);
   // --force-new-cluster is meant for a member whose peers are lost, so their absence is not a finding.
   if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
     return [];
   const members = running?.members ?? [];
   if (members.length > 0) {
-    const now = peerAddressesOf(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
-    const asked = new Map(peers.map((peer) => [peer.url, peer]));
-    for (const peer of await askAll(now.filter(({ url }) => !asked.has(url)))) asked.set(peer.url, peer);
+    const now = listPeerAddresses(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
+    const queried = new Map(peers.map((peer) => [peer.url, peer]));
+    for (const peer of await queryAll(now.filter(({ url }) => !queried.has(url))))
+      queried.set(peer.url, peer);
     const answering = peers.filter(
       ({ url, answer }) => answer !== undefined && now.every((each) => each.url !== url),
     );
     const current = now.flatMap(({ name, url }) => {
-      const peer = asked.get(url);
+      const peer = queried.get(url);
       return peer === undefined ? [] : { ...peer, name };
     });
     peers = [...current, ...answering];
@@ -176,8 +177,8 @@ export async function diagnosePeers(
     config !== undefined && config.discoverySrv !== "" && config.peerTls.trustedCaFile === ""
       ? config.discoverySrv
       : undefined;
-  if (peers.length === 0) return withoutPeers(context);
-  const judged = judgePeers({
+  if (peers.length === 0) return explainMissingPeers(context);
+  const assessed = assessPeers({
     peers,
     identity: disk?.identity,
     isIncomplete,
@@ -190,24 +191,24 @@ export async function diagnosePeers(
     isNew &&
     config !== undefined &&
     running !== undefined &&
-    judged.findings.every(({ code }) => code !== "clusters_differ");
+    assessed.findings.every(({ code }) => code !== "clusters_differ");
   const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
   const section = {
-    ...judged,
+    ...assessed,
     findings: [
       ...(isJoining ? await tryJoin(config, running) : []),
-      ...judgeIdentity(context, members, peers, own),
-      ...(startsLate && !isIncomplete ? judgeMajority(peers, listing !== undefined) : []),
-      ...judged.findings,
-      ...(listing === undefined || running === undefined ? [] : judgeListing(listing, running, reachable)),
+      ...assessIdentity(context, members, peers, own),
+      ...(startsLate && !isIncomplete ? assessMajority(peers, listing !== undefined) : []),
+      ...assessed.findings,
+      ...(listing === undefined || running === undefined ? [] : assessListing(listing, running, reachable)),
     ],
   };
   const endpoints = members
     .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   if (endpoints.length === 0) return [section];
-  const health = judgeHealth({
-    ...(await askHealth(endpoints, new ServerProbe(clientTls, timeoutMs))),
+  const health = assessRunningCluster({
+    ...(await queryHealth(endpoints, new ServerProbe(clientTls, timeoutMs))),
     newcomerUrls: isNew ? [...own] : [],
     now: new Date(),
     isAutoTls: config?.clientTls.autoTls === true,
@@ -222,26 +223,26 @@ export async function diagnosePeers(
  * Picks the member list that most peers agree on, preferring the token's cluster. The peers can disagree, because a
  * former member's address may respond with an old list, or for another cluster.
  */
-function likeliestCluster(
+function findLikeliestCluster(
   peers: readonly PeerFacts[],
-  listing: Listing | undefined,
+  listing: TokenListing | undefined,
 ): RemoteCluster | undefined {
   const all = peers.flatMap(({ answer }) => answer ?? []);
   const own = all.filter(({ clusterId }) => formatId(clusterId) === listing?.clusterId);
   const answers = own.length > 0 ? own : all;
-  const votes = ({ members }: RemoteCluster): number =>
-    answers.filter((each) => isSame(each.members, members)).length;
-  return answers.toSorted((a, b) => votes(b) - votes(a))[0];
+  const countVotes = ({ members }: RemoteCluster): number =>
+    answers.filter((each) => isSameMemberList(each.members, members)).length;
+  return answers.toSorted((a, b) => countVotes(b) - countVotes(a))[0];
 }
 
-export const peerAddressesOf = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>
+export const listPeerAddresses = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>
   members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url })));
 
 /**
  * Reports a copied data directory or a changed peer URL. The cluster keeps a member's original peer URL, even if the
  * member's flags change later.
  */
-function judgeIdentity(
+function assessIdentity(
   { config, disk, isStopped = false }: Context,
   members: readonly Member[],
   peers: readonly PeerFacts[],
@@ -252,7 +253,7 @@ function judgeIdentity(
   const recorded = member.peerUrls.join(",");
   if (peers.some(({ url, answer }) => member.peerUrls.includes(url) && answer !== undefined)) {
     const what = `${config.dataDir} is a copy of the data directory of ${member.name}, which is running at ${recorded}`;
-    return isStopped ? [error("data_dir_copied", what, moveAway(config.dataDir))] : [];
+    return isStopped ? [error("data_dir_copied", what, adviseMovingData(config.dataDir))] : [];
   }
   if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
   const advertised = config.advertisePeerUrls.join(",");
@@ -268,7 +269,7 @@ function judgeIdentity(
 }
 
 /** Reports why there is no peer to query, unless the member is simply alone. */
-function withoutPeers({ config, disk, isNew = false }: Context): readonly ReportSection[] {
+function explainMissingPeers({ config, disk, isNew = false }: Context): readonly ReportSection[] {
   const report = (finding: Finding): readonly ReportSection[] => [
     { name: "peers", seen: "none known", findings: [finding] },
   ];
@@ -292,7 +293,7 @@ function withoutPeers({ config, disk, isNew = false }: Context): readonly Report
 }
 
 /** Returns the URLs of the examined member, which the settings and the log may spell differently. */
-async function ownUrlsAmong(
+async function findOwnUrls(
   peers: readonly PeerAddress[],
   config: NodeConfig | undefined,
 ): Promise<ReadonlySet<string>> {
@@ -300,7 +301,7 @@ async function ownUrlsAmong(
   await Promise.all(
     peers.flatMap(({ url }) =>
       [...own].map(async (advertised) => {
-        if ((await differenceOfUrls([url], [advertised], systemResolver)) === undefined) own.add(url);
+        if ((await findUrlDifference([url], [advertised], systemResolver)) === undefined) own.add(url);
       }),
     ),
   );

@@ -1,7 +1,7 @@
 /** Examines a cluster from its join URL. The service, the clients and the peers each have their own certificates. */
 import { openMemberAccess } from "#agent/operator/member-access.ts";
-import { askAgents } from "./ask/agents.ts";
-import { askToken } from "./ask/token.ts";
+import { queryAgents } from "./ask/agents.ts";
+import { queryToken } from "./ask/token.ts";
 import { type DiagnoseOptions, diagnosePeers, diagnoseToken } from "./diagnose-cluster.ts";
 import type { ReportSection } from "./finding.ts";
 import { addAgentSection } from "./judge/agents.ts";
@@ -16,7 +16,7 @@ export async function diagnoseJoinUrl(
 ): Promise<readonly ReportSection[]> {
   const { url, key, findings } = trySecret(() => joinUrl, options.findPrevious?.(joinUrl));
   if (key === undefined) return [{ name: "token", seen: "", findings }];
-  const facts = await askToken(url, options.serviceTls, options.timeoutMs);
+  const facts = await queryToken(url, options.serviceTls, options.timeoutMs);
   const found = diagnoseToken(url, facts, undefined, { usedDataDirs: [] });
   const agents = await options.openAgents(key, "");
   const { caFile, certFile, keyFile } = options.tls;
@@ -25,6 +25,6 @@ export async function diagnoseJoinUrl(
   const peers = await diagnosePeers(found, { tls: await agents.openTls(), clientTls: clients.tls }, options);
   return addAgentSection(
     [found.section, ...peers],
-    await askAgents(() => Promise.resolve(agents), found.signed),
+    await queryAgents(() => Promise.resolve(agents), found.signed),
   );
 }

@@ -5,33 +5,33 @@
 
 import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/local-socket.ts";
-import { tokenIn } from "#client/http/token-url.ts";
+import { extractToken } from "#client/http/token-url.ts";
 import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { nonceMark } from "#etcd/data-dir/registration-mark.ts";
-import { registrationOf } from "#node/bootstrap/bootstrap.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
+import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { askAgents } from "./ask/agents.ts";
-import { askDisk, type DiskFacts } from "./ask/disk.ts";
-import { askTokenV3 } from "./ask/token.ts";
-import { askTokenAsMember } from "./ask/token-as-member.ts";
+import { queryAgents } from "./ask/agents.ts";
+import { type DiskFacts, inspectDisk } from "./ask/disk.ts";
+import { queryTokenV3 } from "./ask/token.ts";
+import { queryTokenAsMember } from "./ask/token-as-member.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
   diagnosePeers,
   diagnoseToken,
-  type Founders,
-  peerAddressesOf,
+  type FoundingPeers,
+  listPeerAddresses,
 } from "./diagnose-cluster.ts";
-import { type Launch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
+import { type InspectedLaunch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { type ReportSection, unchecked, warning } from "./finding.ts";
-import { isLoopback, listedMembers } from "./hosts.ts";
+import { isLoopback, parseListedMembers } from "./hosts.ts";
 import { addAgentSection } from "./judge/agents.ts";
-import { judgeDisk } from "./judge/disk.ts";
-import { judgeFlags } from "./judge/flags.ts";
-import { judgeAgreement, judgeNetwork, judgeOldData, judgeProxy } from "./judge/founders.ts";
+import { assessDisk } from "./judge/disk.ts";
+import { assessFlags } from "./judge/flags.ts";
+import { assessAgreement, assessNetwork, assessOldData, assessProxy } from "./judge/founders.ts";
 import type { ExaminedMember } from "./judge/token.ts";
 import type { InspectedSettings } from "./read-node.ts";
 import { tryAccount } from "./try/account.ts";
@@ -63,7 +63,7 @@ export async function diagnoseNode(
   const isVisible = [given.dataDir, given.walDir].every(
     (path) => path === "" || site.localPath(path) !== undefined,
   );
-  const disk = isVisible ? askDisk(config) : undefined;
+  const disk = isVisible ? inspectDisk(config) : undefined;
   const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
   const isRegistered = isVisible && hasRegistered(config);
   // A former proxy with a join URL may not stay a proxy: it checks at each start whether it can replace a member.
@@ -72,7 +72,7 @@ export async function diagnoseNode(
   const isUnknown = disk === undefined || disk.problem !== undefined;
 
   const files = await tryFiles(given, site, { ...derivedTls, key });
-  const flags = judgeFlags({
+  const flags = assessFlags({
     config,
     hasJoinUrl: join?.hasJoinUrl === true,
     hasLog,
@@ -93,12 +93,12 @@ export async function diagnoseNode(
   const settings = [
     ...findings,
     ...(hasLog || lacksSecret ? [] : await tryFirstStart(config, site, isProxy)),
-    ...(hasLog || isProxy ? [] : [...judgeNetwork(config, site), ...judgeAgreement(config, earlier)]),
+    ...(hasLog || isProxy ? [] : [...assessNetwork(config, site), ...assessAgreement(config, earlier)]),
     ...files.findings,
     ...flags.findings,
     ...(await tryWildcard(files.certificates, config, site)),
     ...(site.account === undefined ? [] : tryAccount(config, site.account)),
-    ...judgeProxy(config, launch),
+    ...assessProxy(config, launch),
   ];
   const hasToken = lacksSecret || config.discovery !== "" || config.discoveryV3 !== undefined;
   const isNew =
@@ -131,44 +131,44 @@ export async function diagnoseNode(
   if (listen.isStopped && !existsSync(getSocketPath(config.dataDir))) return sections;
   return addAgentSection(
     sections,
-    await askAgents(() => options.openAgents(key, config.dataDir), found.signed),
+    await queryAgents(() => options.openAgents(key, config.dataDir), found.signed),
   );
 }
 
 function hasRegistered(config: NodeConfig): boolean {
-  const token = tokenIn(config.discovery);
-  if (!SIGNED_TOKEN.test(token)) return registrationOf(config).exists();
-  return nonceMark(dataPaths(config).member, token).read() !== undefined;
+  const token = extractToken(config.discovery);
+  if (!SIGNED_TOKEN.test(token)) return getRegistrationMark(config).exists();
+  return openNonceMark(getDataPaths(config).member, token).read() !== undefined;
 }
 
 function diagnoseDisk(
   config: NodeConfig,
-  { program, site }: Launch,
+  { program, site }: InspectedLaunch,
   disk: DiskFacts | undefined,
-  found: Founders,
+  found: FoundingPeers,
   isStopped: boolean,
 ): ReportSection {
   if (disk === undefined)
-    return invisibleDisk(
+    return describeInvisibleDisk(
       "not checked",
       "the data directory is not visible on this machine, and old data in it would override these settings",
       "run `quorate doctor DIRECTORY` on the machine that has the data",
     );
   if (disk.problem?.code === "EACCES" && (site.account !== undefined || site.localPath("/") === undefined))
-    return invisibleDisk(
+    return describeInvisibleDisk(
       disk.dataDir,
       `you do not have access to ${disk.dataDir}, but the member may run as another user`,
       "run doctor with sudo",
     );
-  const section = judgeDisk(disk, config.electionMs);
+  const section = assessDisk(disk, config.electionMs);
   const database = isStopped && disk.kind === "member" ? tryDatabase(config, disk, program) : [];
   return {
     ...section,
-    findings: [...judgeOldData(config, disk, found.peers.length), ...database, ...section.findings],
+    findings: [...assessOldData(config, disk, found.peers.length), ...database, ...section.findings],
   };
 }
 
-function invisibleDisk(seen: string, what: string, fix: string): ReportSection {
+function describeInvisibleDisk(seen: string, what: string, fix: string): ReportSection {
   return { name: "disk", seen, findings: [unchecked("data_dir_not_visible", what, fix)] };
 }
 
@@ -209,16 +209,16 @@ async function diagnoseListeners(
  */
 async function diagnoseFounders(
   config: NodeConfig,
-  launch: Launch,
+  launch: InspectedLaunch,
   self: ExaminedMember | undefined,
   data: DiskFacts | undefined,
   options: DiagnoseOptions,
-): Promise<Founders> {
+): Promise<FoundingPeers> {
   const { discovery, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
   const { site } = launch;
-  let found: Founders = {
+  let found: FoundingPeers = {
     section: undefined,
-    peers: peerAddressesOf(listedMembers(config.initialCluster)),
+    peers: listPeerAddresses(parseListedMembers(config.initialCluster)),
     isIncomplete: false,
   };
   if (domain !== "" && site.network === "local") {
@@ -242,8 +242,8 @@ async function diagnoseFounders(
     const facts = isInside
       ? undefined
       : await (discoveryV3 === undefined
-          ? askTokenAsMember(config, launch, options)
-          : askTokenV3(discoveryV3, options.timeoutMs));
+          ? queryTokenAsMember(config, launch, options)
+          : queryTokenV3(discoveryV3, options.timeoutMs));
     if (facts === undefined || (facts.type === "unreachable" && site.network !== "local")) {
       const why = isLoopback(host)
         ? `${host} is the member's own container or machine, and the discovery service may not run there`
@@ -284,15 +284,19 @@ async function diagnoseFounders(
  * Adds the peers from the member's log, which are the peers that it will contact. The member's own URLs are included,
  * because a running member can list its peers.
  */
-function withStoredPeers(found: Founders, config: NodeConfig, disk: DiskFacts | undefined): Founders {
+function withStoredPeers(
+  found: FoundingPeers,
+  config: NodeConfig,
+  disk: DiskFacts | undefined,
+): FoundingPeers {
   if (found.isIncomplete) return found;
   const stored = disk?.members?.current ?? [];
   // Query the configured members only if the log has no other members. In that case, they may be the cluster that this
   // member was meant to join.
   const peers = [
-    ...peerAddressesOf(stored),
+    ...listPeerAddresses(stored),
     ...((disk?.members?.added ?? 0) > 1 ? [] : found.peers),
-    ...peerAddressesOf([{ name: config.name, urls: config.advertisePeerUrls }]),
+    ...listPeerAddresses([{ name: config.name, urls: config.advertisePeerUrls }]),
   ];
   return {
     ...found,

@@ -6,10 +6,10 @@ import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
 import type { EndpointFacts } from "./ask/health.ts";
-import { askOutside, isService } from "./ask/outside.ts";
+import { isService, probeFromOutside } from "./ask/outside.ts";
 import { diagnoseZone } from "./diagnose-zone.ts";
 import type { ReportSection } from "./finding.ts";
-import { judgeOutside } from "./judge/outside.ts";
+import { assessServiceFromOutside } from "./judge/outside.ts";
 
 /** The discovery service that the package runs on this machine. */
 export interface LocalService {
@@ -24,7 +24,7 @@ export interface LocalService {
  * Whether an endpoint that returned no member status is a discovery service. An https URL without a port is taken for a
  * service, because a member's URL always has a port.
  */
-export async function leadsToService(
+export async function isServiceEndpoint(
   { url, status, connection }: EndpointFacts,
   probe: ServerProbe,
 ): Promise<boolean> {
@@ -44,13 +44,15 @@ export async function diagnoseService(
   known?: About,
   certFile = "",
 ): Promise<readonly ReportSection[]> {
-  const found = await askOutside(url, probe);
-  const facts = found.about?.public ? found : { ...found, connection: trusting(found.connection, certFile) };
+  const found = await probeFromOutside(url, probe);
+  const facts = found.about?.public
+    ? found
+    : { ...found, connection: trustOwnCertificate(found.connection, certFile) };
   const about = facts.about ?? known;
   const zones = await Promise.all(
     (about?.zones ?? []).map((zone) => diagnoseZone(zone, about?.public === true, probe.timeoutMs)),
   );
-  return [judgeOutside(facts, new Date()), ...zones];
+  return [assessServiceFromOutside(facts, new Date()), ...zones];
 }
 
 /** Checks the service at its local address, and then at its public address. */
@@ -58,18 +60,18 @@ export async function diagnoseLocalService(
   { url, certFile, publicUrl }: LocalService,
   probe: ServerProbe,
 ): Promise<readonly ReportSection[]> {
-  const facts = await askOutside(url, probe);
+  const facts = await probeFromOutside(url, probe);
   // The certificate, the returned URL and the exposed ports matter only at the public address.
   const connection =
     facts.connection.type === "connected" ? { ...facts.connection, shown: undefined } : facts.connection;
   const about = facts.about && { ...facts.about, url, public: false };
-  const local = judgeOutside({ ...facts, connection, about }, new Date());
+  const local = assessServiceFromOutside({ ...facts, connection, about }, new Date());
   if (publicUrl === undefined || connection.type !== "connected") return [local];
   return [local, ...(await diagnoseService(publicUrl, probe, facts.about, certFile))];
 }
 
 /** Trusts a private service's own certificate without a CA. Its names and dates are still checked. */
-function trusting(connection: ProbeResult, certFile: string): ProbeResult {
+function trustOwnCertificate(connection: ProbeResult, certFile: string): ProbeResult {
   if (connection.type !== "connected" || connection.shown === undefined || certFile === "") return connection;
   const { certificate } = connection.shown;
   const isOwn = readCertificates(certFile)[0]?.raw.equals(certificate.raw) === true;

@@ -5,28 +5,28 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
-import { askDisk } from "./ask/disk.ts";
-import { askHealth } from "./ask/health.ts";
-import { askToken } from "./ask/token.ts";
+import { inspectDisk } from "./ask/disk.ts";
+import { queryHealth } from "./ask/health.ts";
+import { queryToken } from "./ask/token.ts";
 import { chooseTls } from "./choose-tls.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
   diagnosePeers,
   diagnoseToken,
-  type Founders,
+  type FoundingPeers,
 } from "./diagnose-cluster.ts";
 import { diagnoseJoinUrl } from "./diagnose-join-url.ts";
 import { diagnoseNode } from "./diagnose-node.ts";
 import {
   diagnoseLocalService,
   diagnoseService,
+  isServiceEndpoint,
   type LocalService,
-  leadsToService,
 } from "./diagnose-service.ts";
-import { likeliestFirst, type ReportSection, unchecked } from "./finding.ts";
-import { judgeDisk, judgeNamedDirectory } from "./judge/disk.ts";
-import { judgeHealth } from "./judge/health.ts";
+import { type ReportSection, sortFindings, unchecked } from "./finding.ts";
+import { assessDisk, assessNamedDirectory } from "./judge/disk.ts";
+import { assessRunningCluster } from "./judge/health.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
 import { tryDatabase } from "./try/database.ts";
@@ -62,7 +62,9 @@ export async function diagnose(
   const clientTls = openTlsFiles(chooseTls(options.tls, options.serviceTls));
   const probe = new ServerProbe(clientTls, options.timeoutMs);
   const sections: ReportSection[] = [];
-  const follow = async (found: Founders & { readonly section: ReportSection }): Promise<ReportSection[]> => [
+  const follow = async (
+    found: FoundingPeers & { readonly section: ReportSection },
+  ): Promise<ReportSection[]> => [
     found.section,
     ...(await diagnosePeers(found, { tls, clientTls }, options)),
   ];
@@ -77,13 +79,13 @@ export async function diagnose(
   const usedDataDirs: string[] = [];
   for (const dataDir of subject.dataDirs) {
     const directories = { dataDir, walDir: "" };
-    const disk = askDisk(directories);
-    const section = judgeDisk(disk, ELECTION_MS);
+    const disk = inspectDisk(directories);
+    const section = assessDisk(disk, ELECTION_MS);
     const isStopped = disk.kind === "member" && !listProcesses(dataDir).some(({ holdsData }) => holdsData);
     sections.push({
       ...section,
       findings: [
-        ...judgeNamedDirectory(disk),
+        ...assessNamedDirectory(disk),
         ...(isStopped ? tryDatabase(directories, disk, undefined) : []),
         ...section.findings,
       ],
@@ -95,7 +97,7 @@ export async function diagnose(
       sections.push(...(await diagnoseJoinUrl(url, options)));
       continue;
     }
-    const facts = await askToken(url, serviceFiles, options.timeoutMs);
+    const facts = await queryToken(url, serviceFiles, options.timeoutMs);
     const found = diagnoseToken(url, facts, undefined, { usedDataDirs });
     sections.push(...(needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found)));
   }
@@ -103,23 +105,23 @@ export async function diagnose(
     sections.push(...(await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options))));
   if (service !== undefined) sections.push(...(await diagnoseLocalService(service, serviceProbe)));
   if (subject.endpoints.length > 0) {
-    const health = await askHealth(subject.endpoints, probe);
+    const health = await queryHealth(subject.endpoints, probe);
     const endpoints = [];
     for (const endpoint of health.endpoints) {
-      if (subject.endpoints.includes(endpoint.url) && (await leadsToService(endpoint, serviceProbe)))
+      if (subject.endpoints.includes(endpoint.url) && (await isServiceEndpoint(endpoint, serviceProbe)))
         sections.push(...(await diagnoseService(endpoint.url, serviceProbe)));
       // The service's machine may not run a member, so a refused connection is not reported there.
       else if (service === undefined || health.members.length > 0 || endpoint.connection.type !== "refused")
         endpoints.push(endpoint);
     }
     if (endpoints.length > 0)
-      sections.push(judgeHealth({ ...health, endpoints, now: new Date(), isAutoTls: false }));
+      sections.push(assessRunningCluster({ ...health, endpoints, now: new Date(), isAutoTls: false }));
   }
   // Hide secrets everywhere, because any message that quotes a setting may contain a join URL.
   return sections.map(({ name, seen, findings }) => ({
     name,
     seen: hideSecrets(seen),
-    findings: likeliestFirst(findings).map((each) => ({
+    findings: sortFindings(findings).map((each) => ({
       ...each,
       what: hideSecrets(each.what),
       fix: hideSecrets(each.fix),
@@ -127,7 +129,7 @@ export async function diagnose(
   }));
 }
 
-function needsSecret({ signed }: Founders): boolean {
+function needsSecret({ signed }: FoundingPeers): boolean {
   const machines = signed?.report?.health?.members ?? signed?.registrations ?? [];
   return machines.some(({ protection }) => (protection?.remote ?? protection)?.peer === "derived");
 }

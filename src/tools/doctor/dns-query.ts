@@ -11,11 +11,11 @@ const DNS_TRIES = 2;
 type RecordType = "SRV" | "SOA" | "A" | "AAAA";
 
 /** Returns the resolver that a member would use. */
-export const resolverWithin = (timeoutMs: number): ReturnType<typeof openResolver> =>
+export const openTimedResolver = (timeoutMs: number): ReturnType<typeof openResolver> =>
   openResolver({ timeout: Math.ceil(timeoutMs / DNS_TRIES), tries: DNS_TRIES });
 
 /** Returns a host's addresses, or an empty list if it does not resolve. */
-export const addressesOf = (host: string): Promise<readonly string[]> =>
+export const resolveHost = (host: string): Promise<readonly string[]> =>
   systemResolver.addresses(host).catch(() => []);
 
 /** Queries a name server without recursion. Returns undefined if no answer arrives in time. */

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import type { Launch } from "./files/launch.ts";
+import type { InspectedLaunch } from "./files/launch.ts";
 
 /** Go lists the modules of a program in its binary. Debian's builds lack the list. */
 const API_MODULE = "dep\tgo.etcd.io/etcd/api/v3\tv";
@@ -12,16 +12,21 @@ const API_MODULE = "dep\tgo.etcd.io/etcd/api/v3\tv";
 const BINARY_BYTES_MAX = 128 * 1024 * 1024;
 
 /** Returns the minor version, such as `3.7`, or undefined if it is unknown. */
-export function findRelease({ image, executable = "etcd", site, environment }: Launch): string | undefined {
+export function findRelease({
+  image,
+  executable = "etcd",
+  site,
+  environment,
+}: InspectedLaunch): string | undefined {
   if (image !== undefined) return /etcd[^/:]*:v?(3\.\d+)/.exec(image)?.[1];
   const folders = (environment["PATH"] ?? process.env["PATH"] ?? "").split(delimiter);
   const binary = (executable.includes("/") ? [executable] : folders.map((folder) => join(folder, executable)))
     .map((path) => site.localPath(path))
     .find((path) => path !== undefined && existsSync(path));
-  return (binary === undefined ? undefined : releaseIn(binary)) ?? /etcd-?v?(3\.\d+)/.exec(executable)?.[1];
+  return (binary === undefined ? undefined : readRelease(binary)) ?? /etcd-?v?(3\.\d+)/.exec(executable)?.[1];
 }
 
-function releaseIn(binary: string): string | undefined {
+function readRelease(binary: string): string | undefined {
   try {
     const stats = statSync(binary);
     if (!stats.isFile() || stats.size > BINARY_BYTES_MAX) return undefined;

@@ -39,7 +39,7 @@ export const warning: CreateFinding = (code, what, fix) => ({ code, severity: "w
 export const unchecked: CreateFinding = (code, what, fix) => ({ code, severity: "unchecked", what, fix });
 
 /** Reports one of quorate's own errors. */
-export function errorFrom(code: FindingCode, { problem, advice }: Problem): Finding {
+export function toErrorFinding(code: FindingCode, { problem, advice }: Problem): Finding {
   return error(code, problem, advice ?? "see `quorate docs reference/errors`");
 }
 
@@ -56,26 +56,26 @@ const EFFECTS: ReadonlySet<FindingCode> = new Set([
 ]);
 
 /** Sorts findings by importance: causes, then their effects, then the checks that were not made, then warnings. */
-export function likeliestFirst(findings: readonly Finding[]): readonly Finding[] {
+export function sortFindings(findings: readonly Finding[]): readonly Finding[] {
   const rank = ({ severity, code }: Finding): number =>
     ({ error: EFFECTS.has(code) ? 1 : 0, unchecked: 2, warning: 3 })[severity];
   return findings.toSorted((a, b) => rank(a) - rank(b));
 }
 
 /** Advice for a data directory that belongs to an earlier cluster. */
-export const moveAway = (dataDir: string): string => {
+export const adviseMovingData = (dataDir: string): string => {
   const member = `${dataDir.replace(/\/+$/, "")}/member`;
   return `if you no longer need the data, stop the member, run \`mv ${member} ${member}.old\` (also move any --wal-dir), and restart it`;
 };
 
 /** Returns a phrase such as `2 of 3 members answer` or `the only member answers`. */
-export function answering(count: number, total: number, noun: string): string {
+export function describeResponding(count: number, total: number, noun: string): string {
   if (total === 1) return `the only ${noun} ${count === 1 ? "answers" : "does not answer"}`;
   return `${count} of ${total} ${noun}s ${count === 1 ? "answers" : "answer"}`;
 }
 
 /** Warns about an even cluster size. */
-export function* judgeSize(size: number): Generator<Finding> {
+export function* assessSize(size: number): Generator<Finding> {
   if (size < 2 || size % 2 === 1) return;
   const failures = size / 2 - 1;
   yield warning(

@@ -22,14 +22,14 @@ export const isLoopback = (host: string): boolean =>
 /**
  * Says from where a URL can be reached. Loopback addresses are `local`. Wildcard addresses and invalid URLs are `none`.
  */
-export function reachOf(url: string): Reach {
-  const host = hostOf(url);
+export function classifyReach(url: string): Reach {
+  const host = getUrlHost(url);
   if (isWildcard(host) || host === "") return "none";
   return isLoopback(host) ? "local" : "network";
 }
 
 /** Returns a URL's host, or an empty string for an invalid URL. */
-export function hostOf(url: string): string {
+export function getUrlHost(url: string): string {
   try {
     return parseUrl(url).host;
   } catch {
@@ -38,7 +38,7 @@ export function hostOf(url: string): string {
 }
 
 /** Parses `NAME=URL,…`. An invalid list has no members, and other checks report it. */
-export function listedMembers(text: string): readonly AdvertisedMember[] {
+export function parseListedMembers(text: string): readonly AdvertisedMember[] {
   try {
     return Array.from(parseUrlsMap(text), ([name, urls]) => ({ name, urls }));
   } catch {
@@ -50,13 +50,15 @@ export function listedMembers(text: string): readonly AdvertisedMember[] {
  * Reports members whose peer URL the others cannot use. A cluster that is entirely on loopback is fine.
  * @param isWaiting True if members are missing. etcd's default peer URL is then the likely reason.
  */
-export function judgeReach(
+export function assessReach(
   members: readonly AdvertisedMember[],
   size: number,
   isWaiting: boolean,
 ): readonly Finding[] {
   if (size < 2) return [];
-  const all = members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url, reach: reachOf(url) })));
+  const all = members.flatMap(({ name, urls }) =>
+    urls.map((url) => ({ name, url, reach: classifyReach(url) })),
+  );
   const elsewhere = all.some(({ reach }) => reach === "network");
   return all
     .filter(({ url, reach }) => {

@@ -4,7 +4,7 @@ import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type Finding, warning } from "./finding.ts";
 
 /** Returns a logger that passes on warnings and drops all other levels. */
-export function warningsTo(warn: (message: string, fields: LogFields) => void): Logger {
+export function createWarningLogger(warn: (message: string, fields: LogFields) => void): Logger {
   const logger: Logger = {
     ...silentLogger,
     warn: (message, fields = {}) => warn(message, fields),
@@ -13,7 +13,7 @@ export function warningsTo(warn: (message: string, fields: LogFields) => void): 
   return logger;
 }
 
-export function nodeWarning(message: string, { code: _code, ...fields }: LogFields): Finding {
+export function toWarningFinding(message: string, { code: _code, ...fields }: LogFields): Finding {
   const details = Object.values(fields).map(String).join(", ");
   return warning(
     "node_warning",
@@ -23,7 +23,7 @@ export function nodeWarning(message: string, { code: _code, ...fields }: LogFiel
 }
 
 /** Returns the error if bad input or the environment caused it, and rethrows any other error. */
-export function expectedFailure(failure: unknown): RefusedError | EnvironmentError {
+export function requireExpectedError(failure: unknown): RefusedError | EnvironmentError {
   if (failure instanceof RefusedError || failure instanceof EnvironmentError) return failure;
   throw failure;
 }

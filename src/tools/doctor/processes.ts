@@ -15,7 +15,7 @@ export interface Process {
 
 const TCP_LISTEN = "0A";
 
-export const listensOn = (process: Process, address: ListenAddress): boolean =>
+export const isListeningOn = (process: Process, address: ListenAddress): boolean =>
   process.listensOn.includes("path" in address ? address.path : address.port);
 
 /**
@@ -23,19 +23,19 @@ export const listensOn = (process: Process, address: ListenAddress): boolean =>
  * @param dataDir Undefined if it is not visible on this machine.
  */
 export function listProcesses(dataDir: string | undefined): readonly Process[] {
-  const sockets = listeningSockets();
+  const sockets = readListeningSockets();
   // A running etcd keeps its database open, and a quorate node keeps its lock file open. Compare inodes, because they
   // also match across containers.
   const dataFiles =
     dataDir === undefined
       ? []
-      : ["member/snap/db", "member/lock"].flatMap((name) => inodeOf(join(dataDir, name)) ?? []);
-  return (orUndefined(() => readdirSync("/proc")) ?? [])
+      : ["member/snap/db", "member/lock"].flatMap((name) => readInode(join(dataDir, name)) ?? []);
+  return (ignoreErrors(() => readdirSync("/proc")) ?? [])
     .filter((pid) => /^\d+$/.test(pid))
     .map((pid) => {
-      const files = (orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? [])
+      const files = (ignoreErrors(() => readdirSync(`/proc/${pid}/fd`)) ?? [])
         .map((fd) => `/proc/${pid}/fd/${fd}`)
-        .map((path) => ({ path, target: orUndefined(() => readlinkSync(path)) ?? "" }));
+        .map((path) => ({ path, target: ignoreErrors(() => readlinkSync(path)) ?? "" }));
       const words = readProc(`${pid}/cmdline`).split("\0");
       const isQuorateNode = runsQuorateNode(words);
       return {
@@ -44,7 +44,7 @@ export function listProcesses(dataDir: string | undefined): readonly Process[] {
         isQuorateNode,
         listensOn: files.flatMap(({ target }) => sockets.get(target) ?? []),
         holdsData: files.some(
-          ({ path, target }) => target.includes("/member/") && dataFiles.includes(inodeOf(path) ?? ""),
+          ({ path, target }) => target.includes("/member/") && dataFiles.includes(readInode(path) ?? ""),
         ),
       };
     });
@@ -60,28 +60,28 @@ function runsQuorateNode(words: readonly string[]): boolean {
 }
 
 /** Maps each listening socket to its port or path. Source: proc_net(5). */
-function listeningSockets(): ReadonlyMap<string, number | string> {
-  const rows = (table: string): string[][] =>
+function readListeningSockets(): ReadonlyMap<string, number | string> {
+  const readRows = (table: string): string[][] =>
     readProc(`net/${table}`)
       .split("\n")
       .map((row) => row.trim().split(/\s+/));
   const sockets = new Map<string, number | string>();
-  for (const row of [...rows("tcp"), ...rows("tcp6")])
+  for (const row of [...readRows("tcp"), ...readRows("tcp6")])
     if (row[3] === TCP_LISTEN)
       sockets.set(`socket:[${row[9]}]`, Number.parseInt(row[1]?.split(":")[1] ?? "", 16));
-  for (const row of rows("unix")) if (row[7] !== undefined) sockets.set(`socket:[${row[6]}]`, row[7]);
+  for (const row of readRows("unix")) if (row[7] !== undefined) sockets.set(`socket:[${row[6]}]`, row[7]);
   return sockets;
 }
 
-const readProc = (path: string): string => orUndefined(() => readFileSync(`/proc/${path}`, "utf8")) ?? "";
+const readProc = (path: string): string => ignoreErrors(() => readFileSync(`/proc/${path}`, "utf8")) ?? "";
 
-function inodeOf(path: string): string | undefined {
-  const stats = orUndefined(() => statSync(path, { bigint: true }));
+function readInode(path: string): string | undefined {
+  const stats = ignoreErrors(() => statSync(path, { bigint: true }));
   return stats && `${stats.dev}:${stats.ino}`;
 }
 
 /** Returns undefined if a read fails, because a process may end at any moment, or belong to another user. */
-function orUndefined<T>(read: () => T): T | undefined {
+function ignoreErrors<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {

@@ -12,21 +12,21 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
-import { variableName } from "#lib/flags/flags.ts";
+import { toVariableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
-import { type Launch, SAMPLE_ADDRESS } from "./files/launch.ts";
-import { withoutUnknown } from "./files/unknown-value.ts";
+import { type InspectedLaunch, SAMPLE_ADDRESS } from "./files/launch.ts";
+import { dropUnknownValues } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
-import { judgeRelease } from "./judge/release.ts";
-import { expectedFailure, nodeWarning, warningsTo } from "./node-messages.ts";
+import { assessRelease } from "./judge/release.ts";
+import { createWarningLogger, requireExpectedError, toWarningFinding } from "./node-messages.ts";
 import { readWrapper } from "./read-wrapper.ts";
 import { usesDiscovery } from "./try/bootstrap.ts";
 
 export interface InspectedSettings {
-  readonly launch: Launch;
+  readonly launch: InspectedLaunch;
   /** Undefined if the parser rejects the settings, or if some of them are unknown. */
   readonly config: NodeConfig | undefined;
   /** The `quorate join` that wraps the member, if there is one. Unlike `config`, it lacks the defaults. */
@@ -46,14 +46,16 @@ export const WRAPPER_VARIABLES =
  * @param prepared The `quorate join` with this machine's defaults. Without it, sample values are used for the name and
  * address.
  */
-export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettings {
-  const { reasons, ...known } = withoutUnknown(given);
+export function readNode(given: InspectedLaunch, prepared?: JoinCommand): InspectedSettings {
+  const { reasons, ...known } = dropUnknownValues(given);
   const launch = { ...given, ...known };
   const { site, environment } = launch;
-  const findings = [...launch.findings, ...judgeNearMisses(launch)];
-  const logger = warningsTo((message, fields) => findings.push(...judgeWarning(launch, message, fields)));
+  const findings = [...launch.findings, ...assessNearMisses(launch)];
+  const logger = createWarningLogger((message, fields) =>
+    findings.push(...assessWarning(launch, message, fields)),
+  );
   const readFile = (path: string): string => {
-    findings.push(...judgeOverridden(launch, path));
+    findings.push(...assessOverridden(launch, path));
     const text = site.embedded?.get(path);
     const local = site.localPath(path);
     if (text !== undefined) return text;
@@ -67,7 +69,7 @@ export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettin
   try {
     if (reasons.length > 0) {
       // An unknown value could make any combination of settings valid, so check only each name and value by itself.
-      findings.push(notVisible(reasons.join("; ")));
+      findings.push(describeInvisibleSettings(reasons.join("; ")));
       const table = launch.joinArgv === undefined ? NODE_FLAGS : WRAPPED_FLAGS;
       const flags = readEtcdFlags(table, launch.argv);
       const notes = flags === "help" ? [] : withEtcdVariables(table, flags, environment).notes;
@@ -89,16 +91,19 @@ export function readNode(given: Launch, prepared?: JoinCommand): InspectedSettin
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
     const config = join === undefined ? read.config : withWrapper(read.config, join);
-    if (!join?.hasJoinUrl) findings.push(...judgeEmptyDiscovery(launch, config));
+    if (!join?.hasJoinUrl) findings.push(...assessEmptyDiscovery(launch, config));
     // `quorate join` does the discovery itself.
     const discovery = wrapper === undefined ? config.discovery : "";
     if (launch.program !== "quorate")
-      findings.push(...judgeRelease(launch, discovery, () => findRelease(launch)));
+      findings.push(...assessRelease(launch, discovery, () => findRelease(launch)));
     return { launch, config, join, derivedTls: complete?.settings.member.derivedTls, findings };
   } catch (failure) {
-    const { code, message, problem } = expectedFailure(failure);
-    if (code === "needs_agent") findings.push(needsAgent(launch, problem));
-    else findings.push(code === "file_not_understood" ? notVisible(message) : refusedFlags(message));
+    const { code, message, problem } = requireExpectedError(failure);
+    if (code === "needs_agent") findings.push(describeNeedsAgent(launch, problem));
+    else
+      findings.push(
+        code === "file_not_understood" ? describeInvisibleSettings(message) : describeRejectedFlags(message),
+      );
     return { launch, config: undefined, findings };
   }
 }
@@ -120,7 +125,7 @@ function withWrapper(config: NodeConfig, join: JoinCommand): NodeConfig {
   };
 }
 
-function needsAgent({ program }: Launch, problem: string): Finding {
+function describeNeedsAgent({ program }: InspectedLaunch, problem: string): Finding {
   const fix =
     program === "quorate"
       ? USE_JOIN
@@ -128,7 +133,7 @@ function needsAgent({ program }: Launch, problem: string): Finding {
   return error("token_needs_join", problem, fix);
 }
 
-function notVisible(reason: string): Finding {
+function describeInvisibleSettings(reason: string): Finding {
   return unchecked(
     "settings_not_visible",
     `doctor cannot know all settings, so it did not check that they work together: ${reason}`,
@@ -136,7 +141,7 @@ function notVisible(reason: string): Finding {
   );
 }
 
-function refusedFlags(message: string): Finding {
+function describeRejectedFlags(message: string): Finding {
   return error(
     "flags_refused",
     `the member cannot start with these settings: ${message}`,
@@ -147,7 +152,7 @@ function refusedFlags(message: string): Finding {
   );
 }
 
-function judgeWarning(launch: Launch, message: string, fields: LogFields): readonly Finding[] {
+function assessWarning(launch: InspectedLaunch, message: string, fields: LogFields): readonly Finding[] {
   const { code, hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
   if (typeof hint === "string") {
     // The value is left out, because it may be a password.
@@ -177,14 +182,14 @@ function judgeWarning(launch: Launch, message: string, fields: LogFields): reado
   // A flag that has no effect in quorate does have one in etcd, so warn only for quorate.
   return launch.program !== "quorate" && code === FLAG_WARNINGS.noEffect
     ? []
-    : [nodeWarning(message, fields)];
+    : [toWarningFinding(message, fields)];
 }
 
 /**
  * Reports variables that look like settings but lack the exact `ETCD_` prefix, so the node's parser does not see them.
  * Only files are checked, because a shell has too many unrelated variables.
  */
-function* judgeNearMisses({ origin, environment }: Launch): Generator<Finding> {
+function* assessNearMisses({ origin, environment }: InspectedLaunch): Generator<Finding> {
   for (const name of origin === "" ? [] : Object.keys(environment)) {
     const bare = name.toUpperCase().replace(/^ETCD_/, "");
     const isMeant =
@@ -200,9 +205,12 @@ function* judgeNearMisses({ origin, environment }: Launch): Generator<Finding> {
 }
 
 /** Reports a discovery URL that is set but empty, which happens when the command that fetches a token fails. */
-function* judgeEmptyDiscovery({ argv, environment }: Launch, config: NodeConfig): Generator<Finding> {
+function* assessEmptyDiscovery(
+  { argv, environment }: InspectedLaunch,
+  config: NodeConfig,
+): Generator<Finding> {
   const isGiven = (flag: string): boolean =>
-    environment[variableName(flag, ETCD_PREFIX)] !== undefined ||
+    environment[toVariableName(flag, ETCD_PREFIX)] !== undefined ||
     argv.some((word) => /^--?([^=]*)/.exec(word)?.[1] === flag);
   if (isGiven("discovery") && !isGiven("initial-cluster") && !usesDiscovery(config))
     yield error(
@@ -212,7 +220,7 @@ function* judgeEmptyDiscovery({ argv, environment }: Launch, config: NodeConfig)
     );
 }
 
-function* judgeOverridden({ argv, environment }: Launch, path: string): Generator<Finding> {
+function* assessOverridden({ argv, environment }: InspectedLaunch, path: string): Generator<Finding> {
   const names = [
     ...argv.flatMap((word) => /^-[^=]+/.exec(word) ?? []),
     ...Object.keys(environment).filter((name) => name.startsWith("ETCD_")),

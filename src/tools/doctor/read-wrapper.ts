@@ -3,28 +3,31 @@ import { existsSync } from "node:fs";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
-import { type ParsedFlags, parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { checkNoArguments, type ParsedFlags, parseFlags } from "#lib/flags/parse.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
-import type { Launch } from "./files/launch.ts";
+import type { InspectedLaunch } from "./files/launch.ts";
 
 /** Parses the wrapper's flags, or returns undefined if the member is started directly. @throws UsageError */
-export function readWrapper({ joinArgv, environment }: Launch): ParsedFlags<typeof JOIN_FLAGS> | undefined {
+export function readWrapper({
+  joinArgv,
+  environment,
+}: InspectedLaunch): ParsedFlags<typeof JOIN_FLAGS> | undefined {
   if (joinArgv === undefined) return undefined;
   const flags = parseFlags(JOIN_FLAGS, joinArgv, environment);
   const { values, afterDashes = [], rest, help } = flags;
   if (help || values.dryRun)
     throw new UsageError("with --help or --dry-run, `quorate join` does not start etcd");
-  refuseArguments(rest.slice(0, rest.length - afterDashes.length));
+  checkNoArguments(rest.slice(0, rest.length - afterDashes.length));
   return flags;
 }
 
 /** Returns the TLS files for the discovery service, as far as they are visible on this machine. */
-export function serviceTlsOf({ discoveryTls }: NodeConfig, launch: Launch): TlsFiles {
-  const local = (path = ""): string => path && (launch.site.localPath(path) ?? "");
-  const bundle = local(launch.environment["SSL_CERT_FILE"]);
+export function findServiceTlsFiles({ discoveryTls }: NodeConfig, launch: InspectedLaunch): TlsFiles {
+  const toLocalPath = (path = ""): string => path && (launch.site.localPath(path) ?? "");
+  const bundle = toLocalPath(launch.environment["SSL_CERT_FILE"]);
   return {
-    caFile: local(discoveryTls.caFile) || (existsSync(bundle) ? bundle : ""),
-    certFile: local(discoveryTls.certFile),
-    keyFile: local(discoveryTls.keyFile),
+    caFile: toLocalPath(discoveryTls.caFile) || (existsSync(bundle) ? bundle : ""),
+    certFile: toLocalPath(discoveryTls.certFile),
+    keyFile: toLocalPath(discoveryTls.keyFile),
   };
 }

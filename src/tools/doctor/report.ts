@@ -1,17 +1,17 @@
 /** Formats the report and its verdict. */
 
 import { plural } from "#lib/plural.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import type { Finding, ReportSection } from "./finding.ts";
 
 const LABELS = { error: "ERROR", warning: "WARNING", unchecked: "NOT CHECKED" } as const;
 
-export const countOf = (sections: readonly ReportSection[], severity: Finding["severity"]): number =>
+export const countFindings = (sections: readonly ReportSection[], severity: Finding["severity"]): number =>
   sections.flatMap(({ findings }) => findings).filter((finding) => finding.severity === severity).length;
 
 /** Whether there are no errors and every check could run. Warnings do not count. */
 export const isHealthy = (sections: readonly ReportSection[]): boolean =>
-  countOf(sections, "error") + countOf(sections, "unchecked") === 0;
+  countFindings(sections, "error") + countFindings(sections, "unchecked") === 0;
 
 /** Returns the text for a terminal. Its last line is the verdict. */
 export function describeReport(sections: readonly ReportSection[]): string {
@@ -20,14 +20,14 @@ export function describeReport(sections: readonly ReportSection[]): string {
     ...findings.flatMap(({ severity, what, fix }) => [`  ${LABELS[severity]}: ${what}`, `    fix: ${fix}`]),
   ]);
   // Escape control characters, because names and reasons come from the network.
-  return [...lines, verdict(sections)].map((line) => `${printable(line)}\n`).join("");
+  return [...lines, formatVerdict(sections)].map((line) => `${toPrintable(line)}\n`).join("");
 }
 
-function verdict(sections: readonly ReportSection[]): string {
-  const errors = countOf(sections, "error");
+function formatVerdict(sections: readonly ReportSection[]): string {
+  const errors = countFindings(sections, "error");
   if (errors > 0) return `${plural(errors, "error")} found`;
-  const skipped = countOf(sections, "unchecked");
+  const skipped = countFindings(sections, "unchecked");
   if (skipped > 0) return `no errors found, but ${plural(skipped, "check")} could not run`;
-  const warnings = countOf(sections, "warning");
+  const warnings = countFindings(sections, "warning");
   return warnings > 0 ? `no errors found, ${plural(warnings, "warning")}` : "no problems found";
 }

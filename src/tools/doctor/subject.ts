@@ -8,10 +8,10 @@ import { isJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import { HERE, invocationOf, type Launch } from "./files/launch.ts";
+import { type InspectedLaunch, LOCAL_SITE, parseInvocation } from "./files/launch.ts";
 import { readLaunches } from "./files/read-launches.ts";
 import { error } from "./finding.ts";
-import { expectedFailure } from "./node-messages.ts";
+import { requireExpectedError } from "./node-messages.ts";
 import { type InspectedSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
 
 export interface Subject {
@@ -75,7 +75,7 @@ export function readSubject(
     (name) => name.startsWith("ETCD_") && !WRAPPER_VARIABLES.test(name),
   );
   if (command !== undefined || (args.length === 0 && hasVariables)) {
-    subject.nodes.push(readNode(launchOfCommand(command ?? [], environment)));
+    subject.nodes.push(readNode(parseCommandLaunch(command ?? [], environment)));
   } else if (args.length === 0) {
     subject.endpoints.push(DEFAULT_ENDPOINT);
   }
@@ -83,9 +83,9 @@ export function readSubject(
 }
 
 /** Parses the command line after `--`. The program may be missing, or have any name. */
-function launchOfCommand(command: readonly string[], environment: Environment): Launch {
+function parseCommandLaunch(command: readonly string[], environment: Environment): InspectedLaunch {
   const first = command.findIndex((word) => word.startsWith("-"));
-  const invocation = invocationOf(command, environment);
+  const invocation = parseInvocation(command, environment);
   if (invocation === undefined && first === -1 && command.length > 0)
     throw new UsageError(
       `expected etcd's command line after --, without quotes around it, but got ${JSON.stringify(hideSecrets(command.join(" ")))}`,
@@ -96,7 +96,7 @@ function launchOfCommand(command: readonly string[], environment: Environment): 
     environment,
     ...invocation,
     origin: "",
-    site: HERE,
+    site: LOCAL_SITE,
     findings: [],
   };
 }
@@ -105,7 +105,7 @@ function readFile(path: string, environment: Environment): readonly InspectedSet
   try {
     return readLaunches(path, environment).map((launch) => readNode(launch));
   } catch (failure) {
-    const { code, message } = expectedFailure(failure);
+    const { code, message } = requireExpectedError(failure);
     const finding =
       code === "file_unreadable"
         ? error(code, message, "pass a configuration file, and run doctor as a user that can read it")
@@ -114,6 +114,8 @@ function readFile(path: string, environment: Environment): readonly InspectedSet
             `doctor cannot check ${path}: ${message}`,
             "correct the file, or pass the member's command line: `quorate doctor -- etcd --name …`",
           );
-    return [{ launch: { ...launchOfCommand([], {}), origin: path }, config: undefined, findings: [finding] }];
+    return [
+      { launch: { ...parseCommandLaunch([], {}), origin: path }, config: undefined, findings: [finding] },
+    ];
   }
 }

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
@@ -12,7 +12,7 @@ import { Cluster, KV, Maintenance, newMemberListRequest, newRangeRequest } from 
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { HIDDEN_VARIABLES } from "./inherited-variables.ts";
-import { clientUrl, type Plan } from "./plan.ts";
+import { formatClientUrl, type Plan } from "./plan.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 2000;
@@ -52,7 +52,7 @@ export class CertificateAccess {
   getVariables({ members }: Plan): Environment {
     return {
       ...HIDDEN_VARIABLES,
-      ETCDCTL_ENDPOINTS: members.map(clientUrl).join(","),
+      ETCDCTL_ENDPOINTS: members.map(formatClientUrl).join(","),
       ETCDCTL_CACERT: this.files.caFile,
       ETCDCTL_CERT: this.files.certFile,
       ETCDCTL_KEY: this.files.keyFile,
@@ -111,7 +111,7 @@ export class CertificateAccess {
 function formatScript(variables: Environment): string {
   return Object.entries(variables)
     .map(([name, value]) =>
-      value === undefined ? `unset ${name}\n` : `export ${name}=${shellQuoted(value)}\n`,
+      value === undefined ? `unset ${name}\n` : `export ${name}=${quoteForShell(value)}\n`,
     )
     .join("");
 }

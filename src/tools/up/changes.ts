@@ -1,6 +1,6 @@
 /** Describes the changes between two probes of a cluster. Pure. */
 import { plural } from "#lib/plural.ts";
-import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
+import { findLeader, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** Returns a line for each change of state or leader. @param founders Names of the voting members. */
 export function describeChanges(
@@ -11,13 +11,16 @@ export function describeChanges(
   const earlier = new Map(before.map(({ name, state }) => [name, state]));
   return [
     ...now.flatMap(({ name, state }) =>
-      changeOf(earlier.get(name), state).map((change) => `${name} ${change}`),
+      describeStateChange(earlier.get(name), state).map((change) => `${name} ${change}`),
     ),
-    ...electionOf(before, now, founders),
+    ...describeElection(before, now, founders),
   ];
 }
 
-function changeOf(before: ProcessState | undefined, { type, ...now }: ProcessState): readonly string[] {
+function describeStateChange(
+  before: ProcessState | undefined,
+  { type, ...now }: ProcessState,
+): readonly string[] {
   if (before?.type === type) return [];
   if (type === "ended" && "reason" in now)
     return [`exited: ${now.reason}`, ...now.errorLines.map((line) => `logged: ${line}`)];
@@ -28,22 +31,22 @@ function changeOf(before: ProcessState | undefined, { type, ...now }: ProcessSta
   return before.type === "paused" || before.type === "silent" ? ["resumed"] : [];
 }
 
-function electionOf(
+function describeElection(
   before: readonly ProcessStatus[],
   now: readonly ProcessStatus[],
   founders: ReadonlySet<string>,
 ): readonly string[] {
-  const old = leaderAmong(before);
-  const leader = leaderAmong(now);
+  const old = findLeader(before);
+  const leader = findLeader(now);
   if (leader !== undefined) {
     const isNew = leader.name !== old?.name || leader.term !== old.term;
     return isNew ? [`Leader: ${leader.name} (term ${leader.term})`] : [];
   }
   const quorum = Math.floor(founders.size / 2) + 1;
-  const alive = (statuses: readonly ProcessStatus[]): number =>
+  const countAlive = (statuses: readonly ProcessStatus[]): number =>
     statuses.filter(({ name, state }) => founders.has(name) && state.type === "member").length;
   if (old === undefined) return [];
-  return alive(now) >= quorum
+  return countAlive(now) >= quorum
     ? ["No leader: an election is in progress"]
-    : [`No leader: ${alive(now)} of ${plural(founders.size, "member")} responding, quorum is ${quorum}`];
+    : [`No leader: ${countAlive(now)} of ${plural(founders.size, "member")} responding, quorum is ${quorum}`];
 }

@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { UsageError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
-import { suggestion } from "#lib/suggestion.ts";
+import { suggestName } from "#lib/suggest-name.ts";
 
 /** A description of the valid values, and a test for them. */
 type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];
@@ -10,7 +10,7 @@ type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];
 const isText = (value: unknown): boolean =>
   typeof value === "string" && value !== "" && !value.includes("\0");
 
-export const integer = (min: number, max: number): Rule => [
+export const integerRule = (min: number, max: number): Rule => [
   `an integer from ${min} to ${max}`,
   (value) => typeof value === "number" && Number.isInteger(value) && value >= min && value <= max,
 ];
@@ -21,7 +21,7 @@ export const FLAGS: Rule = [
   (value) => Array.isArray(value) && value.every((word) => word === "" || isText(word)),
 ];
 /** The upper bound is the longest delay that Node's timers accept. */
-export const MILLISECONDS = integer(1, 2 ** 31 - 1);
+export const MILLISECONDS = integerRule(1, 2 ** 31 - 1);
 
 /** Validates the options, and returns the names of those that are set. @throws UsageError */
 export function checkOptions<T extends object>(
@@ -35,7 +35,7 @@ export function checkOptions<T extends object>(
   for (const [name, value] of given) {
     const rule = known.get(name);
     if (rule === undefined) {
-      const advice = suggestion("", name, known.keys()) ?? `it takes ${[...known.keys()].join(", ")}`;
+      const advice = suggestName("", name, known.keys()) ?? `it takes ${[...known.keys()].join(", ")}`;
       throw new UsageError(`${caller} has no option ${name}`, { advice });
     }
     if (!rule[1](value))

@@ -3,7 +3,7 @@
 import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { MSG } from "#lib/log/log-messages.ts";
-import { exitReason } from "./exit-reason.ts";
+import { extractExitReason } from "./exit-reason.ts";
 import type { ProcessState } from "./process-state.ts";
 import { sendSignal } from "./reaper.ts";
 
@@ -60,18 +60,18 @@ export class Child {
    */
   isListening(): boolean {
     if (this.#state.type !== "running") return false;
-    this.#ownsPorts ||= hasReadyLine(this.#log(Infinity));
+    this.#ownsPorts ||= hasReadyLine(this.#readTail(Infinity));
     return this.#ownsPorts;
   }
 
   /** Returns the last warnings and errors since the process started. */
-  errorLines(): readonly string[] {
-    return exitReason(this.readLog());
+  readErrorLines(): readonly string[] {
+    return extractExitReason(this.readLog());
   }
 
   /** Returns the end of the log since the process started. */
   readLog(): string {
-    return this.#log(TAIL_BYTES);
+    return this.#readTail(TAIL_BYTES);
   }
 
   start(): void {
@@ -94,7 +94,7 @@ export class Child {
         // Without `setpriv`, as on macOS, a member outlives an agent that has crashed.
         if (isAgent) this.#send("SIGKILL");
         // A process cannot log anything about SIGKILL, so its last lines would not explain the exit.
-        const lines = signal === "SIGKILL" ? [] : this.errorLines();
+        const lines = signal === "SIGKILL" ? [] : this.readErrorLines();
         end(signal === null ? `exit code ${code}` : `killed by ${signal}`, lines);
       });
     });
@@ -129,7 +129,7 @@ export class Child {
   }
 
   /** Returns the end of the log since the last start, or "" if the file has been deleted. */
-  #log(bytesMax: number): string {
+  #readTail(bytesMax: number): string {
     const { logFile } = this.#options;
     const size = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
     const start = Math.max(this.#logOffset, size - bytesMax);

@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
 import { dirname } from "node:path";
 import { text } from "node:stream/consumers";
-import { EnvironmentError, messageOf, RefusedError, UsageError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { listen } from "#wire/server/listen.ts";
 import { ClusterFolder } from "./folder.ts";
-import { accepts } from "./probe.ts";
-import { TIMEOUT_MS } from "./supervisor.ts";
+import { TIMEOUT_MS } from "./local-supervisor.ts";
+import { canConnect } from "./probe.ts";
 
 export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start", "destroy"] as const;
 
@@ -24,13 +24,13 @@ const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
  * Checks that the control socket can be opened at this path.
  * @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long.
  */
-export async function refuseIfRunning(path: string): Promise<void> {
+export async function checkNotRunning(path: string): Promise<void> {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
     throw new EnvironmentError("folder", `the socket path ${path} is too long`, {
       advice: "choose a shorter --data-dir or TMPDIR",
     });
   }
-  if (await accepts({ path })) {
+  if (await canConnect({ path })) {
     throw new EnvironmentError("folder_in_use", `another \`quorate up\` is running in ${dirname(path)}`, {
       advice: "stop it, or choose another --data-dir",
     });
@@ -49,7 +49,7 @@ export async function serveControlSocket(
       if (action === undefined) throw new RefusedError("no_such_order", `unknown action ${given}`);
       response.end(await perform(action, decodeURIComponent(name)));
     } catch (error) {
-      response.writeHead(409).end(messageOf(error));
+      response.writeHead(409).end(getErrorMessage(error));
     }
   };
   const server = createServer(({ url = "" }, response) => void respond(url, response));
@@ -66,10 +66,10 @@ export async function serveControlSocket(
  * @throws UsageError if there are several.
  */
 export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> {
-  if (await accepts({ path: usual.socket })) return usual;
+  if (await canConnect({ path: usual.socket })) return usual;
   const running: ClusterFolder[] = [];
-  for (const folder of ClusterFolder.temporaries())
-    if (await accepts({ path: folder.socket })) running.push(folder);
+  for (const folder of ClusterFolder.listTemporary())
+    if (await canConnect({ path: folder.socket })) running.push(folder);
   if (running.length <= 1) return running[0] ?? usual;
   const paths = running.map(({ path }) => path).join(", ");
   throw new UsageError("several clusters are running here", { advice: `set --data-dir to one of ${paths}` });

@@ -5,18 +5,25 @@
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import type { StoreAccess } from "#agent/backup/open-store.ts";
+import type { BackupStoreAccess } from "#agent/backup/open-store.ts";
 import { runBackupJob } from "#agent/jobs/run-backup-job.ts";
 import { runJob } from "#agent/jobs/run-job.ts";
 import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
-import { rejectCopy } from "#agent/rules/backups/find-original.ts";
+import { assertNotFromCopy } from "#agent/rules/backups/find-original.ts";
 import { findBackup } from "#agent/rules/choose-source.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
-import { codeOf, EnvironmentError, hasCode, messageOf, RefusedError, toProblem } from "#lib/errors.ts";
+import {
+  EnvironmentError,
+  getErrorCode,
+  getErrorMessage,
+  hasCode,
+  RefusedError,
+  toProblem,
+} from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -24,7 +31,7 @@ import { CertificateAccess } from "./certificate-access.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { hideSettings } from "./inherited-variables.ts";
 import type { LocalClusterOptions } from "./local-cluster.ts";
-import { type Plan, peerUrl } from "./plan.ts";
+import { formatPeerUrl, type Plan } from "./plan.ts";
 
 export interface BackupSource {
   /** In milliseconds since 1970. */
@@ -46,7 +53,7 @@ const LEASE_TTL_SECONDS = 365 * 86_400;
 export class Drill extends CertificateAccess {
   readonly #folder: ClusterFolder;
   readonly #time: BackupSource["time"];
-  readonly #store: StoreAccess;
+  readonly #store: BackupStoreAccess;
   #backup: ListedBackup | undefined;
 
   constructor(folder: ClusterFolder, { time, location, key }: BackupSource) {
@@ -130,7 +137,7 @@ export class Drill extends CertificateAccess {
     const backup = findBackup(backups, this.#time);
     if (backup !== undefined) {
       const isNamed = this.#time !== "latest" && formatTime(this.#time) === formatTime(backup.time);
-      if (!isNamed) rejectCopy(backup, backups, "--restore");
+      if (!isNamed) assertNotFromCopy(backup, backups, "--restore");
       return backup;
     }
     if (backups.length === 0)
@@ -159,18 +166,18 @@ export class Drill extends CertificateAccess {
   }
 
   async #writeMembers(plan: Plan, path: string, signal: AbortSignal): Promise<void> {
-    const urls = new Map(plan.members.map((member) => [member.name, [peerUrl(plan, member)]]));
+    const urls = new Map(plan.members.map((member) => [member.name, [formatPeerUrl(plan, member)]]));
     const founded = foundCluster(urls, this.#folder.path);
     for (const { name } of plan.members) {
       signal.throwIfAborted();
-      const dataDir = this.#folder.dataOf(name);
+      const dataDir = this.#folder.getDataDir(name);
       try {
         await restoreMember({
           path,
           founded,
           name,
           dataDir,
-          walDir: dataPaths({ dataDir, walDir: "" }).wal,
+          walDir: getDataPaths({ dataDir, walDir: "" }).wal,
           // Do not bump the revision: no client has seen this cluster's revisions, and this way the history stays
           // readable.
           bumpTo: undefined,
@@ -178,8 +185,8 @@ export class Drill extends CertificateAccess {
           leaseTtlSeconds: LEASE_TTL_SECONDS,
         });
       } catch (cause) {
-        if (codeOf(cause) !== "ENOSPC") throw cause;
-        throw new EnvironmentError("folder", `cannot write to ${dataDir}: ${messageOf(cause)}`, {
+        if (getErrorCode(cause) !== "ENOSPC") throw cause;
+        throw new EnvironmentError("folder", `cannot write to ${dataDir}: ${getErrorMessage(cause)}`, {
           advice: "set TMPDIR to a directory with more room",
           cause,
         });

@@ -12,16 +12,16 @@ const CRASH = /^(?:\w*Error\b|panic:|fatal error:)/;
  * Returns the crash message, or else the last warnings and errors.
  * @param log Plain text, or JSON lines from quorate or etcd. JSON lines below the warning level are ignored.
  */
-export function exitReason(log: string): readonly string[] {
+export function extractExitReason(log: string): readonly string[] {
   const all = log.split("\n").filter((line) => line.trim() !== "");
   const help = all.findIndex((line) => line.startsWith("Usage:"));
   const lines = help > 0 ? all.slice(0, help) : all;
   const crash = lines.findLast((line) => CRASH.test(line));
-  const severe = crash === undefined ? lines.flatMap(severeMessage).slice(-LINES) : [crash];
+  const severe = crash === undefined ? lines.flatMap(extractSevereMessage).slice(-LINES) : [crash];
   return severe.map((line) => line.slice(0, COLUMNS));
 }
 
-function severeMessage(line: string): readonly string[] {
+function extractSevereMessage(line: string): readonly string[] {
   const { level, msg, error } = parseJsonObject(line) ?? { level: "fatal", msg: line };
   if (typeof level !== "string" || !SEVERE_LEVELS.has(level)) return [];
   return [typeof error === "string" ? `${String(msg)}: ${error}` : String(msg)];

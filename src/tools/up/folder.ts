@@ -12,10 +12,10 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { MEMBERS_MAX, memberNames, NETWORK, type Plan, SERVICE } from "./plan.ts";
+import { listMemberNames, MEMBERS_MAX, NETWORK, type Plan, SERVICE } from "./plan.ts";
 
 const PLAN = "up.json";
 /** The temporary file for an atomic write of the plan. */
@@ -43,15 +43,15 @@ export class ClusterFolder {
   static temporary(): ClusterFolder {
     return new ClusterFolder(
       // Use base64url, because in hex the path of an agent's socket would be too long under the TMPDIR of macOS.
-      resolve(tmpdir(), temporaryPrefix() + randomBytes(8).toString("base64url")),
+      resolve(tmpdir(), getTemporaryPrefix() + randomBytes(8).toString("base64url")),
       true,
       true,
     );
   }
 
   /** The temporary folders of the clusters that this user has started from the working directory. */
-  static temporaries(): readonly ClusterFolder[] {
-    const prefix = temporaryPrefix();
+  static listTemporary(): readonly ClusterFolder[] {
+    const prefix = getTemporaryPrefix();
     return (existsSync(tmpdir()) ? readdirSync(tmpdir()) : [])
       .filter((name) => name.startsWith(prefix))
       .map((name) => new ClusterFolder(resolve(tmpdir(), name)))
@@ -66,9 +66,9 @@ export class ClusterFolder {
   get removed(): readonly string[] {
     if (!this.isRemoved) return [];
     if (this.#isTemporary) return [this.path];
-    const processes = [SERVICE, ...memberNames(2 * MEMBERS_MAX)];
+    const processes = [SERVICE, ...listMemberNames(2 * MEMBERS_MAX)];
     return [
-      ...processes.flatMap((name) => [this.dataOf(name), this.logOf(name)]),
+      ...processes.flatMap((name) => [this.getDataDir(name), this.getLogFile(name)]),
       ...[NETWORK, CREDENTIALS, SOCKET, NEW_PLAN, PLAN].map((name) => join(this.path, name)),
     ];
   }
@@ -78,11 +78,11 @@ export class ClusterFolder {
     return join(this.path, SOCKET);
   }
 
-  dataOf(name: string): string {
+  getDataDir(name: string): string {
     return join(this.path, name);
   }
 
-  logOf(name: string): string {
+  getLogFile(name: string): string {
     return join(this.path, `${name}.log`);
   }
 
@@ -108,7 +108,7 @@ export class ClusterFolder {
    */
   removeData(name: string): void {
     this.#attempt(`delete ${name} from`, () =>
-      rmSync(this.dataOf(name), { recursive: true, force: true, maxRetries: 3 }),
+      rmSync(this.getDataDir(name), { recursive: true, force: true, maxRetries: 3 }),
     );
   }
 
@@ -160,14 +160,18 @@ export class ClusterFolder {
       return action();
     } catch (error) {
       const advice = this.#isTemporary ? "check TMPDIR" : "choose another data directory";
-      throw new EnvironmentError("folder", `cannot ${verb} the directory ${this.path}: ${messageOf(error)}`, {
-        advice,
-        cause: error,
-      });
+      throw new EnvironmentError(
+        "folder",
+        `cannot ${verb} the directory ${this.path}: ${getErrorMessage(error)}`,
+        {
+          advice,
+          cause: error,
+        },
+      );
     }
   }
 }
 
-function temporaryPrefix(): string {
+function getTemporaryPrefix(): string {
   return `${TEMPORARY}${createHash("sha256").update(process.cwd()).digest("hex").slice(0, 6)}-`;
 }

@@ -1,6 +1,13 @@
 /** Suggests commands to try on a running cluster. None of them needs a port of its own. Pure. */
-import { shellQuoted } from "#lib/shell-quoted.ts";
-import { clientAddress, extrasOf, foundersOf, HEALING_SIZE_MIN, type Plan, usesOwnResolver } from "./plan.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
+import {
+  formatClientAddress,
+  getExtraMembers,
+  getFounders,
+  HEALING_SIZE_MIN,
+  type Plan,
+  usesOwnResolver,
+} from "./plan.ts";
 
 /** More endpoints would not fit on a terminal line, and three are enough to reach a live member in most cases. */
 const ENDPOINTS = 3;
@@ -10,11 +17,11 @@ const ENDPOINTS = 3;
  * @param quorate The command that runs quorate.
  * @param data ` --data-dir DIR`, or empty for the default.
  */
-export function hintsFor(plan: Plan, quorate: string, data: string): readonly string[] {
+export function listOpenTokenHints(plan: Plan, quorate: string, data: string): readonly string[] {
   const { size, etcd, domain, dnsPort } = plan;
-  const addresses = foundersOf(plan).slice(0, ENDPOINTS).map(clientAddress);
+  const addresses = getFounders(plan).slice(0, ENDPOINTS).map(formatClientAddress);
   // etcd's own proxy does not forward the v3 API.
-  const [proxy] = etcd === "" ? extrasOf(plan).map(clientAddress) : [];
+  const [proxy] = etcd === "" ? getExtraMembers(plan).map(formatClientAddress) : [];
   return [
     ...(etcd === "" ? [`Status page: http://${addresses[0]}/ui/`] : []),
     "Try in another terminal:",
@@ -33,7 +40,7 @@ export function hintsFor(plan: Plan, quorate: string, data: string): readonly st
 export function listRestoredHints(quorate: string, script: string): readonly string[] {
   return [
     "Try in another terminal:",
-    `  . ${shellQuoted(script)}`,
+    `  . ${quoteForShell(script)}`,
     `  ${quorate} ctl get --prefix --keys-only --limit 20 ""`,
   ];
 }
@@ -49,7 +56,7 @@ export function listSignedHints(
     `Join URL: ${joinUrl}`,
     `Status page: ${plan.discoveryUrl}`,
     "Try in another terminal:",
-    `  . ${shellQuoted(script)}`,
+    `  . ${quoteForShell(script)}`,
     `  ${quorate} ctl put greeting hello`,
     `  ${quorate} status`,
     ...(plan.size >= HEALING_SIZE_MIN ? [`  ${quorate} up${data} --destroy leader`] : []),

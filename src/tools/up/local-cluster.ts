@@ -7,28 +7,28 @@ import { hasCode, RefusedError } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
 import type { Child } from "./child.ts";
-import { type ClusterAccess, OPEN_ACCESS } from "./cluster-access.ts";
 import type { ClusterFolder } from "./folder.ts";
+import { type LocalClusterAccess, OPEN_ACCESS } from "./local-cluster-access.ts";
+import { LAUNCHER, LocalSupervisor } from "./local-supervisor.ts";
 import { openPlan, type PlanOptions } from "./open-plan.ts";
 import {
-  clientUrl,
-  dnsAddress,
-  extrasOf,
-  foundersOf,
+  formatClientUrl,
+  formatDnsAddress,
+  formatServiceUrl,
+  getExtraMembers,
+  getFounders,
+  type LocalMember,
   listAgentArguments,
-  memberFlags,
+  listMemberFlags,
   NETWORK,
   type Plan,
-  type PlannedMember,
   SERVICE,
-  serviceUrl,
   usesOwnResolver,
 } from "./plan.ts";
 import { PortClaims } from "./ports.ts";
 import { openPrivateNetwork } from "./private-network.ts";
-import { accepts, probeProxy, probeService, probeToken } from "./probe.ts";
-import { leaderAmong, type ProcessState, type ProcessStatus } from "./process-state.ts";
-import { LAUNCHER, Supervisor } from "./supervisor.ts";
+import { canConnect, probeProxy, probeService, probeToken } from "./probe.ts";
+import { findLeader, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 type ProcessAction = "kill" | "pause" | "resume" | "start";
 
@@ -41,7 +41,7 @@ export interface LocalClusterOptions extends PlanOptions {
   /**
    * Required for a signed cluster. The caller supplies it, so that `startCluster` does not load the certificate code.
    */
-  readonly access?: ClusterAccess | undefined;
+  readonly access?: LocalClusterAccess | undefined;
   /** The limit for each wait. The default is `TIMEOUT_MS` of the supervisor. */
   readonly timeoutMs?: number | undefined;
 }
@@ -55,9 +55,9 @@ const NEEDED_STATES = {
 const STATES = { running: "is running", paused: "is paused", ended: "is not running" };
 
 export class LocalCluster {
-  readonly supervisor: Supervisor;
+  readonly supervisor: LocalSupervisor;
   readonly #options: LocalClusterOptions;
-  readonly #access: ClusterAccess;
+  readonly #access: LocalClusterAccess;
   /** The start of a member's command line. */
   #program: readonly string[];
   #plan: Plan;
@@ -72,7 +72,7 @@ export class LocalCluster {
       plan.etcd === ""
         ? [quorate, "node"]
         : [requireProgram(plan.etcd, "leave out the etcd option to run quorate's own members")];
-    this.supervisor = new Supervisor(options.folder, ports, options.timeoutMs);
+    this.supervisor = new LocalSupervisor(options.folder, ports, options.timeoutMs);
   }
 
   /** Claims the ports and prepares the folder. Call `form` next, and `supervisor.stop` in any case. */
@@ -101,14 +101,14 @@ export class LocalCluster {
   describe() {
     const plan = this.#plan;
     return {
-      endpoints: foundersOf(plan).map(clientUrl),
+      endpoints: getFounders(plan).map(formatClientUrl),
       url: plan.discoveryUrl,
       members: plan.members.map((member, at) => ({
         name: member.name,
-        clientUrl: clientUrl(member),
+        clientUrl: formatClientUrl(member),
         isProxy: at >= plan.size,
       })),
-      dns: plan.domain === undefined ? undefined : { domain: plan.domain, server: dnsAddress(plan) },
+      dns: plan.domain === undefined ? undefined : { domain: plan.domain, server: formatDnsAddress(plan) },
     };
   }
 
@@ -123,10 +123,10 @@ export class LocalCluster {
     const isNew = this.#plan.discoveryUrl === "";
     if (usesOwnResolver(this.#plan))
       this.#program = [
-        ...(await openPrivateNetwork(this.#plan, folder.dataOf(NETWORK), this.supervisor.reaper)),
+        ...(await openPrivateNetwork(this.#plan, folder.getDataDir(NETWORK), this.supervisor.reaper)),
         ...this.#program,
       ];
-    await this.supervisor.startService(this.#plan, folder.dataOf(SERVICE));
+    await this.supervisor.startService(this.#plan, folder.getDataDir(SERVICE));
     await this.#getToken();
     const plan = this.#plan;
     const isSigned = plan.bootstrap === "signed";
@@ -134,21 +134,24 @@ export class LocalCluster {
     const domain = note && (plan.domain ?? (await probeToken(plan.discoveryUrl))?.domain);
     if (domain !== undefined) note?.(`DNS domain: ${domain}`);
 
-    for (const member of foundersOf(plan)) this.#startMember(member);
-    const noteRegistrations = isNew && note !== undefined ? registrationNotes(plan, note) : undefined;
-    await this.#untilFoundersServe(async () => {
+    for (const member of getFounders(plan)) this.#startMember(member);
+    const noteRegistrations =
+      isNew && note !== undefined ? createRegistrationReporter(plan, note) : undefined;
+    await this.#waitForFounders(async () => {
       await noteRegistrations?.();
-      const ended = this.#founders("ended");
+      const ended = this.#listFounders("ended");
       if (ended[0] !== undefined && plan.size - ended.length < (isNew ? plan.size : this.#quorum))
         throw this.supervisor.exitError(ended[0]);
       return false;
     });
     await noteRegistrations?.();
-    if (isSigned && isNew) await this.#untilReported();
+    if (isSigned && isNew) await this.#waitForReport();
 
-    const extras = extrasOf(plan).map(async (member) => {
+    const extras = getExtraMembers(plan).map(async (member) => {
       try {
-        await this.supervisor.untilServing(this.#startMember(member), () => probeProxy(clientUrl(member)));
+        await this.supervisor.waitUntilServing(this.#startMember(member), () =>
+          probeProxy(formatClientUrl(member)),
+        );
         const why = plan.bootstrap === "dns" ? "is not in the SRV records" : "found the cluster full";
         if (isNew) note?.(`${member.name} ${why} and became a proxy`);
       } catch (error) {
@@ -161,17 +164,17 @@ export class LocalCluster {
 
   /** Probes every process that has been started. */
   probe(): Promise<readonly ProcessStatus[]> {
-    return Promise.all([...this.supervisor.children.values()].map((child) => this.#statusOf(child)));
+    return Promise.all([...this.supervisor.children.values()].map((child) => this.#probeStatus(child)));
   }
 
   /**
    * Returns the leader's name, and waits for an election if necessary.
    * @throws RefusedError no_leader; EnvironmentError timeout.
    */
-  leader(): Promise<string> {
-    return this.supervisor.until("no leader was elected", this.#founders("running"), async () => {
-      const running = this.#founders("running");
-      const leader = leaderAmong(await Promise.all(running.map((child) => this.#statusOf(child))));
+  findLeader(): Promise<string> {
+    return this.supervisor.waitFor("no leader was elected", this.#listFounders("running"), async () => {
+      const running = this.#listFounders("running");
+      const leader = findLeader(await Promise.all(running.map((child) => this.#probeStatus(child))));
       if (leader !== undefined || running.length >= this.#quorum) return leader?.name;
       throw new RefusedError(
         "no_leader",
@@ -188,8 +191,8 @@ export class LocalCluster {
    */
   async perform(action: ProcessAction, given: string): Promise<string> {
     const { supervisor } = this;
-    const name = given === "leader" ? await this.leader() : given;
-    supervisor.refuseIfStopped();
+    const name = given === "leader" ? await this.findLeader() : given;
+    supervisor.checkNotStopped();
     const child = supervisor.children.get(name);
     if (child === undefined) {
       const names = ["leader", ...supervisor.children.keys()].join(", ");
@@ -202,7 +205,7 @@ export class LocalCluster {
       throw new RefusedError("wrong_state", `${name} ${STATES[type]}: nothing to ${action}`);
     if (action === "kill") await child.end("SIGKILL");
     else child[action]();
-    if (action === "start" || action === "resume") await this.#untilBack(child);
+    if (action === "start" || action === "resume") await this.#waitUntilBack(child);
     return name;
   }
 
@@ -212,8 +215,8 @@ export class LocalCluster {
    */
   async #startRestored(): Promise<void> {
     for (const member of this.#plan.members) this.#startMember(member);
-    await this.#untilFoundersServe(() => {
-      const [ended] = this.#founders("ended");
+    await this.#waitForFounders(() => {
+      const [ended] = this.#listFounders("ended");
       if (ended !== undefined) throw this.supervisor.exitError(ended);
       return false;
     });
@@ -223,10 +226,10 @@ export class LocalCluster {
    * Waits for the cluster's first report. Until then, the token's page, its DNS records and new machines do not know
    * the cluster.
    */
-  async #untilReported(): Promise<void> {
-    await this.supervisor.until(
+  async #waitForReport(): Promise<void> {
+    await this.supervisor.waitFor(
       "the cluster did not report to the service",
-      this.#founders("running"),
+      this.#listFounders("running"),
       async () => {
         const status = await probeToken(this.#plan.discoveryUrl);
         return status?.signed?.reported_at;
@@ -238,20 +241,20 @@ export class LocalCluster {
    * Waits until a started or resumed process serves. Without a quorum no member can serve, so this then waits only for
    * the port to open, and the call that restores the quorum waits for all members.
    */
-  async #untilBack(child: Child): Promise<void> {
+  async #waitUntilBack(child: Child): Promise<void> {
     const { supervisor } = this;
-    const { address, probe } = this.#targetOf(child);
+    const { address, probe } = this.#getProbeTarget(child);
     // Other calls can take the quorum away at any moment.
     const lacksQuorum = (): boolean => {
       if (child.state.type === "ended") throw supervisor.exitError(child);
-      return child.name !== SERVICE && this.#founders("running").length < this.#quorum;
+      return child.name !== SERVICE && this.#listFounders("running").length < this.#quorum;
     };
-    if (probe === this.#access.probeMember) await this.#untilFoundersServe(lacksQuorum);
+    if (probe === this.#access.probeMember) await this.#waitForFounders(lacksQuorum);
     else if (!lacksQuorum())
-      await supervisor.untilServing(child, async () => lacksQuorum() || probe(address));
-    await supervisor.until(`${child.name} did not open its port`, [child], async () => {
+      await supervisor.waitUntilServing(child, async () => lacksQuorum() || probe(address));
+    await supervisor.waitFor(`${child.name} did not open its port`, [child], async () => {
       const port = Number(new URL(address).port);
-      return !lacksQuorum() || (await accepts({ host: "127.0.0.1", port })) || undefined;
+      return !lacksQuorum() || (await canConnect({ host: "127.0.0.1", port })) || undefined;
     });
   }
 
@@ -259,15 +262,15 @@ export class LocalCluster {
    * Waits until a quorum of founders is running and all of them serve.
    * @param isOver Runs before each poll. It ends the wait early by returning true, or by throwing.
    */
-  async #untilFoundersServe(isOver: () => boolean | Promise<boolean>): Promise<void> {
+  async #waitForFounders(isOver: () => boolean | Promise<boolean>): Promise<void> {
     const serving = new Set<Child>();
     const failure = `the members did not start serving at ${this.describe().endpoints.join(",")}`;
-    await this.supervisor.until(failure, this.#founders("running"), async () => {
+    await this.supervisor.waitFor(failure, this.#listFounders("running"), async () => {
       if (await isOver()) return true;
-      const running = this.#founders("running");
+      const running = this.#listFounders("running");
       const reads = running.map(async (child) => {
         if (serving.has(child) || !child.isListening()) return;
-        if (await this.#access.probeRead(this.#targetOf(child).address)) serving.add(child);
+        if (await this.#access.probeRead(this.#getProbeTarget(child).address)) serving.add(child);
       });
       await Promise.all(reads);
       return (running.length >= this.#quorum && running.every((child) => serving.has(child))) || undefined;
@@ -278,24 +281,24 @@ export class LocalCluster {
     return Math.floor(this.#plan.size / 2) + 1;
   }
 
-  #founders(type: Child["state"]["type"]): readonly Child[] {
-    return foundersOf(this.#plan)
+  #listFounders(type: Child["state"]["type"]): readonly Child[] {
+    return getFounders(this.#plan)
       .flatMap(({ name }) => this.supervisor.children.get(name) ?? [])
       .filter(({ state }) => state.type === type);
   }
 
-  #targetOf({ name }: Child): {
+  #getProbeTarget({ name }: Child): {
     readonly address: string;
     readonly probe: (url: string) => Promise<ProcessState | undefined>;
   } {
     const member = this.#plan.members.find((each) => each.name === name);
-    if (member === undefined) return { address: serviceUrl(this.#plan), probe: probeService };
-    const isProxy = extrasOf(this.#plan).includes(member);
-    return { address: clientUrl(member), probe: isProxy ? probeProxy : this.#access.probeMember };
+    if (member === undefined) return { address: formatServiceUrl(this.#plan), probe: probeService };
+    const isProxy = getExtraMembers(this.#plan).includes(member);
+    return { address: formatClientUrl(member), probe: isProxy ? probeProxy : this.#access.probeMember };
   }
 
-  async #statusOf(child: Child): Promise<ProcessStatus> {
-    const { address, probe } = this.#targetOf(child);
+  async #probeStatus(child: Child): Promise<ProcessStatus> {
+    const { address, probe } = this.#getProbeTarget(child);
     const probed = child.isListening() ? ((await probe(address)) ?? { type: "silent" as const }) : undefined;
     // The process may have exited during the probe, or have been replaced.
     const { name, state } = child;
@@ -312,18 +315,26 @@ export class LocalCluster {
     const discoveryUrl = await this.#access.openToken(plan);
     if (plan.discoveryUrl === "") plan = { ...plan, discoveryUrl };
     if (plan.bootstrap === "dns" && plan.domain === undefined) {
-      const ask = async (): Promise<string | undefined> => (await probeToken(plan.discoveryUrl))?.domain;
-      const domain = await this.supervisor.until("the service did not name the token's domain", [], ask);
+      const fetchDomain = async (): Promise<string | undefined> =>
+        (await probeToken(plan.discoveryUrl))?.domain;
+      const domain = await this.supervisor.waitFor(
+        "the service did not name the token's domain",
+        [],
+        fetchDomain,
+      );
       plan = { ...plan, domain };
     }
-    this.supervisor.refuseIfStopped();
+    this.supervisor.checkNotStopped();
     if (plan !== this.#plan) this.#options.folder.write(plan);
     this.#plan = plan;
   }
 
-  #startMember(member: PlannedMember): Child {
+  #startMember(member: LocalMember): Child {
     const { folder, flags } = this.#options;
-    const command = [...this.#program, ...memberFlags(this.#plan, member, folder.dataOf(member.name), flags)];
+    const command = [
+      ...this.#program,
+      ...listMemberFlags(this.#plan, member, folder.getDataDir(member.name), flags),
+    ];
     if (member.agentPort === undefined) return this.supervisor.start(member.name, command);
     const agent = [LAUNCHER, ...listAgentArguments(member, folder.locate("join-url"))];
     return this.supervisor.start(member.name, [...agent, ...command], { isAgent: true });
@@ -331,7 +342,7 @@ export class LocalCluster {
 }
 
 /** Returns a function that reports the members that the service has recorded since the previous call. */
-function registrationNotes(plan: Plan, note: (line: string) => void): () => Promise<void> {
+function createRegistrationReporter(plan: Plan, note: (line: string) => void): () => Promise<void> {
   const verb = plan.bootstrap === "dns" ? "has an SRV record" : "registered";
   let noted = 0;
   return async () => {

@@ -1,9 +1,9 @@
 /** Loads the plan of the cluster in a folder, or creates one from the options, and claims its ports. */
 
 import { RefusedError } from "#lib/errors.ts";
-import { settingName } from "#lib/flags/setting-name.ts";
+import { getSettingName } from "#lib/flags/setting-name.ts";
 import type { ClusterFolder } from "./folder.ts";
-import { memberNames, type Plan, type PlannedMember, SERVICE } from "./plan.ts";
+import { type LocalMember, listMemberNames, type Plan, SERVICE } from "./plan.ts";
 import { PORT_STEP, type PortClaims } from "./ports.ts";
 
 export interface PlanOptions {
@@ -59,8 +59,8 @@ export async function openPlan(
   };
   for (const name of ["signed", "size", "extra", "dns", "etcd", "port"] as const) {
     if (!given.has(name) || options[name] === existing[name]) continue;
-    const setting = settingName(`--${name}`, name);
-    const elsewhere = settingName(
+    const setting = getSettingName(`--${name}`, name);
+    const elsewhere = getSettingName(
       "add --rm for a temporary cluster, choose another --data-dir",
       "choose another dataDir",
     );
@@ -81,8 +81,8 @@ export async function openPlan(
 
 async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
   const { size, extra, dns, signed, isRestored, etcd, port } = options;
-  const members: PlannedMember[] = [];
-  for (const [at, name] of memberNames(size + extra).entries()) {
+  const members: LocalMember[] = [];
+  for (const [at, name] of listMemberNames(size + extra).entries()) {
     const clientPort = await (isPortGiven && port !== 0
       ? ports.take("member", port + at * PORT_STEP, "--port")
       : ports.find("member", port));

@@ -1,7 +1,7 @@
 /** The processes of a local cluster and their command lines. Pure. */
 
 /** Both ports are on 127.0.0.1 and form one claimed pair, so `peerPort` is `clientPort + 1`. */
-export interface PlannedMember {
+export interface LocalMember {
   readonly name: string;
   readonly clientPort: number;
   readonly peerPort: number;
@@ -19,7 +19,7 @@ export interface ServicePorts {
 export interface Plan extends ServicePorts {
   /** The number of founders, which come first in `members`. The other members become proxies. */
   readonly size: number;
-  readonly members: readonly PlannedMember[];
+  readonly members: readonly LocalMember[];
   /** A restored cluster gets its members' data from a backup, and runs no service. */
   readonly bootstrap: "token" | "dns" | "signed" | "restored";
   /** A real etcd to run as members; empty for `quorate node`. */
@@ -40,31 +40,34 @@ export const MEMBERS_MAX = 9;
 export const HEALING_SIZE_MIN = 3;
 
 /** Returns `infra1`, `infra2`, and so on. */
-export function memberNames(count: number): readonly string[] {
+export function listMemberNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_value, at) => `infra${at + 1}`);
 }
 
-export const clientAddress = ({ clientPort }: PlannedMember): string => `127.0.0.1:${clientPort}`;
-export const clientUrl = (member: PlannedMember): string =>
-  `${member.agentPort !== undefined || member.hasTls ? "https" : "http"}://${clientAddress(member)}`;
-export const serviceUrl = ({ servicePort }: ServicePorts): string => `http://127.0.0.1:${servicePort}`;
-export const dnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
-export const foundersOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(0, size);
-export const extrasOf = ({ members, size }: Plan): readonly PlannedMember[] => members.slice(size);
+export const formatClientAddress = ({ clientPort }: LocalMember): string => `127.0.0.1:${clientPort}`;
+export const formatClientUrl = (member: LocalMember): string =>
+  `${member.agentPort !== undefined || member.hasTls ? "https" : "http"}://${formatClientAddress(member)}`;
+export const formatServiceUrl = ({ servicePort }: ServicePorts): string => `http://127.0.0.1:${servicePort}`;
+export const formatDnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
+export const getFounders = ({ members, size }: Plan): readonly LocalMember[] => members.slice(0, size);
+export const getExtraMembers = ({ members, size }: Plan): readonly LocalMember[] => members.slice(size);
 /** Whether a real etcd looks up the SRV records. It needs its own resolver then, because it has no `--name-server`. */
 export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
 /** Returns the options for creating the token. For DNS bootstrap, the members must be declared in advance. */
-export function newTokenOf(plan: Plan): { readonly size: number; readonly members: string[] } {
-  const declared = plan.bootstrap === "dns" ? foundersOf(plan) : [];
-  return { size: plan.size, members: declared.map((member) => `${member.name}=${peerUrl(plan, member)}`) };
+export function buildTokenOptions(plan: Plan): { readonly size: number; readonly members: string[] } {
+  const declared = plan.bootstrap === "dns" ? getFounders(plan) : [];
+  return {
+    size: plan.size,
+    members: declared.map((member) => `${member.name}=${formatPeerUrl(plan, member)}`),
+  };
 }
 
-export function serviceArguments(ports: ServicePorts, dataDir: string): readonly string[] {
+export function listServiceArguments(ports: ServicePorts, dataDir: string): readonly string[] {
   return [
     "serve",
-    `--listen-http=${serviceUrl(ports)}`,
-    `--listen-dns=${dnsAddress(ports)}`,
+    `--listen-http=${formatServiceUrl(ports)}`,
+    `--listen-dns=${formatDnsAddress(ports)}`,
     // A local service gets few queries, so DNS threads would only delay its start.
     "--dns-threads=0",
     `--data-dir=${dataDir}`,
@@ -72,7 +75,7 @@ export function serviceArguments(ports: ServicePorts, dataDir: string): readonly
 }
 
 /** Returns the words between `quorate` and the member's own command. */
-export function listAgentArguments({ agentPort }: PlannedMember, joinUrlFile: string): readonly string[] {
+export function listAgentArguments({ agentPort }: LocalMember, joinUrlFile: string): readonly string[] {
   return [
     "join",
     `--secret-file=${joinUrlFile}`,
@@ -87,9 +90,9 @@ export function listAgentArguments({ agentPort }: PlannedMember, joinUrlFile: st
 }
 
 /** Returns flags that work for both `quorate node` and etcd. */
-export function memberFlags(
+export function listMemberFlags(
   plan: Plan,
-  member: PlannedMember,
+  member: LocalMember,
   dataDir: string,
   more: readonly string[],
 ): readonly string[] {
@@ -98,31 +101,31 @@ export function memberFlags(
   return [
     `--name=${member.name}`,
     `--data-dir=${dataDir}`,
-    ...(hasAgent ? [] : [`--listen-peer-urls=${peerUrl(plan, member)}`]),
-    `--initial-advertise-peer-urls=${peerUrl(plan, member)}`,
-    ...(hasAgent ? [] : [`--listen-client-urls=${clientUrl(member)}`]),
-    `--advertise-client-urls=${clientUrl(member)}`,
-    ...discoveryFlags(plan, member),
+    ...(hasAgent ? [] : [`--listen-peer-urls=${formatPeerUrl(plan, member)}`]),
+    `--initial-advertise-peer-urls=${formatPeerUrl(plan, member)}`,
+    ...(hasAgent ? [] : [`--listen-client-urls=${formatClientUrl(member)}`]),
+    `--advertise-client-urls=${formatClientUrl(member)}`,
+    ...listDiscoveryFlags(plan, member),
     ...more,
   ];
 }
 
-function discoveryFlags(plan: Plan, member: PlannedMember): readonly string[] {
+function listDiscoveryFlags(plan: Plan, member: LocalMember): readonly string[] {
   if (plan.bootstrap === "signed" || plan.bootstrap === "restored") return [];
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
   const srv = [
-    usesOwnResolver(plan) ? "--peer-auto-tls" : `--name-server=${dnsAddress(plan)}`,
+    usesOwnResolver(plan) ? "--peer-auto-tls" : `--name-server=${formatDnsAddress(plan)}`,
     `--discovery-srv=${plan.domain}`,
   ];
   // DNS bootstrap has no fallback to a proxy, so extra members need the flag.
-  return extrasOf(plan).includes(member) ? [...srv, "--proxy=on"] : srv;
+  return getExtraMembers(plan).includes(member) ? [...srv, "--proxy=on"] : srv;
 }
 
 /**
  * Returns a member's peer URL. A real etcd with DNS bootstrap gets https, because etcd 3.4 reads only the SRV records
  * for https.
  */
-export function peerUrl(plan: Plan, member: PlannedMember): string {
+export function formatPeerUrl(plan: Plan, member: LocalMember): string {
   const hasTls = plan.bootstrap === "signed" || member.hasTls || usesOwnResolver(plan);
   return `${hasTls ? "https" : "http"}://127.0.0.1:${member.peerPort}`;
 }

@@ -79,7 +79,7 @@ export class PortClaims {
     if (port >= LAST_PORT) return Math.max(port, LAST_PORT + 1);
     const claim = await bindUdp(port + 1);
     if (claim === undefined) return port + 1;
-    const taken = await takenOf(use, port);
+    const taken = await findTakenPort(use, port);
     if (taken === undefined) this.#claims.push(claim.unref());
     else claim.close();
     return taken;
@@ -87,7 +87,7 @@ export class PortClaims {
 }
 
 /** Returns a port of the pair that is in use by another program, which knows nothing of our claims. */
-async function takenOf(use: PortUse, port: number): Promise<number | undefined> {
+async function findTakenPort(use: PortUse, port: number): Promise<number | undefined> {
   if (!(await isTcpFree(port))) return port;
   if (use === "member" && !(await isTcpFree(port + 1))) return port + 1;
   if (use === "dns" && (await bindUdp(port))?.close() === undefined) return port;

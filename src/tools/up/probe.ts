@@ -21,14 +21,14 @@ interface Status {
 /** Returns a member's Raft status, or undefined if it does not respond. */
 export async function probeMember(url: string): Promise<ProcessState | undefined> {
   const path = "/v3/maintenance/status";
-  const answer = await answerOf(url, { method: "POST", path, body: "{}" });
-  if (answer === undefined) return undefined;
+  const response = await tryRequest(url, { method: "POST", path, body: "{}" });
+  if (response === undefined) return undefined;
   const {
     header = {},
     leader = "0",
     raftIndex = "0",
     raftAppliedIndex = "0",
-  } = JSON.parse(answer.body) as Status;
+  } = JSON.parse(response.body) as Status;
   return {
     type: "member",
     id: header.member_id ?? "",
@@ -45,28 +45,28 @@ export async function probeMember(url: string): Promise<ProcessState | undefined
  */
 export async function probeRead(url: string): Promise<true | undefined> {
   const read = { method: "POST", path: "/v3/kv/range", body: '{"key":"AA=="}' } as const;
-  return (await answerOf(url, read, [200, 400, 401, 403])) && true;
+  return (await tryRequest(url, read, [200, 400, 401, 403])) && true;
 }
 
 /** Reads a token's `?status`. The response comes from our own service, so it is not validated. */
 export async function probeToken(discoveryUrl: string): Promise<TokenStatus | undefined> {
   const { origin, pathname } = new URL(discoveryUrl);
-  const answer = await answerOf(origin, { method: "GET", path: `${pathname}?status` });
-  return answer && (JSON.parse(answer.body) as TokenStatus);
+  const response = await tryRequest(origin, { method: "GET", path: `${pathname}?status` });
+  return response && (JSON.parse(response.body) as TokenStatus);
 }
 
 /** Tests whether a proxy reaches a member, by sending a request that the proxy forwards. */
 export async function probeProxy(url: string): Promise<ProcessState | undefined> {
-  return (await answerOf(url, { method: "GET", path: "/version" })) && { type: "proxy" };
+  return (await tryRequest(url, { method: "GET", path: "/version" })) && { type: "proxy" };
 }
 
 /** Tests whether the discovery service is healthy. */
 export async function probeService(url: string): Promise<ProcessState | undefined> {
-  return (await answerOf(url, { method: "GET", path: "/health" })) && { type: "service" };
+  return (await tryRequest(url, { method: "GET", path: "/health" })) && { type: "service" };
 }
 
 /** Whether anything accepts connections at an address. */
-export async function accepts(address: NetConnectOpts): Promise<boolean> {
+export async function canConnect(address: NetConnectOpts): Promise<boolean> {
   const socket = connect(address);
   try {
     await once(socket, "connect");
@@ -78,16 +78,16 @@ export async function accepts(address: NetConnectOpts): Promise<boolean> {
   }
 }
 
-async function answerOf(
+async function tryRequest(
   url: string,
-  question: MemberRequest,
+  request: MemberRequest,
   statuses = [200],
 ): Promise<HttpResponse | undefined> {
   try {
     // Unlike `timeoutMs`, this signal also works under a test's fake timers.
     const signal = AbortSignal.timeout(TIMEOUT_MS);
-    const answer = await requestMember(url, question, { tls: undefined, timeoutMs: TIMEOUT_MS, signal });
-    return statuses.includes(answer.status) ? answer : undefined;
+    const response = await requestMember(url, request, { tls: undefined, timeoutMs: TIMEOUT_MS, signal });
+    return statuses.includes(response.status) ? response : undefined;
   } catch (failure) {
     if (failure instanceof EnvironmentError) return undefined;
     throw failure;

@@ -35,7 +35,7 @@ export interface Leader {
 }
 
 /** Finds the leader. If several members briefly claim leadership, the one with the highest term wins. */
-export function leaderAmong(statuses: readonly ProcessStatus[]): Leader | undefined {
+export function findLeader(statuses: readonly ProcessStatus[]): Leader | undefined {
   return statuses
     .flatMap(({ name, state }) =>
       state.type === "member" && state.leader === state.id ? [{ name, term: state.term }] : [],

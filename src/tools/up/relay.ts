@@ -11,16 +11,16 @@ const [folder = ".", ...routes] = process.argv.slice(2);
 // Use relative paths, because the path of a socket is limited to about 100 bytes.
 process.chdir(folder);
 
-const addressOf = (end: string) =>
+const parseAddress = (end: string) =>
   /^\d+$/.test(end) ? { host: "127.0.0.1", port: Number(end) } : { path: end };
 const OPTIONS = { allowHalfOpen: true, noDelay: true };
 
 for (const route of routes) {
   const [from = "", to = ""] = route.split("=");
-  const address = addressOf(from);
+  const address = parseAddress(from);
   if (address.path !== undefined) rmSync(address.path, { force: true });
   const server = createServer(OPTIONS, (client) => {
-    const target = connect({ ...addressOf(to), ...OPTIONS });
+    const target = connect({ ...parseAddress(to), ...OPTIONS });
     for (const socket of [client, target])
       socket.on("error", () => (socket === client ? target : client).destroy());
     client.pipe(target).pipe(client);

@@ -16,7 +16,7 @@ const FINISH_MS = 5000;
 const POLL_MS = 20;
 
 /** The exit code that a shell reports for a signal. */
-export const exitCodeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+export const signalToExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
 
 /** Runs the command, forwards SIGINT and SIGTERM to it, and returns its exit code. */
 export async function runCommand(command: string, variables: Environment, reaper: Reaper): Promise<number> {
@@ -31,7 +31,7 @@ export async function runCommand(command: string, variables: Environment, reaper
   let signalled: readonly number[] = [];
   const forward = (signal: NodeJS.Signals): void => {
     if (child.pid === undefined || (hasTerminal && signal === "SIGINT")) return;
-    const targets = new Set([...signalled, ...(hasTerminal ? treeOf(child.pid) : [-child.pid])]);
+    const targets = new Set([...signalled, ...(hasTerminal ? listProcessTree(child.pid) : [-child.pid])]);
     signalled = [...targets].filter((target) => sendSignal(target, signal));
   };
   process.on("SIGINT", forward).on("SIGTERM", forward);
@@ -42,14 +42,14 @@ export async function runCommand(command: string, variables: Environment, reaper
     signalled = signalled.filter((target) => sendSignal(target, 0));
   }
   for (const target of signalled) sendSignal(target, "SIGKILL");
-  return signal === null ? code : exitCodeOf(signal);
+  return signal === null ? code : signalToExitCode(signal);
 }
 
 /** Lists a process and, on Linux, its descendants. */
-function treeOf(pid: number): readonly number[] {
+function listProcessTree(pid: number): readonly number[] {
   try {
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
-    return [pid, ...children.map(Number).flatMap(treeOf)];
+    return [pid, ...children.map(Number).flatMap(listProcessTree)];
   } catch {
     return [pid];
   }

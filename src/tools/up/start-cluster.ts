@@ -1,10 +1,10 @@
 /** Runs a throw-away etcd cluster for a test. */
 import { resolve } from "node:path";
-import { BOOLEAN, checkOptions, FLAGS, integer, MILLISECONDS, PATH } from "./check-options.ts";
+import { BOOLEAN, checkOptions, FLAGS, integerRule, MILLISECONDS, PATH } from "./check-options.ts";
 import { ClusterFolder } from "./folder.ts";
 import { LocalCluster } from "./local-cluster.ts";
 import { MEMBERS_MAX } from "./plan.ts";
-import { type Stoppable, stoppable } from "./stoppable.ts";
+import { createStoppable, type Stoppable } from "./stoppable.ts";
 
 export interface ClusterOptions {
   /** The number of voting members, from 1 (the default) to 9. A cluster needs 3 to survive the loss of one. */
@@ -71,8 +71,8 @@ export interface Cluster extends Stoppable {
 }
 
 const RULES = {
-  size: integer(1, MEMBERS_MAX),
-  extra: integer(0, MEMBERS_MAX),
+  size: integerRule(1, MEMBERS_MAX),
+  extra: integerRule(0, MEMBERS_MAX),
   dns: BOOLEAN,
   etcd: PATH,
   flags: FLAGS,
@@ -116,11 +116,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   }
   return {
     ...cluster.describe(),
-    leader: () => cluster.leader(),
+    leader: () => cluster.findLeader(),
     kill: (name) => cluster.perform("kill", name),
     pause: (name) => cluster.perform("pause", name),
     resume: (name) => cluster.perform("resume", name),
     start: (name) => cluster.perform("start", name),
-    ...stoppable(() => cluster.supervisor.stop()),
+    ...createStoppable(() => cluster.supervisor.stop()),
   };
 }

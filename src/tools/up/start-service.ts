@@ -1,11 +1,11 @@
 /** Runs a discovery service for a test or for another program. */
 import { resolve } from "node:path";
-import { checkOptions, FLAGS, integer, MILLISECONDS, PATH } from "./check-options.ts";
+import { checkOptions, FLAGS, integerRule, MILLISECONDS, PATH } from "./check-options.ts";
 import { ClusterFolder } from "./folder.ts";
-import { dnsAddress, SERVICE, serviceUrl } from "./plan.ts";
+import { LocalSupervisor } from "./local-supervisor.ts";
+import { formatDnsAddress, formatServiceUrl, SERVICE } from "./plan.ts";
 import { PortClaims } from "./ports.ts";
-import { type Stoppable, stoppable } from "./stoppable.ts";
-import { Supervisor } from "./supervisor.ts";
+import { createStoppable, type Stoppable } from "./stoppable.ts";
 
 export interface ServiceOptions {
   /** The directory for the registry, which is kept. By default, the data is temporary. */
@@ -27,7 +27,7 @@ export interface Service extends Stoppable {
   readonly dnsServer: string;
 }
 
-const PORT = integer(0, 65_535);
+const PORT = integerRule(0, 65_535);
 const RULES = { dataDir: PATH, port: PORT, dnsPort: PORT, flags: FLAGS, timeoutMs: MILLISECONDS };
 
 /**
@@ -43,19 +43,19 @@ export async function startService(options: ServiceOptions = {}): Promise<Servic
   // A temporary folder is needed even with `dataDir`, because it holds the log.
   const folder = ClusterFolder.temporary();
   const claims = new PortClaims();
-  const supervisor = new Supervisor(folder, claims, timeoutMs);
+  const supervisor = new LocalSupervisor(folder, claims, timeoutMs);
   try {
     folder.make();
     const ports = {
       servicePort: port || (await claims.find("http")),
       dnsPort: dnsPort || (await claims.find("dns")),
     };
-    await supervisor.startService(ports, resolve(dataDir ?? folder.dataOf(SERVICE)), flags);
+    await supervisor.startService(ports, resolve(dataDir ?? folder.getDataDir(SERVICE)), flags);
     // Stop gracefully, so that requests in flight get their responses.
     return {
-      url: serviceUrl(ports),
-      dnsServer: dnsAddress(ports),
-      ...stoppable(() => supervisor.stop(true)),
+      url: formatServiceUrl(ports),
+      dnsServer: formatDnsAddress(ports),
+      ...createStoppable(() => supervisor.stop(true)),
     };
   } catch (error) {
     await supervisor.stop();

@@ -7,27 +7,27 @@ const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
 /** These columns are right-aligned. */
 const NUMBERS: ReadonlySet<string> = new Set(["TERM", "INDEX", "LAG"]);
 
-export function tableOf(statuses: readonly ProcessStatus[]): readonly string[] {
+export function formatStatusTable(statuses: readonly ProcessStatus[]): readonly string[] {
   const newest = Math.max(...statuses.map(({ state }) => (state.type === "member" ? state.committed : 0)));
   const rows = [
     HEADINGS,
     ...statuses.map(({ name, address, state }) => [
       name,
-      roleOf(state),
-      ...numbersOf(state, newest),
+      describeRole(state),
+      ...formatNumbers(state, newest),
       address,
     ]),
   ];
   return alignColumns(rows, (at) => NUMBERS.has(HEADINGS[at] ?? ""));
 }
 
-function roleOf(state: ProcessState): string {
+function describeRole(state: ProcessState): string {
   if (state.type !== "member") return state.type;
   if (state.leader === state.id) return "leader";
   return state.leader === "0" ? "no leader" : "follower";
 }
 
-function numbersOf(state: ProcessState, newest: number): readonly string[] {
+function formatNumbers(state: ProcessState, newest: number): readonly string[] {
   if (state.type !== "member") return ["-", "-", "-"];
   return [state.term, state.applied, newest - state.applied].map(String);
 }

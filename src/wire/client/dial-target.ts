@@ -2,7 +2,7 @@
 
 import { joinHostPort } from "#lib/host-port.ts";
 import { decodeZone, withoutZone } from "#lib/ipv6-zone.ts";
-import { socketHost, ZonedUrl } from "./zoned-url.ts";
+import { getSocketHost, ZonedUrl } from "./zoned-url.ts";
 
 /** In etcd's `unix` and `unixs` schemes, host and port name a socket file: `unix://localhost:2380`. */
 export interface DialTarget {
@@ -17,7 +17,7 @@ export interface DialTarget {
 }
 
 /** Parses a member's URL. @returns undefined if it has an unknown scheme, no port, or a path. */
-export function dialTarget(text: string): DialTarget | undefined {
+export function parseDialTarget(text: string): DialTarget | undefined {
   const unix = /^unix(s?):\/\/([^?#]+)$/.exec(text);
   if (unix !== null) {
     return { text, secure: unix[1] === "s", host: "", port: 0, socketPath: unix[2] ?? "" };
@@ -40,19 +40,19 @@ export function dialTarget(text: string): DialTarget | undefined {
  * Returns the target for an http or https URL. Unlike `parseDialTarget`, it ignores the path and accepts a default
  * port.
  */
-export function urlTarget(url: URL): DialTarget {
+export function toDialTarget(url: URL): DialTarget {
   const secure = url.protocol === "https:";
   const text = url instanceof ZonedUrl ? url.addZone(url.origin) : url.origin;
   return {
     text,
     secure,
-    host: socketHost(url),
+    host: getSocketHost(url),
     port: Number(url.port || (secure ? 443 : 80)),
     socketPath: undefined,
   };
 }
 
 /** The value of the Host header. */
-export function hostHeaderOf({ host, port, socketPath }: DialTarget): string {
+export function formatHostHeader({ host, port, socketPath }: DialTarget): string {
   return socketPath ?? joinHostPort(withoutZone(host), port);
 }

@@ -8,10 +8,10 @@ import type { ConnectionOptions } from "node:tls";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { http } from "#lib/node-http.ts";
-import { nodeTls } from "#lib/node-tls.ts";
-import { socketLookup } from "#lib/resolver.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import { createSocketLookup } from "#lib/resolver.ts";
 import { chooseTrust } from "../pki/trust.ts";
-import { type DialTarget, hostHeaderOf, urlTarget } from "./dial-target.ts";
+import { type DialTarget, formatHostHeader, toDialTarget } from "./dial-target.ts";
 import type { HandshakeAllowance } from "./handshake-allowance.ts";
 
 /** Called for each new connection, so that renewed certificates take effect. */
@@ -48,7 +48,7 @@ export async function dial(target: DialTarget, options: ProxyDialOptions): Promi
   let socket = tunnel;
   try {
     socket = openSocket(target, options, tunnel);
-    await once(socket, readyEvent(target), { signal });
+    await once(socket, getReadyEvent(target), { signal });
     return socket;
   } catch (error) {
     socket?.on("error", () => undefined).destroy();
@@ -56,27 +56,30 @@ export async function dial(target: DialTarget, options: ProxyDialOptions): Promi
   }
 }
 
-/** Starts connecting. The socket emits `readyEvent(target)` or an error, and destroying it cancels the attempt. */
+/** Starts connecting. The socket emits `getReadyEvent(target)` or an error, and destroying it cancels the attempt. */
 export function openSocket(target: DialTarget, options: DialOptions, tunnel?: Socket): Socket {
   const { host, port, socketPath, secure } = target;
   const { tls, dialTimeoutMs = 0, handshakeTimeoutMs = dialTimeoutMs, allowance, onProgress } = options;
-  const address = socketPath === undefined ? { host, port, lookup: socketLookup() } : { path: socketPath };
+  const address =
+    socketPath === undefined ? { host, port, lookup: createSocketLookup() } : { path: socketPath };
   const socket = secure
-    ? nodeTls().connect({ ...address, ...tlsOptions(target, tls?.()), socket: tunnel })
+    ? loadNodeTls().connect({ ...address, ...buildTlsOptions(target, tls?.()), socket: tunnel })
     : connectPlain(address);
   socket.setNoDelay(true).setKeepAlive(true, TCP_KEEP_ALIVE_MS);
 
-  const limit = (ms: number): IoTimeout | undefined => {
+  const startTimeout = (ms: number): IoTimeout | undefined => {
     const fail = (): void =>
       void socket.destroy(new Error(`no connection to ${target.text} within ${ms} ms`));
     return ms > 0 ? new IoTimeout(ms, fail) : undefined;
   };
-  let timeout = limit(dialTimeoutMs);
+  let timeout = startTimeout(dialTimeoutMs);
   let connectedAt: number | undefined;
   const onConnect = (): void => {
     connectedAt = performance.now();
     timeout?.clear();
-    timeout = limit(handshakeTimeoutMs && (allowance?.extend(handshakeTimeoutMs) ?? handshakeTimeoutMs));
+    timeout = startTimeout(
+      handshakeTimeoutMs && (allowance?.extend(handshakeTimeoutMs) ?? handshakeTimeoutMs),
+    );
     onProgress?.();
   };
   const finish = (): void => {
@@ -88,19 +91,19 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   if (tunnel !== undefined) onConnect();
   else if (secure) socket.once("connect", onConnect);
   // Finish on "error" as well as on "close", because a caller may already retry between the two events.
-  return socket.once(readyEvent(target), finish).once("error", finish).once("close", finish);
+  return socket.once(getReadyEvent(target), finish).once("error", finish).once("close", finish);
 }
 
 /** Names the event after which the socket can carry a request. */
-export function readyEvent({ secure }: DialTarget): string {
+export function getReadyEvent({ secure }: DialTarget): string {
   return secure ? "secureConnect" : "connect";
 }
 
-function tlsOptions({ host, socketPath }: DialTarget, given: ConnectionOptions = {}): ConnectionOptions {
+function buildTlsOptions({ host, socketPath }: DialTarget, given: ConnectionOptions = {}): ConnectionOptions {
   // etcd names socket files HOST:PORT, and their certificates are for HOST.
   const hostname = socketPath === undefined ? withoutZone(host) : /^([^/:]+)(?::\d+)?$/.exec(socketPath)?.[1];
   const name = given.servername || hostname || "localhost";
-  const check = given.checkServerIdentity ?? nodeTls().checkServerIdentity;
+  const check = given.checkServerIdentity ?? loadNodeTls().checkServerIdentity;
   return {
     ...given,
     // SNI does not allow IP addresses (RFC 6066 §3).
@@ -115,12 +118,12 @@ async function openTunnel(
   proxy: URL,
   { dialTimeoutMs, signal }: ProxyDialOptions,
 ): Promise<Socket> {
-  const path = hostHeaderOf(target);
+  const path = formatHostHeader(target);
   const request = http.request({
     method: "CONNECT",
     path,
-    headers: { Host: path, ...basicAuth("Proxy-Authorization", proxy) },
-    createConnection: () => openSocket(urlTarget(proxy), { dialTimeoutMs, tls: chooseTrust }),
+    headers: { Host: path, ...buildBasicAuthHeader("Proxy-Authorization", proxy) },
+    createConnection: () => openSocket(toDialTarget(proxy), { dialTimeoutMs, tls: chooseTrust }),
   });
   try {
     const connected = await once(request.end(), "connect", { signal });
@@ -139,7 +142,7 @@ async function openTunnel(
 }
 
 /** Returns the header for the credentials in a URL, or an empty object if it has none. */
-export function basicAuth(header: string, { username, password }: URL): Record<string, string> {
+export function buildBasicAuthHeader(header: string, { username, password }: URL): Record<string, string> {
   if (username === "" && password === "") return {};
   // Unlike decodeURIComponent, this accepts a password with a bare "%".
   return {

@@ -9,15 +9,15 @@ import type { Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { must } from "#lib/assert.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { timerMs } from "#lib/timer-ms.ts";
-import type { OpenCall } from "./check-cluster.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
+import type { OpenCall } from "./check-cluster-id.ts";
+import { chooseProxyLikeGo } from "./choose-proxy.ts";
+import { describeNetworkFailure } from "./describe-network-failure.ts";
 import { dial } from "./dial.ts";
-import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
-import { failureText } from "./failure-text.ts";
+import { type DialTarget, formatHostHeader } from "./dial-target.ts";
 import { GrpcClientStream } from "./grpc-client-stream.ts";
-import { grpcTarget } from "./grpc-target.ts";
+import { parseGrpcTarget } from "./grpc-target.ts";
 import type { HandshakeAllowance } from "./handshake-allowance.ts";
-import { proxyFor } from "./proxy-for.ts";
 
 export interface GrpcChannelOptions {
   /** Whether endpoints without a scheme use TLS. */
@@ -78,7 +78,7 @@ export class GrpcChannel {
    */
   constructor(endpoint: string, options: GrpcChannelOptions, closed: AbortSignal, onChange: () => void) {
     this.endpoint = endpoint;
-    this.#target = grpcTarget(endpoint, options.isSecure);
+    this.#target = parseGrpcTarget(endpoint, options.isSecure);
     this.#options = options;
     this.#closed = closed;
     this.#onChange = onChange;
@@ -117,7 +117,7 @@ export class GrpcChannel {
     const stream = session.request({
       ":method": "POST",
       ":scheme": target.secure ? "https" : "http",
-      ":authority": target.socketPath === undefined ? hostHeaderOf(target) : "localhost",
+      ":authority": target.socketPath === undefined ? formatHostHeader(target) : "localhost",
       ":path": path,
       te: "trailers",
       "content-type": "application/grpc",
@@ -144,7 +144,9 @@ export class GrpcChannel {
       // A host with several addresses fails with one error for each.
       const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
       this.cause = cause;
-      this.#backOff(attempt.signal.aborted ? `no connection to ${this.endpoint}` : failureText(cause));
+      this.#backOff(
+        attempt.signal.aborted ? `no connection to ${this.endpoint}` : describeNetworkFailure(cause),
+      );
     } finally {
       timer.clear();
     }
@@ -165,7 +167,7 @@ export class GrpcChannel {
     const target = this.#target;
     const isUnix = target.socketPath !== undefined;
     const isDirect = isUnix || this.#options.ignoresHttpProxy === true;
-    const proxy = isDirect ? undefined : proxyFor(target.host, target.port, process.env);
+    const proxy = isDirect ? undefined : chooseProxyLikeGo(target.host, target.port, process.env);
     const tls = (): ConnectionOptions => {
       const options = { ...this.#options.tls?.options(target), ALPNProtocols: ["h2"] };
       // A socket file has no host name to look for in the certificate. The chain is still verified.
@@ -233,7 +235,7 @@ export class GrpcChannel {
       if (session.destroyed || this.#streamCount === 0) return;
       const timeout = new IoTimeout(keepalive.timeoutMs, destroy);
       session.ping(() => timeout.clear());
-    }, timerMs(this.#keepaliveMs)).unref();
+    }, clampTimerMs(this.#keepaliveMs)).unref();
     session.on("close", () => clearInterval(interval));
     session.on("goaway", (code) => {
       // The server sends this code for too many pings.

@@ -59,8 +59,8 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   readonly #timer: IoTimeout | undefined;
   readonly #messages: Uint8Array[] = [];
   readonly #reader = new MessageReader({
-    begins: (length) => this.#checkLength(length),
-    message: (flag, bytes) => this.#onMessage(flag, bytes),
+    handlePrefix: (length) => this.#checkLength(length),
+    handleMessage: (flag, bytes) => this.#onMessage(flag, bytes),
   });
   /** The status from the trailers, which can arrive before the last messages are read. */
   #status: RpcError | "ok" | undefined;
@@ -74,7 +74,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     this.#session = stream.session;
     this.#limits = limits;
     const onHeaders = (headers: IncomingHttpHeaders): void => this.#onHeaders(headers);
-    const onEnd = (): void => this.#finish(this.#outcome ?? this.#finalStatus());
+    const onEnd = (): void => this.#finish(this.#outcome ?? this.#getFinalStatus());
     stream.on("response", onHeaders).on("trailers", onHeaders);
     stream.on("data", (chunk: Buffer) => this.#reader.read(chunk, 0, chunk.length));
     stream.on("end", onEnd).on("error", onEnd).on("close", onEnd);
@@ -85,7 +85,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
 
   /** Sends a request. Has no effect after the call has ended. */
   write(request: Q): void {
-    if (this.#stream.writable) this.#stream.write(frame(this.#method.encodeRequest(request)));
+    if (this.#stream.writable) this.#stream.write(frameMessage(this.#method.encodeRequest(request)));
   }
 
   /** Tells the server that no more requests follow. Responses can still arrive. */
@@ -97,8 +97,8 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
 
   /** Sends the encoded request of a unary call and returns the response. @throws RpcError */
   async exchange(request: Uint8Array): Promise<R> {
-    this.#stream.end(frame(request));
-    while (this.#outcome === undefined) await this.#changed();
+    this.#stream.end(frameMessage(request));
+    while (this.#outcome === undefined) await this.#waitForChange();
     if (this.#outcome !== "ok") throw this.#outcome;
     const [message] = this.#messages;
     if (message === undefined) throw new RpcError(Code.internal, "the server sent no response");
@@ -109,7 +109,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   async *[Symbol.asyncIterator](): AsyncGenerator<R, void, void> {
     try {
       while (this.#messages.length > 0 || this.#outcome === undefined) {
-        if (this.#messages.length === 0) await this.#changed();
+        if (this.#messages.length === 0) await this.#waitForChange();
         for (const message of this.#messages.splice(0)) yield this.#decode(message);
       }
       if (this.#outcome !== "ok") throw this.#outcome;
@@ -118,7 +118,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     }
   }
 
-  #changed(): Promise<void> {
+  #waitForChange(): Promise<void> {
     this.#stream.resume();
     return new Promise((resolve) => {
       this.#wakeReader = resolve;
@@ -169,7 +169,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     }
   }
 
-  #finalStatus(): RpcError | "ok" {
+  #getFinalStatus(): RpcError | "ok" {
     const { rstCode, readableLength } = this.#stream;
     if (this.#status === "ok" && readableLength + this.#reader.partialBytes > 0)
       return new RpcError(Code.internal, "unexpected EOF");
@@ -198,7 +198,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   }
 }
 
-function frame(message: Uint8Array): Buffer {
+function frameMessage(message: Uint8Array): Buffer {
   const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   framed[0] = 0;
   framed.writeUInt32BE(message.length, 1);

@@ -4,8 +4,8 @@
  */
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "#lib/errors.ts";
-import { timerMs } from "#lib/timer-ms.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 import { Auth } from "../proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
@@ -33,7 +33,7 @@ export interface GrpcClientOptions extends GrpcChannelOptions {
   readonly token?: string | undefined;
 }
 
-export interface CallOptions {
+export interface GrpcCallOptions {
   /** Covers connecting and all attempts. Undefined means no deadline. */
   readonly timeoutMs?: number | undefined;
   /** Sends the call only to this endpoint, which need not be one of the client's. */
@@ -70,7 +70,7 @@ export class GrpcClient {
     this.#options = options;
     this.#token = options.token;
     setMaxListeners(0, this.#closing.signal);
-    this.#channels = [...new Set(options.endpoints)].map((endpoint) => this.#newChannel(endpoint));
+    this.#channels = [...new Set(options.endpoints)].map((endpoint) => this.#createChannel(endpoint));
   }
 
   get endpoints(): readonly string[] {
@@ -78,7 +78,7 @@ export class GrpcClient {
   }
 
   /** Gets a new token if the client has a user. Concurrent calls keep using the old token. @throws RpcError */
-  async logIn(options: CallOptions): Promise<void> {
+  async logIn(options: GrpcCallOptions): Promise<void> {
     const { user } = this.#options;
     if (user === undefined) return;
     try {
@@ -94,21 +94,21 @@ export class GrpcClient {
    * server has processed the request.
    * @throws RpcError
    */
-  async call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: CallOptions): Promise<R> {
+  async call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: GrpcCallOptions): Promise<R> {
     const { user, attemptsMax = Number.POSITIVE_INFINITY, sendBytesMax = SEND_BYTES_MAX } = this.#options;
     const bytes = method.encodeRequest(request);
     if (bytes.length > sendBytesMax) {
       const message = `trying to send message larger than max (${bytes.length} vs. ${sendBytesMax})`;
       throw new RpcError(Code.resourceExhausted, message);
     }
-    const deadline = deadlineOf(options);
+    const deadline = computeDeadline(options);
     let mayLogIn = user !== undefined && method.path !== Auth.Authenticate.path;
-    let channels = this.#channelsFor(options);
+    let channels = this.#selectChannels(options);
     for (let attempt = 1; ; attempt++) {
-      let asked: GrpcChannel | undefined;
+      let usedChannel: GrpcChannel | undefined;
       try {
         const stream = await this.#open(method, options, deadline, channels);
-        asked = channels.find(({ isReady }) => isReady);
+        usedChannel = channels.find(({ isReady }) => isReady);
         return await stream.exchange(bytes);
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
@@ -118,9 +118,9 @@ export class GrpcClient {
           continue;
         }
         // A learner rejects the call before it has any effect, so another endpoint can take it.
-        if (error.message === RPC_ERRORS.learnerUnsupported.message && asked && channels.length > 1) {
-          channels = channels.filter((channel) => channel !== asked);
-          asked.disconnect();
+        if (error.message === RPC_ERRORS.learnerUnsupported.message && usedChannel && channels.length > 1) {
+          channels = channels.filter((channel) => channel !== usedChannel);
+          usedChannel.disconnect();
           continue;
         }
         const isRetryable =
@@ -132,11 +132,14 @@ export class GrpcClient {
   }
 
   /** Opens a streaming call, which is never retried. @throws RpcError */
-  async stream<Q, R>(method: ClientMethod<Q, R>, options: CallOptions = {}): Promise<GrpcClientStream<Q, R>> {
-    const deadline = deadlineOf(options);
+  async stream<Q, R>(
+    method: ClientMethod<Q, R>,
+    options: GrpcCallOptions = {},
+  ): Promise<GrpcClientStream<Q, R>> {
+    const deadline = computeDeadline(options);
     // Watches and keep-alives reopen long after the last login, so each gets a new token, as in etcd's client.
     if (method.type === "bidi_stream") await this.logIn({ ...options, metadata: undefined });
-    return this.#open(method, options, deadline, this.#channelsFor(options));
+    return this.#open(method, options, deadline, this.#selectChannels(options));
   }
 
   /** Cancels all calls. */
@@ -148,7 +151,7 @@ export class GrpcClient {
 
   async #open<Q, R>(
     method: ClientMethod<Q, R>,
-    { signal, metadata }: CallOptions,
+    { signal, metadata }: GrpcCallOptions,
     deadline: number,
     channels: readonly GrpcChannel[],
   ): Promise<GrpcClientStream<Q, R>> {
@@ -172,7 +175,7 @@ export class GrpcClient {
         return new GrpcClientStream(method, stream, { timeoutMs, receiveBytesMax, signal, closed });
       } catch (error) {
         // Node rejects some header values, and the token comes from a server.
-        throw new RpcError(Code.internal, messageOf(error), { cause: error });
+        throw new RpcError(Code.internal, getErrorMessage(error), { cause: error });
       }
     }
   }
@@ -195,14 +198,14 @@ export class GrpcClient {
     return picked;
   }
 
-  #channelsFor({ endpoint }: CallOptions): readonly GrpcChannel[] {
+  #selectChannels({ endpoint }: GrpcCallOptions): readonly GrpcChannel[] {
     if (endpoint === undefined) return this.#channels;
-    const channel = this.#pinned.get(endpoint) ?? this.#newChannel(endpoint);
+    const channel = this.#pinned.get(endpoint) ?? this.#createChannel(endpoint);
     this.#pinned.set(endpoint, channel);
     return [channel];
   }
 
-  #newChannel(endpoint: string): GrpcChannel {
+  #createChannel(endpoint: string): GrpcChannel {
     return new GrpcChannel(endpoint, this.#options, this.#closing.signal, () => this.#wakeWaiters());
   }
 
@@ -215,7 +218,7 @@ export class GrpcClient {
         this.#waiters.delete(wake);
         resolve();
       };
-      const timer = setTimeout(wake, timerMs(timeoutMs));
+      const timer = setTimeout(wake, clampTimerMs(timeoutMs));
       signal?.addEventListener("abort", wake);
       this.#waiters.add(wake);
     });
@@ -226,7 +229,7 @@ export class GrpcClient {
   }
 }
 
-function deadlineOf({ timeoutMs = Number.POSITIVE_INFINITY }: CallOptions): number {
+function computeDeadline({ timeoutMs = Number.POSITIVE_INFINITY }: GrpcCallOptions): number {
   return performance.now() + timeoutMs;
 }
 

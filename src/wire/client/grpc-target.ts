@@ -10,7 +10,7 @@ const DEFAULT_PORT = 443;
  * @param endpoint `http://HOST:PORT`, `https://HOST:PORT`, `HOST:PORT`, `unix://PATH` or `unixs://PATH`
  * @param isSecure Whether an endpoint without a scheme uses TLS.
  */
-export function grpcTarget(endpoint: string, isSecure: boolean): DialTarget {
+export function parseGrpcTarget(endpoint: string, isSecure: boolean): DialTarget {
   const [, scheme, rest = ""] = /^(?:([a-z]+):\/\/)?(.*)$/s.exec(endpoint.trim()) ?? [];
   const secure =
     scheme === "https" || scheme === "unixs" || (isSecure && scheme !== "http" && scheme !== "unix");

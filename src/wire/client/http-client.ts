@@ -6,17 +6,24 @@
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { readBody } from "#lib/bytes/read-body.ts";
-import { codeOf, EnvironmentError, formatProblem, messageOf, type Problem, toProblem } from "#lib/errors.ts";
-import { settingName } from "#lib/flags/setting-name.ts";
+import {
+  EnvironmentError,
+  formatProblem,
+  getErrorCode,
+  getErrorMessage,
+  type Problem,
+  toProblem,
+} from "#lib/errors.ts";
+import { getSettingName } from "#lib/flags/setting-name.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { chooseTrust } from "../pki/trust.ts";
-import { basicAuth, type DialOptions } from "./dial.ts";
-import { type DialTarget, dialTarget, urlTarget } from "./dial-target.ts";
-import { failureText } from "./failure-text.ts";
+import { chooseProxy, describeRoute, type Environment } from "./choose-proxy.ts";
+import { describeNetworkFailure } from "./describe-network-failure.ts";
+import { buildBasicAuthHeader, type DialOptions } from "./dial.ts";
+import { type DialTarget, parseDialTarget, toDialTarget } from "./dial-target.ts";
 import { HandshakeAllowance } from "./handshake-allowance.ts";
-import { type ConnectionPool, finishRequest, plainBytes, startRequest } from "./http-request.ts";
-import { chooseProxy, describeRoute, type Environment } from "./proxy-for.ts";
+import { type ConnectionPool, finishRequest, startRequest, toPlainBytes } from "./http-request.ts";
 import { routeRequest } from "./route-request.ts";
 import { ZonedUrl } from "./zoned-url.ts";
 
@@ -123,16 +130,16 @@ export async function requestMember(
   const { method, path } = request;
   const { tls, dialTimeoutMs, allowance, pool, signal } = options;
   const timeoutMs = allowance?.extend(options.timeoutMs) ?? options.timeoutMs;
-  const unreachable = (reason: string, cause?: unknown): EnvironmentError =>
+  const createUnreachableError = (reason: string, cause?: unknown): EnvironmentError =>
     new PeerUnreachableError(url + path, reason, { cause });
-  const target = dialTarget(url);
-  if (target === undefined) throw unreachable("expected a peer URL such as http://10.0.1.10:2380");
-  if (signal?.aborted === true) throw unreachable(CANCELED);
+  const target = parseDialTarget(url);
+  if (target === undefined) throw createUnreachableError("expected a peer URL such as http://10.0.1.10:2380");
+  if (signal?.aborted === true) throw createUnreachableError(CANCELED);
   const outgoing = startRequest({
     target,
     path,
     method,
-    headers: headersOf(request),
+    headers: buildHeaders(request),
     tls,
     dialTimeoutMs,
     allowance,
@@ -148,15 +155,13 @@ export async function requestMember(
   signal?.addEventListener("abort", cancel);
   try {
     const response = await finishRequest(outgoing, request.body);
-    return bufferedResponse(
-      response,
-      await readBody(response, request.responseBytesMax ?? RESPONSE_BYTES_MAX),
-    );
+    return toHttpResponse(response, await readBody(response, request.responseBytesMax ?? RESPONSE_BYTES_MAX));
   } catch (error) {
     outgoing.destroy();
     // The member may have closed the pooled connection while it was idle. In that case, a GET is sent again.
-    const isStale = outgoing.reusedSocket && method === "GET" && codeOf(error) === "ECONNRESET";
-    if (!isStale || timeout !== undefined) throw unreachable(failureText(timeout ?? error), error);
+    const isStale = outgoing.reusedSocket && method === "GET" && getErrorCode(error) === "ECONNRESET";
+    if (!isStale || timeout !== undefined)
+      throw createUnreachableError(describeNetworkFailure(timeout ?? error), error);
   } finally {
     timer.clear();
     signal?.removeEventListener("abort", cancel);
@@ -217,14 +222,14 @@ export class HttpClient {
       const response = await (request.redirect === "manual"
         ? this.#send(url, request, attempt)
         : this.#followRedirects(url, request, attempt));
-      return bufferedResponse(response, await readBody(response, RESPONSE_BYTES_MAX));
+      return toHttpResponse(response, await readBody(response, RESPONSE_BYTES_MAX));
     } catch (cause) {
       signal?.throwIfAborted();
       const timedOut = timeout.signal.aborted;
-      let reason = timedOut ? { problem: String(timeout.signal.reason) } : explainFailure(cause);
+      let reason = timedOut ? { problem: String(timeout.signal.reason) } : explainNetworkFailure(cause);
       // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
       if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
-        reason = maybeCertificate();
+        reason = suggestClientCertificate();
       if (proxy !== undefined && (timedOut || isProxyFailure(cause)))
         reason = { ...reason, advice: "check the proxy, or see `quorate docs reference/outgoing-requests`" };
       throw new UnreachableError(url, reason, timedOut, { cause, proxy });
@@ -257,10 +262,14 @@ export class HttpClient {
   }
 
   async #send(url: URL, request: RequestContent, attempt: Attempt): Promise<IncomingMessage> {
-    const target = urlTarget(url);
+    const target = toDialTarget(url);
     const proxy = this.#options.proxyFor?.(target);
     const path = url.pathname + url.search;
-    const headers = { Host: url.host, ...basicAuth("Authorization", url), ...headersOf(request) };
+    const headers = {
+      Host: url.host,
+      ...buildBasicAuthHeader("Authorization", url),
+      ...buildHeaders(request),
+    };
     const options = { ...this.#options, ...attempt, target, method: request.method, path, headers };
     attempt.onRoute(proxy);
     const outgoing = await routeRequest(url.origin, { ...options, proxy });
@@ -269,7 +278,7 @@ export class HttpClient {
 }
 
 /** Node omits Content-Length from a GET, but etcd's hash request is a GET with a body. */
-function headersOf({ headers = {}, body }: RequestContent): OutgoingHttpHeaders {
+function buildHeaders({ headers = {}, body }: RequestContent): OutgoingHttpHeaders {
   return body === undefined ? headers : { ...headers, "Content-Length": Buffer.byteLength(body) };
 }
 
@@ -278,12 +287,12 @@ function withoutHeader(request: RequestContent, name: string): RequestContent {
   return { ...request, headers: Object.fromEntries(kept) };
 }
 
-function bufferedResponse({ statusCode = 0, headers }: IncomingMessage, bytes: Buffer): HttpResponse {
+function toHttpResponse({ statusCode = 0, headers }: IncomingMessage, bytes: Buffer): HttpResponse {
   // Only Set-Cookie is an array, and no caller reads it.
   return {
     status: statusCode,
     headers: headers as HttpResponse["headers"],
-    bytes: plainBytes(bytes),
+    bytes: toPlainBytes(bytes),
     body: bytes.toString(),
   };
 }
@@ -292,7 +301,7 @@ function readPem(file: string): Buffer | undefined {
   try {
     return file === "" ? undefined : readFileSync(file);
   } catch (error) {
-    const reason = messageOf(error);
+    const reason = getErrorMessage(error);
     throw new EnvironmentError("file_unreadable", `cannot read ${file}: ${reason}`, { cause: error });
   }
 }
@@ -300,17 +309,18 @@ function readPem(file: string): Buffer | undefined {
 const CLOSED: Problem = { problem: "the connection closed before the response was complete" };
 const CANCELED = "the request was canceled";
 const BAD_REDIRECT = "it redirects in a loop or to a non-HTTP URL";
-const maybeCertificate = (): Problem => ({
+const suggestClientCertificate = (): Problem => ({
   ...CLOSED,
-  advice: `it may require a client certificate (${settingName("--discovery-cert, --discovery-key", "tls.certFile, tls.keyFile")})`,
+  advice: `it may require a client certificate (${getSettingName("--discovery-cert, --discovery-key", "tls.certFile, tls.keyFile")})`,
 });
-const withCaFile = (): string => `CA certificate with ${settingName("--discovery-cacert", "tls.caFile")}`;
-const unknownAuthority = (): Problem => ({
+const describeCaFileSetting = (): string =>
+  `CA certificate with ${getSettingName("--discovery-cacert", "tls.caFile")}`;
+const describeUnknownAuthority = (): Problem => ({
   problem: "its certificate is signed by an unknown authority",
-  advice: `pass the ${withCaFile()}`,
+  advice: `pass the ${describeCaFileSetting()}`,
 });
 
-const reasons = (): Readonly<Record<string, Problem>> => ({
+const getProblemsByCode = (): Readonly<Record<string, Problem>> => ({
   ECONNREFUSED: { problem: "connection refused", advice: "is the service running there?" },
   ECONNRESET: { problem: "the connection was reset" },
   EPIPE: { problem: "the connection was closed" },
@@ -321,18 +331,18 @@ const reasons = (): Readonly<Record<string, Problem>> => ({
   EAI_AGAIN: { problem: "the name server does not answer" },
   DEPTH_ZERO_SELF_SIGNED_CERT: {
     problem: "its certificate is self-signed",
-    advice: `pass its ${withCaFile()}`,
+    advice: `pass its ${describeCaFileSetting()}`,
   },
-  SELF_SIGNED_CERT_IN_CHAIN: unknownAuthority(),
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE: unknownAuthority(),
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: unknownAuthority(),
+  SELF_SIGNED_CERT_IN_CHAIN: describeUnknownAuthority(),
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: describeUnknownAuthority(),
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: describeUnknownAuthority(),
   CERT_HAS_EXPIRED: { problem: "its certificate has expired" },
   ERR_TLS_CERT_ALTNAME_INVALID: { problem: "its certificate is for another name" },
   ERR_SSL_WRONG_VERSION_NUMBER: {
     problem: "it does not use TLS on that port",
     advice: "try http://, or quorate+http:// in a join URL",
   },
-  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: maybeCertificate(),
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: suggestClientCertificate(),
 });
 
 /**
@@ -340,16 +350,16 @@ const reasons = (): Readonly<Record<string, Problem>> => ({
  * because TLS runs end to end between us and the server.
  */
 function isProxyFailure(error: unknown): boolean {
-  return !/CERT|SIGNATURE|^ERR_SSL/.test(codeOf(error));
+  return !/CERT|SIGNATURE|^ERR_SSL/.test(getErrorCode(error));
 }
 
 /** Describes a network failure for the user. The advice assumes that the server is a discovery service. */
-export function explainFailure(error: unknown): Problem {
+export function explainNetworkFailure(error: unknown): Problem {
   // A name with several addresses fails once for each.
   const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
   const code = found instanceof Error && "code" in found ? found.code : undefined;
   if (typeof code !== "string") return toProblem(found);
   // Node also uses this code, without a system call, for a connection that closed early.
   if (code === "ECONNRESET" && !(found instanceof Error && "syscall" in found)) return CLOSED;
-  return reasons()[code] ?? toProblem(found);
+  return getProblemsByCode()[code] ?? toProblem(found);
 }

@@ -10,8 +10,8 @@ import type {
 import type { Socket } from "node:net";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { http } from "#lib/node-http.ts";
-import { type DialOptions, openSocket, readyEvent, TCP_KEEP_ALIVE_MS } from "./dial.ts";
-import { type DialTarget, hostHeaderOf } from "./dial-target.ts";
+import { type DialOptions, getReadyEvent, openSocket, TCP_KEEP_ALIVE_MS } from "./dial.ts";
+import { type DialTarget, formatHostHeader } from "./dial-target.ts";
 
 export interface RequestOptions extends DialOptions {
   readonly target: DialTarget;
@@ -74,7 +74,7 @@ export function startRequest(request: RequestOptions): ClientRequest {
     request,
     method,
     path,
-    headers: Array.isArray(headers) ? headers : { Host: hostHeaderOf(target), ...headers },
+    headers: Array.isArray(headers) ? headers : { Host: formatHostHeader(target), ...headers },
     signal,
     maxHeaderSize: request.headerBytesMax,
   };
@@ -85,7 +85,7 @@ export function startRequest(request: RequestOptions): ClientRequest {
 
 function connect(request: RequestOptions): Socket {
   const socket = openSocket(request.target, request);
-  return socket.once(readyEvent(request.target), () => request.onConnect?.(socket));
+  return socket.once(getReadyEvent(request.target), () => request.onConnect?.(socket));
 }
 
 /**
@@ -96,17 +96,17 @@ function connect(request: RequestOptions): Socket {
 export function limitSilence(request: ClientRequest, ms: number, handshakeMs: number): void {
   request.once("socket", (socket) => {
     let rest: IoTimeout | undefined;
-    const state = (): string =>
+    const readCounters = (): string =>
       [socket.connecting, socket.bytesRead, socket.bytesWritten, socket.writableLength].join();
     const watch = (limitMs = ms): void => {
       rest?.clear();
       socket.setTimeout(0.75 * limitMs);
     };
     const onQuiet = (): void => {
-      const before = state();
+      const before = readCounters();
       rest?.clear();
       rest = new IoTimeout((socket.timeout ?? 0) / 3, () => {
-        if (state() === before) request.destroy(new Error(`no progress for ${ms} ms`));
+        if (readCounters() === before) request.destroy(new Error(`no progress for ${ms} ms`));
         else socket.setTimeout(socket.timeout ?? 0);
       });
     };
@@ -120,7 +120,7 @@ export function limitSilence(request: ClientRequest, ms: number, handshakeMs: nu
 }
 
 /** Resolves when the response's headers arrive, whatever its status. */
-export function responseOf(request: ClientRequest): Promise<IncomingMessage> {
+export function waitForResponse(request: ClientRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     request.on("response", resolve);
     request.on("error", reject);
@@ -137,19 +137,19 @@ export function responseOf(request: ClientRequest): Promise<IncomingMessage> {
  * would be reported as EPROTO instead of its real cause.
  */
 export function finishRequest(request: ClientRequest, body?: Uint8Array | string): Promise<IncomingMessage> {
-  if (request.reusedSocket) return responseOf(request.end(body));
+  if (request.reusedSocket) return waitForResponse(request.end(body));
   request.once("socket", (socket) => {
     if (socket.connecting)
       socket.once("encrypted" in socket ? "secureConnect" : "connect", () => request.end(body));
     else request.end(body);
   });
-  return responseOf(request);
+  return waitForResponse(request);
 }
 
 /**
  * Returns a plain Uint8Array view of the same bytes. The pure cores expect `slice` to copy, and `Buffer.slice` does
  * not.
  */
-export function plainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
+export function toPlainBytes({ buffer, byteOffset, length }: Buffer): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }

@@ -4,9 +4,9 @@
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import type { ClientTls } from "../pki/tls.ts";
-import { tlsErrorText } from "../pki/tls-error.ts";
-import { openSocket, readyEvent } from "./dial.ts";
-import { type DialTarget, dialTarget, hostHeaderOf } from "./dial-target.ts";
+import { describeTlsError } from "../pki/tls-error.ts";
+import { getReadyEvent, openSocket } from "./dial.ts";
+import { type DialTarget, formatHostHeader, parseDialTarget } from "./dial-target.ts";
 
 export interface PresentedCertificate {
   readonly certificate: X509Certificate;
@@ -53,12 +53,12 @@ export async function probeConnection(
   url: string,
   tls: ClientTls,
   timeoutMs: number,
-  greets = true,
+  sendsGreeting = true,
 ): Promise<ProbeResult> {
-  const target = dialTarget(url);
+  const target = parseDialTarget(url);
   if (target === undefined) return { type: "failed", reason: "expected a URL such as http://10.0.1.10:2380" };
-  const found = await connectTo(target, tls, timeoutMs, greets);
-  if (found.type === "connected" && greets && !target.secure && speaksTls(found.answer))
+  const found = await connectTo(target, tls, timeoutMs, sendsGreeting);
+  if (found.type === "connected" && sendsGreeting && !target.secure && looksLikeTls(found.answer))
     return { type: "tls" };
   if (found.type !== "failed" || !target.secure) return found;
   if (WANTS_CERTIFICATE.test(found.reason)) return { type: "wantsCertificate" };
@@ -66,11 +66,11 @@ export async function probeConnection(
   // etcd's client port closes silently both when it has no TLS and when it requires a certificate. A plain connection
   // tells the two cases apart.
   const plain = await connectTo({ ...target, secure: false }, tls, timeoutMs, true);
-  const isPlain = plain.type === "connected" && plain.answer !== "" && !speaksTls(plain.answer);
+  const isPlain = plain.type === "connected" && plain.answer !== "" && !looksLikeTls(plain.answer);
   return { type: isPlain ? "noTls" : "wantsCertificate" };
 }
 
-const speaksTls = (answer: string): boolean =>
+const looksLikeTls = (answer: string): boolean =>
   answer === "" ||
   TLS_RECORDS.some((begin) => answer.startsWith(begin)) ||
   answer.includes("HTTP request to an HTTPS server");
@@ -79,12 +79,12 @@ async function connectTo(
   target: DialTarget,
   tls: ClientTls,
   timeoutMs: number,
-  greets: boolean,
+  sendsGreeting: boolean,
 ): Promise<ProbeResult> {
   const { socketPath, secure } = target;
   const greeting = secure
     ? HTTP2
-    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? hostHeaderOf(target) : "localhost"}\r\nConnection: close\r\n\r\n`;
+    : `GET /members HTTP/1.1\r\nHost: ${socketPath === undefined ? formatHostHeader(target) : "localhost"}\r\nConnection: close\r\n\r\n`;
   return new Promise((resolve) => {
     const socket = openSocket(target, { tls: () => ({ ...tls.options(), rejectUnauthorized: false }) });
     let shown: PresentedCertificate | undefined;
@@ -96,19 +96,19 @@ async function connectTo(
       resolve(connection);
     };
     const settleWith = (answer: string): void => settle({ type: "connected", shown, answer });
-    socket.once("error", (failure) => settle(failureOf(failure)));
+    socket.once("error", (failure) => settle(toProbeResult(failure)));
     // The kernel completes the TCP handshake even if the program hangs.
     socket.once("connect", () => {
       silence = { type: "unresponsive" };
     });
-    socket.once(readyEvent(target), () => {
+    socket.once(getReadyEvent(target), () => {
       if (socket instanceof TLSSocket) {
         const certificate = socket.getPeerX509Certificate();
         // This is a string code, although Node's types say Error.
         const refusal = socket.authorized ? undefined : String(socket.authorizationError);
         shown = certificate === undefined ? undefined : { certificate, refusal };
       }
-      if (!greets) return settleWith("");
+      if (!sendsGreeting) return settleWith("");
       socket.write(greeting, "latin1");
       socket.once("data", (bytes: Buffer) => settleWith(bytes.toString("latin1")));
       socket.once("end", () => settleWith(""));
@@ -116,7 +116,7 @@ async function connectTo(
   });
 }
 
-function failureOf(failure: Error): ProbeResult {
+function toProbeResult(failure: Error): ProbeResult {
   // A name with several addresses fails once for each.
   const [first = failure] = failure instanceof AggregateError ? (failure.errors as Error[]) : [failure];
   const code = "code" in first ? first.code : undefined;
@@ -125,5 +125,5 @@ function failureOf(failure: Error): ProbeResult {
   if (code === "ETIMEDOUT" || code === "EHOSTUNREACH" || code === "ENETUNREACH") return { type: "silent" };
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG")
     return { type: "noTls" };
-  return { type: "failed", reason: tlsErrorText(first) };
+  return { type: "failed", reason: describeTlsError(first) };
 }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { lookupFailure, type NameResolver } from "#lib/resolver.ts";
+import { describeLookupFailure, type NameResolver } from "#lib/resolver.ts";
 
 /** The limit for all names together. Source: etcd `server/config/config.go` (advertiseMatchesCluster). */
 const RESOLVE_FOR_MS = 30_000;
@@ -37,7 +37,7 @@ export class RetryingResolver {
         this.#logger.info(MSG.hostResolved, { host, "resolved-addr": found });
         return found;
       } catch (error) {
-        const why = lookupFailure(host, error);
+        const why = describeLookupFailure(host, error);
         const isLast = performance.now() + RESOLVE_AGAIN_MS > this.#deadline;
         this.#logger.warn(isLast ? "failed to resolve URL Host; returning" : "failed to resolve URL Host", {
           host,

@@ -1,8 +1,8 @@
 /** Starts an HTTP request to a server outside the cluster, directly or through a proxy. */
 import type { ClientRequest, OutgoingHttpHeaders } from "node:http";
 import { chooseTrust } from "../pki/trust.ts";
-import { basicAuth, dial } from "./dial.ts";
-import { urlTarget } from "./dial-target.ts";
+import { buildBasicAuthHeader, dial } from "./dial.ts";
+import { toDialTarget } from "./dial-target.ts";
 import { type RequestOptions, startRequest } from "./http-request.ts";
 
 export interface RoutedRequest extends RequestOptions {
@@ -22,9 +22,9 @@ export async function routeRequest(origin: string, request: RoutedRequest): Prom
   // Like Go, we tunnel only TLS, because few proxies allow other tunnels.
   return startRequest({
     ...request,
-    target: urlTarget(proxy),
+    target: toDialTarget(proxy),
     tls: chooseTrust,
     path: origin + path,
-    headers: { ...headers, ...basicAuth("Proxy-Authorization", proxy) },
+    headers: { ...headers, ...buildBasicAuthHeader("Proxy-Authorization", proxy) },
   });
 }

@@ -26,7 +26,7 @@ export class ZonedUrl extends URL {
 }
 
 /** The host as sockets take it: without brackets, with its zone. */
-export function socketHost(url: URL): string {
+export function getSocketHost(url: URL): string {
   const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
   return url instanceof ZonedUrl && url.zone !== "" ? `${host}%${url.zone}` : host;
 }

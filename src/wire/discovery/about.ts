@@ -21,7 +21,7 @@ export interface ServedZone {
 }
 
 /** Returns the records that the parent zone needs, in zone-file syntax. */
-export function delegationRecords(zone: ServedZone): readonly string[] {
+export function formatDelegationRecords(zone: ServedZone): readonly string[] {
   return zone.name_servers.flatMap(({ name, addresses }) => [
     `${zone.name}. IN NS ${name}.`,
     ...addresses.map((address) => `${name}. IN ${address.includes(":") ? "AAAA" : "A"} ${address}`),

@@ -1,6 +1,6 @@
 /** A client for programs that must keep working while members of an etcd cluster fail. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { dialTarget } from "../client/dial-target.ts";
+import { parseDialTarget } from "../client/dial-target.ts";
 import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { requestMember } from "../client/http-client.ts";
 import { type EtcdError, toEtcdError } from "./etcd-error.ts";
@@ -41,9 +41,9 @@ export class EtcdClient {
     let member: MemberConnection | undefined;
     try {
       // Probe the member first. That renews an expired auth token, which a stream cannot do by itself.
-      const probed = (each: MemberConnection): Promise<MemberConnection> =>
+      const probe = (each: MemberConnection): Promise<MemberConnection> =>
         this.#failover.probe(each).then(() => each);
-      member = await this.#retry(performance.now() + STREAM_OPEN_MS, probed, signal);
+      member = await this.#retry(performance.now() + STREAM_OPEN_MS, probe, signal);
       const stream = await member.stream(method, signal);
       stream.write(request);
       yield* stream;
@@ -55,7 +55,7 @@ export class EtcdClient {
   /** Reads `/metrics` of the member in use. @throws EnvironmentError peer_unreachable */
   async fetchMetrics(timeoutMs: number): Promise<string> {
     const url = this.endpoint ?? "";
-    const target = dialTarget(url);
+    const target = parseDialTarget(url);
     const source = this.#tls;
     const tls = source && target && (() => source.options(target));
     return (await requestMember(url, { method: "GET", path: "/metrics" }, { tls, timeoutMs })).body;

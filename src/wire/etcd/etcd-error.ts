@@ -67,8 +67,9 @@ const OUTCOMES: ReadonlyMap<string, FailureOutcome> = new Map([
 export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
   if (error instanceof EtcdError) return error;
   if (!(error instanceof RpcError)) throw error;
-  const unanswered = isRepeatable || error instanceof UnprocessedError ? "unavailable" : "unknown";
-  const outcome = OUTCOMES.get(error.message) ?? (REJECTING_CODES.has(error.code) ? "rejected" : unanswered);
+  const defaultOutcome = isRepeatable || error instanceof UnprocessedError ? "unavailable" : "unknown";
+  const outcome =
+    OUTCOMES.get(error.message) ?? (REJECTING_CODES.has(error.code) ? "rejected" : defaultOutcome);
   return new EtcdError(outcome, error);
 }
 
@@ -76,7 +77,7 @@ export function toEtcdError(error: unknown, isRepeatable: boolean): EtcdError {
  * Creates an error with the outcome `unavailable`. Callers take it to mean that the call was not applied, and may
  * repeat even a write.
  */
-export function unavailable(message: string): EtcdError {
+export function createUnavailableError(message: string): EtcdError {
   return new EtcdError("unavailable", { code: Code.unavailable, message });
 }
 

@@ -5,19 +5,19 @@ import * as rpc from "../proto/gen/rpc.ts";
 import { Code, RPC_ERRORS } from "../proto/rpc-error.ts";
 import { decoded, type Encoded } from "../proto/wire.ts";
 import type { EtcdClient } from "./etcd-client.ts";
-import { EtcdError, unavailable } from "./etcd-error.ts";
+import { createUnavailableError, EtcdError } from "./etcd-error.ts";
 import { holdLease } from "./hold-lease.ts";
 import type {
-  Condition,
   HeldLock,
   KeyEvent,
   KeySpan,
   Keyspace,
-  Operation,
-  Pair,
+  KeyspacePair,
   RangeQuery,
   RangeResult,
   Txn,
+  TxnCondition,
+  TxnOperation,
   TxnResult,
 } from "./keyspace.ts";
 
@@ -37,18 +37,18 @@ export class EtcdKeyspace implements Keyspace {
   }
 
   async range(query: RangeQuery, timeoutMs: number): Promise<RangeResult> {
-    const response = await this.#client.call(rpc.KV.Range, rangeRequest(query), { timeoutMs });
-    return rangeResult(response, response.header?.revision ?? 0);
+    const response = await this.#client.call(rpc.KV.Range, toRangeRequest(query), { timeoutMs });
+    return toRangeResult(response, response.header?.revision ?? 0);
   }
 
   async txn({ compare, success, failure = [] }: Txn, timeoutMs: number): Promise<TxnResult> {
     const method = [...success, ...failure].every(({ type }) => type === "range")
       ? READ_ONLY_TXN
       : rpc.KV.Txn;
-    const response = await this.#client.call(method, txnRequest({ compare, success, failure }), {
+    const response = await this.#client.call(method, toTxnRequest({ compare, success, failure }), {
       timeoutMs,
     });
-    return txnResult(response, response.header?.revision ?? 0);
+    return toTxnResult(response, response.header?.revision ?? 0);
   }
 
   async *watch(
@@ -63,12 +63,12 @@ export class EtcdKeyspace implements Keyspace {
       if (canceled) throw new EtcdError("rejected", { code: Code.canceled, message: cancelReason });
       yield events.map(({ type, kv, prevKv }) => ({
         type: type === EventType.delete ? "delete" : "put",
-        ...pairOf(kv),
+        ...toKeyspacePair(kv),
         isCreation: decoded(kv)?.version === 1,
-        previous: prevKv && pairOf(prevKv),
+        previous: prevKv && toKeyspacePair(prevKv),
       }));
     }
-    if (!signal.aborted) throw unavailable("the member ended the watch");
+    if (!signal.aborted) throw createUnavailableError("the member ended the watch");
   }
 
   async tryLock(key: string, ttlSeconds: number, timeoutMs: number): Promise<HeldLock | undefined> {
@@ -116,20 +116,20 @@ export class EtcdKeyspace implements Keyspace {
  * Encodes text as UTF-8. Buffer takes small arrays from a pool, whereas TextEncoder allocates each one, which costs
  * five times as much.
  */
-function bytesOf(text: string): Uint8Array {
+function encodeText(text: string): Uint8Array {
   return Buffer.from(text);
 }
 
 function encodeSpan({ key, end = "" }: KeySpan): { key: Uint8Array; rangeEnd: Uint8Array } {
-  return { key: bytesOf(key), rangeEnd: bytesOf(end) };
+  return { key: encodeText(key), rangeEnd: encodeText(end) };
 }
 
-function rangeRequest(query: RangeQuery): rpc.RangeRequest {
+function toRangeRequest(query: RangeQuery): rpc.RangeRequest {
   const { limit = 0, revision = 0, keysOnly = false, countOnly = false } = query;
   return rpc.newRangeRequest({ ...encodeSpan(query), limit, revision, keysOnly, countOnly });
 }
 
-function compareOf(condition: Condition): rpc.Compare {
+function toCompare(condition: TxnCondition): rpc.Compare {
   const { modRevision, is = "equal" } = condition;
   return rpc.newCompare({
     ...encodeSpan(condition),
@@ -139,41 +139,41 @@ function compareOf(condition: Condition): rpc.Compare {
   });
 }
 
-function txnRequest({ compare, success, failure = [] }: Txn): rpc.TxnRequest {
+function toTxnRequest({ compare, success, failure = [] }: Txn): rpc.TxnRequest {
   return {
-    compare: compare.map(compareOf),
-    success: success.map(requestOp),
-    failure: failure.map(requestOp),
+    compare: compare.map(toCompare),
+    success: success.map(toRequestOp),
+    failure: failure.map(toRequestOp),
   };
 }
 
-function txnResult({ succeeded, responses }: rpc.TxnResponse, revision: number): TxnResult {
+function toTxnResult({ succeeded, responses }: rpc.TxnResponse, revision: number): TxnResult {
   const ranges: RangeResult[] = [];
   const nested: TxnResult[] = [];
   for (const { responseRange, responseTxn } of responses) {
-    if (responseRange !== undefined) ranges.push(rangeResult(responseRange, revision));
-    if (responseTxn !== undefined) nested.push(txnResult(responseTxn, revision));
+    if (responseRange !== undefined) ranges.push(toRangeResult(responseRange, revision));
+    if (responseTxn !== undefined) nested.push(toTxnResult(responseTxn, revision));
   }
   return { revision, succeeded, ranges, nested };
 }
 
-function requestOp(operation: Operation): rpc.RequestOp {
-  if (operation.type === "txn") return rpc.newRequestOp({ requestTxn: txnRequest(operation) });
-  if (operation.type === "range") return rpc.newRequestOp({ requestRange: rangeRequest(operation) });
+function toRequestOp(operation: TxnOperation): rpc.RequestOp {
+  if (operation.type === "txn") return rpc.newRequestOp({ requestTxn: toTxnRequest(operation) });
+  if (operation.type === "range") return rpc.newRequestOp({ requestRange: toRangeRequest(operation) });
   if (operation.type === "delete")
     return rpc.newRequestOp({ requestDeleteRange: rpc.newDeleteRangeRequest(encodeSpan(operation)) });
   const { key, value, lease = 0n } = operation;
   return rpc.newRequestOp({
-    requestPut: rpc.newPutRequest({ key: bytesOf(key), value: bytesOf(value), lease }),
+    requestPut: rpc.newPutRequest({ key: encodeText(key), value: encodeText(value), lease }),
   });
 }
 
-function rangeResult({ kvs, count, more }: rpc.RangeResponse, revision: number): RangeResult {
-  return { revision, pairs: kvs.map(pairOf), count, more };
+function toRangeResult({ kvs, count, more }: rpc.RangeResponse, revision: number): RangeResult {
+  return { revision, pairs: kvs.map(toKeyspacePair), count, more };
 }
 
-function pairOf(kv: KeyValue | Encoded | undefined): Pair {
+function toKeyspacePair(kv: KeyValue | Encoded | undefined): KeyspacePair {
   const pair = decoded(kv);
-  if (pair === undefined) throw unavailable("the member sent an event without a key");
+  if (pair === undefined) throw createUnavailableError("the member sent an event without a key");
   return { key: utf8Decode(pair.key), value: utf8Decode(pair.value), modRevision: pair.modRevision };
 }

@@ -8,10 +8,16 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import type { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
-import { type EtcdError, NoMemberError, OtherClusterError, toEtcdError, unavailable } from "./etcd-error.ts";
+import {
+  createUnavailableError,
+  type EtcdError,
+  NoMemberError,
+  OtherClusterError,
+  toEtcdError,
+} from "./etcd-error.ts";
 import { type ConnectionOptions, MemberConnection } from "./member-connection.ts";
 
 export interface FailoverOptions extends ConnectionOptions {
@@ -61,9 +67,9 @@ export class Failover {
 
   /** The reason why there is no current member. */
   get failure(): EtcdError {
-    if (this.isClosed) return unavailable("the etcd client is closed");
-    if (this.#endpoints.length === 0) return unavailable(this.#lookupFailure);
-    const silence = unavailable("no response");
+    if (this.isClosed) return createUnavailableError("the etcd client is closed");
+    if (this.#endpoints.length === 0) return createUnavailableError(this.#lookupFailure);
+    const silence = createUnavailableError("no response");
     return new NoMemberError(
       new Map(this.#endpoints.map((url) => [url, this.#failures.get(url) ?? silence])),
     );
@@ -126,7 +132,8 @@ export class Failover {
     if (typeof endpoints !== "function") this.#endpoints = endpoints;
     else if (performance.now() >= this.#nextLookupAt) void this.#lookUp(endpoints);
     for (const endpoint of this.#endpoints)
-      if (endpoint !== this.#current?.endpoint && !this.#candidates.has(endpoint)) void this.#try(endpoint);
+      if (endpoint !== this.#current?.endpoint && !this.#candidates.has(endpoint))
+        void this.#tryEndpoint(endpoint);
   }
 
   /** Refreshes the endpoints. If the lookup fails, the known endpoints are kept. */
@@ -135,13 +142,13 @@ export class Failover {
     try {
       this.#endpoints = await lookup();
     } catch (error) {
-      this.#lookupFailure = messageOf(error);
+      this.#lookupFailure = getErrorMessage(error);
     }
     this.#nextLookupAt = performance.now() + LOOKUP_INTERVAL_MS;
     if (this.#needsOther) this.#search();
   }
 
-  async #try(endpoint: string): Promise<void> {
+  async #tryEndpoint(endpoint: string): Promise<void> {
     const member = new MemberConnection(endpoint, this.#options, this.#allowances.get(endpoint));
     this.#candidates.set(endpoint, member);
     const failure = await this.probe(member, member.allowance.extend(PROBE_TIMEOUT_MS)).then(

@@ -1,6 +1,6 @@
 /** Grants a lease and renews it in the background. Source: etcd `client/v3/lease.go`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { timerMs } from "#lib/timer-ms.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { Lease } from "../proto/gen/rpc.ts";
 import { RpcError } from "../proto/rpc-error.ts";
@@ -62,7 +62,7 @@ async function renewUntilLost(
   let hasFailed = false;
   for (let left = leftMs(); left > 0; left = leftMs()) {
     const waitMs = hasFailed ? Math.min(RENEW_RETRY_MS, left) : left / RENEWALS_PER_TTL;
-    await sleep(timerMs(waitMs), undefined, { signal }).catch(() => undefined);
+    await sleep(clampTimerMs(waitMs), undefined, { signal }).catch(() => undefined);
     if (signal.aborted) return;
     const sentAt = performance.now();
     try {

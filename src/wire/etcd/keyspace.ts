@@ -6,7 +6,7 @@ export interface KeySpan {
   readonly end?: string;
 }
 
-export interface Pair {
+export interface KeyspacePair {
   readonly key: string;
   readonly value: string;
   readonly modRevision: number;
@@ -25,7 +25,7 @@ export interface RangeResult {
   /** The cluster's current revision. */
   readonly revision: number;
   /** Sorted by key. */
-  readonly pairs: readonly Pair[];
+  readonly pairs: readonly KeyspacePair[];
   /** The number of keys in the span, regardless of `limit`. */
   readonly count: number;
   /** Whether `limit` left out some pairs. */
@@ -33,13 +33,13 @@ export interface RangeResult {
 }
 
 /** Compares the mod revision of every key in the span with `modRevision`. A missing key has revision 0. */
-export interface Condition extends KeySpan {
+export interface TxnCondition extends KeySpan {
   readonly modRevision: number;
   /** The default is `equal`. */
   readonly is?: "equal" | "less" | "greater";
 }
 
-export type Operation =
+export type TxnOperation =
   | { readonly type: "put"; readonly key: string; readonly value: string; readonly lease?: bigint }
   | ({ readonly type: "delete" } & KeySpan)
   | ({ readonly type: "range" } & RangeQuery)
@@ -47,9 +47,9 @@ export type Operation =
 
 /** By default, etcd accepts 128 items in each list, and 1.5 MiB in total. */
 export interface Txn {
-  readonly compare: readonly Condition[];
-  readonly success: readonly Operation[];
-  readonly failure?: readonly Operation[];
+  readonly compare: readonly TxnCondition[];
+  readonly success: readonly TxnOperation[];
+  readonly failure?: readonly TxnOperation[];
 }
 
 export interface TxnResult {
@@ -61,11 +61,11 @@ export interface TxnResult {
   readonly nested: readonly TxnResult[];
 }
 
-export interface KeyEvent extends Pair {
+export interface KeyEvent extends KeyspacePair {
   readonly type: "put" | "delete";
   readonly isCreation: boolean;
   /** Undefined for a new key, and if the previous revision has been compacted. */
-  readonly previous: Pair | undefined;
+  readonly previous: KeyspacePair | undefined;
 }
 
 /** Every method throws EtcdError. `timeoutMs` covers failover and retries. */
@@ -92,7 +92,7 @@ export interface HeldLock {
    * A condition that is true while the lock is held. Writes must include it, because a paused process may not know yet
    * that it has lost the lock.
    */
-  readonly fence: Condition;
+  readonly fence: TxnCondition;
   /** Aborts when the lease may have expired, or was released. */
   readonly lost: AbortSignal;
   /** Releases the lock. It never throws, because a lease that cannot be revoked will expire anyway. */

@@ -20,7 +20,7 @@ import {
 } from "../proto/gen/rpc.ts";
 import { formatId } from "../proto/member-id.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
-import { EtcdError, toEtcdError, unavailable } from "./etcd-error.ts";
+import { createUnavailableError, EtcdError, toEtcdError } from "./etcd-error.ts";
 
 export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user" | "ignoresHttpProxy">;
 
@@ -51,7 +51,7 @@ export class MemberConnection {
   readonly allowance: HandshakeAllowance;
   readonly #user: ConnectionOptions["user"];
   readonly #grpc: GrpcClient;
-  #calls = newController();
+  #calls = createController();
   /** Concurrent calls share one login. */
   #token: Promise<string | undefined> | undefined;
 
@@ -91,14 +91,14 @@ export class MemberConnection {
    * has a response header.
    * @throws RpcError
    */
-  async prove(): Promise<void> {
+  async verify(): Promise<void> {
     const stream = await this.#grpc.stream(Watch.Watch, {
       timeoutMs: LOGIN_TIMEOUT_MS,
       metadata: REQUIRE_LEADER,
     });
     stream.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
-    for await (const response of stream) return void this.#checked(response);
-    throw unavailable("the member ended the watch");
+    for await (const response of stream) return void this.#checkIdentity(response);
+    throw createUnavailableError("the member ended the watch");
   }
 
   /**
@@ -110,12 +110,12 @@ export class MemberConnection {
     for (let mayRenew = this.#user !== undefined; ; mayRenew = false) {
       this.#token ??= this.#logIn();
       const login = this.#token;
-      const metadata = { ...REQUIRE_LEADER, token: await byDeadline(login, deadline) };
+      const metadata = { ...REQUIRE_LEADER, token: await waitWithDeadline(login, deadline) };
       try {
         const timeoutMs = deadline - performance.now();
         const options = { timeoutMs, metadata, signal: this.#calls.signal };
         const response = await this.#grpc.call(method, request, options);
-        return HEADERLESS.has(method.path) ? response : this.#checked(response);
+        return HEADERLESS.has(method.path) ? response : this.#checkIdentity(response);
       } catch (error) {
         const failure = this.explain(error, method.isRepeatable);
         if (!mayRenew || !NEEDS_LOGIN.includes(failure.message)) throw failure;
@@ -137,14 +137,14 @@ export class MemberConnection {
   /** Fails the unary calls in progress. */
   abandonCalls(): void {
     this.#calls.abort();
-    this.#calls = newController();
+    this.#calls = createController();
   }
 
   close(): void {
     this.#grpc.close();
   }
 
-  #checked<R>(response: R): R {
+  #checkIdentity<R>(response: R): R {
     const { identity } = this;
     const { header = { clusterId: 0n, memberId: 0n } } = response as { header?: MemberIdentity };
     if (
@@ -166,7 +166,7 @@ export class MemberConnection {
     try {
       const timeoutMs = this.allowance.extend(LOGIN_TIMEOUT_MS);
       const options = { timeoutMs, metadata: REQUIRE_LEADER, signal: this.#calls.signal };
-      return this.#checked(await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
+      return this.#checkIdentity(await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
     } catch (error) {
       const failure = this.explain(error, true);
       if (failure.is("authNotEnabled")) return undefined;
@@ -179,14 +179,14 @@ export class MemberConnection {
   }
 }
 
-function newController(): AbortController {
+function createController(): AbortController {
   const controller = new AbortController();
   setMaxListeners(0, controller.signal);
   return controller;
 }
 
 /** Waits for `work` until the deadline. The work itself is not cancelled, because other calls share it. */
-function byDeadline<T>(work: Promise<T>, deadline: number): Promise<T> {
+function waitWithDeadline<T>(work: Promise<T>, deadline: number): Promise<T> {
   return new Promise((resolve, reject) => {
     const giveUp = (): void => reject(new EtcdError("unavailable", DEADLINE_EXCEEDED));
     const timer = new IoTimeout(deadline - performance.now(), giveUp);

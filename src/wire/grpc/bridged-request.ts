@@ -16,7 +16,7 @@ import type { Meter } from "#lib/limits/slow-client-budget.ts";
 import { http } from "#lib/node-http.ts";
 import type { Bridge } from "./bridge.ts";
 import type { Http2Connection } from "./http2/connection.ts";
-import { ErrorCode } from "./http2/http2.ts";
+import { Http2ErrorCode } from "./http2/http2.ts";
 import { Stream } from "./http2/stream.ts";
 import { CONNECTION_FIELDS, type RequestHead } from "./request-head.ts";
 
@@ -50,7 +50,7 @@ export class BridgedRequest extends Stream {
     return this.#request === undefined ? 1 : STARTED_RESET_COST;
   }
 
-  begun(): void {
+  handleOpen(): void {
     this.#hasBody = !this.isRemoteEnded;
     this.#bridge.count(this.connection, 1);
     this.#startLater();
@@ -61,34 +61,34 @@ export class BridgedRequest extends Stream {
    * (CVE-2023-44487).
    */
   #startLater(): void {
-    this.connection.lane.later(() => {
+    this.connection.lane.runLater(() => {
       if (this.isClosed) return;
       if (this.#reservation?.checkRoom(USUAL_BYTES, () => this.#startLater()) !== false) this.#connect();
     });
   }
 
-  received(bytes: Uint8Array, from: number, to: number): void {
+  handleData(bytes: Uint8Array, from: number, to: number): void {
     // Copy the bytes, because a view would keep the socket's whole read buffer alive.
     if (this.hold(to - from)) this.#body.push(Buffer.from(bytes.subarray(from, to)));
   }
 
-  receivedAll(): void {
-    this.#passBodyOn();
+  handleEnd(): void {
+    this.#forwardBody();
   }
 
   settle(): void {
-    this.#passBodyOn();
+    this.#forwardBody();
   }
 
-  lost(): void {
+  handleAbort(): void {
     this.#disconnect();
   }
 
-  drained(): void {
+  handleDrain(): void {
     if (this.out.queuedBytes < UNSENT_BYTES_MAX) this.#response?.resume();
   }
 
-  closed(): void {
+  handleClose(): void {
     this.#bridge.count(this.connection, -1);
     this.#meter?.close();
     this.#reservation?.release();
@@ -104,7 +104,7 @@ export class BridgedRequest extends Stream {
       request = http.request({
         method,
         path,
-        headers: this.#headers() as unknown as readonly string[],
+        headers: this.#buildHeaders() as unknown as readonly string[],
         setHost: false,
         createConnection: () => near,
       });
@@ -117,14 +117,14 @@ export class BridgedRequest extends Stream {
     this.#request = request;
     request.on("response", (response) => this.#forwardResponse(response));
     // The listener has destroyed the response. node:http2 also resets the stream in that case.
-    request.on("error", () => this.reset(ErrorCode.cancel));
+    request.on("error", () => this.reset(Http2ErrorCode.cancel));
     const { socket, account } = this.connection;
     this.#serverEnd = asSocket(far, socket);
     const counted = Object.defineProperty(far, "bytesRead", { get: () => this.bodyBytes }) as Socket;
     if (account !== undefined) this.#meter = Http1Meter.attach(counted, account);
     assignLane(far, this.connection.lane);
     this.#bridge.serve(far);
-    this.#passBodyOn();
+    this.#forwardBody();
   }
 
   #disconnect(): void {
@@ -136,7 +136,7 @@ export class BridgedRequest extends Stream {
    * Forwards the buffered body. Only one write is in flight at a time, so that many tiny frames are merged into a few
    * chunks.
    */
-  #passBodyOn(): void {
+  #forwardBody(): void {
     const request = this.#request;
     if (request === undefined || request.writableEnded || request.destroyed || this.#isWriting) return;
     if (this.#body.length > 0) {
@@ -147,13 +147,13 @@ export class BridgedRequest extends Stream {
         if (this.isClosed) return;
         this.release(piece.length);
         this.restoreWindow();
-        this.#passBodyOn();
+        this.#forwardBody();
       });
     }
     if (this.isRemoteEnded) request.end();
   }
 
-  #headers(): string[] {
+  #buildHeaders(): string[] {
     const { authority, fields, contentLength } = this.#head;
     const headers: string[] = authority === "" ? [] : ["Host", authority];
     const cookies: string[] = [];
@@ -189,7 +189,7 @@ export class BridgedRequest extends Stream {
       sender.end(this, "empty");
       this.connection.scheduleFlush();
     });
-    response.on("error", () => this.reset(ErrorCode.cancel));
+    response.on("error", () => this.reset(Http2ErrorCode.cancel));
   }
 }
 

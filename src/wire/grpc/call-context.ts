@@ -6,14 +6,14 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { RpcError } from "../proto/rpc-error.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { Stream } from "./http2/stream.ts";
-import { type GrpcHead, type RequestHead, valuesOf } from "./request-head.ts";
-import type { Call } from "./service.ts";
+import { type GrpcHead, getHeaderValues, type RequestHead } from "./request-head.ts";
+import type { ServerCall } from "./service.ts";
 
 type CancelListener = (reason: RpcError) => void;
 
 const NO_LISTENERS: readonly CancelListener[] = [];
 
-export abstract class CallContext extends Stream implements Call {
+export abstract class CallContext extends Stream implements ServerCall {
   readonly path: string;
   /** A `performance.now()` value in milliseconds, or undefined if the client set no deadline. */
   readonly deadline: number | undefined;
@@ -63,7 +63,7 @@ export abstract class CallContext extends Stream implements Call {
   }
 
   metadataAll(name: string): readonly string[] {
-    return valuesOf(this.#head.fields, name);
+    return getHeaderValues(this.#head.fields, name);
   }
 
   onCancel(listener: CancelListener): void {

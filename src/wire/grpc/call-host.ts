@@ -2,7 +2,7 @@
 import type { Logger } from "#lib/log/logger.ts";
 import type { CallDeadlines } from "./deadlines.ts";
 import type { MethodMetrics } from "./metrics.ts";
-import type { Call, Method } from "./service.ts";
+import type { Method, ServerCall } from "./service.ts";
 
 export interface CallHost {
   /** Keyed by path. */
@@ -14,7 +14,7 @@ export interface CallHost {
   /** The accepted values of `grpc-encoding`. */
   readonly encodings: readonly string[];
   readonly deadlines: CallDeadlines;
-  readonly forwardedFor?: ((call: Call) => string | undefined) | undefined;
+  readonly forwardedFor?: ((call: ServerCall) => string | undefined) | undefined;
   readonly logger: Logger;
 }
 
@@ -24,7 +24,7 @@ export interface ServedMethod {
 }
 
 /** Explains, in grpc-go's words, why a path names no method. */
-export function unknownMethodText({ services }: CallHost, path: string): string {
+export function describeUnknownMethod({ services }: CallHost, path: string): string {
   const at = path.lastIndexOf("/");
   if (!path.startsWith("/") || at === 0) return `malformed method name: ${JSON.stringify(path)}`;
   const service = path.slice(1, at);

@@ -1,28 +1,34 @@
 /**
- * One gRPC call: an HTTP/2 stream that carries messages and ends with a status. Handlers see it as `Call` and
+ * One gRPC call: an HTTP/2 stream that carries messages and ends with a status. Handlers see it as `ServerCall` and
  * `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
 import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
-import { laneOfAddress } from "#lib/limits/scheduler.ts";
-import { joined, type Message } from "../proto/pieces.ts";
+import { getAddressLane } from "#lib/limits/scheduler.ts";
+import { type EncodedMessage, joinPieces } from "../proto/pieces.ts";
 import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
 import { EMPTY_BYTES } from "../proto/wire.ts";
 import { CallContext } from "./call-context.ts";
-import { type CallHost, type ServedMethod, unknownMethodText } from "./call-host.ts";
-import { COMPRESSED_BYTES_MIN, compress, decompressed } from "./compression.ts";
+import { type CallHost, describeUnknownMethod, type ServedMethod } from "./call-host.ts";
+import { COMPRESSED_BYTES_MIN, compress, decompressMessage } from "./compression.ts";
 import type { Expiring } from "./deadlines.ts";
 import type { Http2Connection } from "./http2/connection.ts";
-import { ErrorCode, INITIAL_WINDOW } from "./http2/http2.ts";
+import { Http2ErrorCode, INITIAL_WINDOW } from "./http2/http2.ts";
 import type { LongMessage } from "./http2/receive-budget.ts";
-import { messagePrefix } from "./http2/sender.ts";
+import { buildMessagePrefix } from "./http2/sender.ts";
 import { MessageQueue } from "./message-queue.ts";
 import { MessageReader, type MessageSink, PREFIX_BYTES } from "./message-reader.ts";
 import { percentEncode } from "./percent-encode.ts";
 import type { GrpcHead, RequestHead } from "./request-head.ts";
-import { type Call, type Method, type PartWriter, SECOND_MESSAGE, type ServerStream } from "./service.ts";
-import { statusOfError } from "./status-of-error.ts";
-import { NO_ROOM } from "./when-room.ts";
+import { NO_ROOM } from "./run-with-reservation.ts";
+import {
+  type Method,
+  type PartWriter,
+  SECOND_MESSAGE,
+  type ServerCall,
+  type ServerStream,
+} from "./service.ts";
+import { toRpcStatus } from "./to-rpc-status.ts";
 
 /**
  * High and low water marks for a stream's unsent bytes: `write` returns false at the first, `onDrain` fires at the
@@ -77,18 +83,19 @@ export class GrpcCall
     this.reservation = connection.account && new Reservation(connection.account);
   }
 
-  get call(): Call {
+  get call(): ServerCall {
     return this;
   }
 
-  begun(): void {
+  handleOpen(): void {
     const { rejection, timeoutMs, encoding } = this.grpc;
     if (rejection !== undefined) {
       this.#sendStatus(rejection.code, rejection.message, rejection.httpStatus);
       return;
     }
     const served = this.#host.methods.get(this.path);
-    if (served === undefined) this.#sendStatus(Code.unimplemented, unknownMethodText(this.#host, this.path));
+    if (served === undefined)
+      this.#sendStatus(Code.unimplemented, describeUnknownMethod(this.#host, this.path));
     else if (encoding !== "" && !this.#host.encodings.includes(encoding)) {
       const text = `grpc: Decompressor is not installed for grpc-encoding ${JSON.stringify(encoding)}`;
       this.#sendStatus(Code.unimplemented, text);
@@ -104,16 +111,16 @@ export class GrpcCall
       }
       this.#host.deadlines.add(this);
       const address = this.#host.forwardedFor?.(this);
-      if (address !== undefined) this.lane = laneOfAddress(address);
+      if (address !== undefined) this.lane = getAddressLane(address);
       this.#retrySeconds = this.lane.checkBacklog();
       const { method } = served;
       if (method.type === "bidi_stream" || encoding === "gzip") this.pieceBytesMax = PIECE_BYTES;
       if (this.#retrySeconds > 0) this.fail(TOO_MUCH_WAITING);
-      else if (method.type === "bidi_stream") this.#guarded(() => method.open(this));
+      else if (method.type === "bidi_stream") this.#runGuarded(() => method.open(this));
     }
   }
 
-  received(bytes: Uint8Array, from: number, to: number): void {
+  handleData(bytes: Uint8Array, from: number, to: number): void {
     if (this.#isHandled) return;
     this.#reader.read(bytes, from, to);
   }
@@ -126,10 +133,10 @@ export class GrpcCall
     else if (change < 0) this.release(-change);
   }
 
-  begins(length: number): boolean {
+  handlePrefix(length: number): boolean {
     const { receiveBytesMax } = this.#host;
     if (length > receiveBytesMax) {
-      this.#refuse(messageTooLarge(length, receiveBytesMax));
+      this.#failWithError(messageTooLarge(length, receiveBytesMax));
       return false;
     }
     // Bytes in the current frame need no window, so this may grant slightly more than necessary.
@@ -139,15 +146,15 @@ export class GrpcCall
     return true;
   }
 
-  message(flag: number, bytes: Uint8Array): boolean {
+  handleMessage(flag: number, bytes: Uint8Array): boolean {
     // A unary request stays in memory until its status is sent, so it keeps its reservation until then. Meanwhile,
     // further long messages wait at the client.
     if (this.#served?.method.type !== "unary") this.#endLong();
     let message: Uint8Array;
     try {
-      message = decompressed(flag, bytes, this.grpc.encoding, this.#host.receiveBytesMax);
+      message = decompressMessage(flag, bytes, this.grpc.encoding, this.#host.receiveBytesMax);
     } catch (error) {
-      this.#refuse(error);
+      this.#failWithError(error);
       return false;
     }
     this.#served?.metrics?.received(message.length);
@@ -163,23 +170,23 @@ export class GrpcCall
     return !this.#isHandled;
   }
 
-  receivedAll(): void {
+  handleEnd(): void {
     if (this.#isHandled) return;
     const method = this.#served?.method;
     if (method?.type === "unary" || method?.type === "server_stream") {
       if (this.#messages.length === 0 || this.#reader.partialBytes > 0) this.fail(UNEXPECTED_EOF);
       else if (this.lane === this.connection.lane) this.#invoke(method);
-      else this.lane.later(() => this.#invoke(method));
+      else this.lane.runLater(() => this.#invoke(method));
       return;
     }
-    if (this.#reader.partialBytes > 0) this.#refuse(UNEXPECTED_EOF);
+    if (this.#reader.partialBytes > 0) this.#failWithError(UNEXPECTED_EOF);
     else this.#deliverAll();
   }
 
-  lost(): void {
+  handleAbort(): void {
     if (this.#isHandled) return;
-    this.#handled(Code.canceled);
-    this.#lose(RPC_ERRORS.canceled);
+    this.#markHandled(Code.canceled);
+    this.#abort(RPC_ERRORS.canceled);
   }
 
   expire(): void {
@@ -187,17 +194,17 @@ export class GrpcCall
     // The status does not wait for pending compression.
     this.#compressing = undefined;
     this.fail(RPC_ERRORS.deadlineExceeded);
-    this.#lose(RPC_ERRORS.deadlineExceeded);
+    this.#abort(RPC_ERRORS.deadlineExceeded);
   }
 
-  drained(): void {
+  handleDrain(): void {
     if (!this.#wantsDrain || this.out.queuedBytes + this.#compressingBytes > WRITE_BYTES_LOW) return;
     this.#wantsDrain = false;
     const listener = this.#onDrain;
-    if (listener !== undefined) this.#guarded(listener);
+    if (listener !== undefined) this.#runGuarded(listener);
   }
 
-  closed(): void {
+  handleClose(): void {
     this.#reader.stop();
     this.#endLong();
     this.#messages.clear();
@@ -241,7 +248,7 @@ export class GrpcCall
       return true;
     }
     this.#send(message);
-    this.reservation?.wrote(message.length);
+    this.reservation?.recordWrite(message.length);
     connection.scheduleFlush();
     const unsentBytes = out.queuedBytes + this.#compressingBytes;
     if (unsentBytes <= WRITE_BYTES_FREE) return true;
@@ -251,7 +258,7 @@ export class GrpcCall
   }
 
   checkRoom(bytes: number): boolean {
-    if (this.isClosed || this.reservation?.checkRoom(bytes, () => this.drained()) !== false) return true;
+    if (this.isClosed || this.reservation?.checkRoom(bytes, () => this.handleDrain()) !== false) return true;
     this.#wantsDrain = true;
     return false;
   }
@@ -265,7 +272,7 @@ export class GrpcCall
     this.#isInParts = true;
     this.#served?.metrics?.sent(length);
     this.#sendHeaders();
-    connection.sender.sendData(this, messagePrefix(0, length));
+    connection.sender.sendData(this, buildMessagePrefix(0, length));
     this.onCancel(() => this.#onDrain?.());
     return (part) =>
       new Promise((resolve) => {
@@ -313,44 +320,44 @@ export class GrpcCall
     const message = this.#messages.shift() ?? EMPTY_BYTES;
     this.settle();
     if (method.type === "server_stream") {
-      this.#guarded(() => method.open(message, this));
+      this.#runGuarded(() => method.open(message, this));
       return;
     }
-    let answer: Message | Promise<Message>;
+    let response: EncodedMessage | Promise<EncodedMessage>;
     try {
-      answer = method.answer(message, this);
+      response = method.handle(message, this);
     } catch (error) {
-      this.#refuse(error);
+      this.#failWithError(error);
       return;
     }
-    if (!(answer instanceof Promise)) {
-      this.#respond(answer);
+    if (!(response instanceof Promise)) {
+      this.#respond(response);
       return;
     }
     this.#isHandlerRunning = true;
-    const settle = (settled: Message): void => {
-      this.#handlerSettled();
-      this.#guarded(() => this.#respond(settled));
+    const settle = (settled: EncodedMessage): void => {
+      this.#markHandlerSettled();
+      this.#runGuarded(() => this.#respond(settled));
     };
-    answer.then(settle, (error: unknown) => {
-      this.#handlerSettled();
-      this.#refuse(error);
+    response.then(settle, (error: unknown) => {
+      this.#markHandlerSettled();
+      this.#failWithError(error);
     });
   }
 
-  #handlerSettled(): void {
+  #markHandlerSettled(): void {
     this.#isHandlerRunning = false;
     if (this.isClosed) this.connection.streams.abandon(-1);
   }
 
-  #respond(message: Message): void {
+  #respond(message: EncodedMessage): void {
     if (this.#isHandled) return;
     if (this.#isInParts && message instanceof Uint8Array) this.connection.sender.sendData(this, message);
     else this.#send(message);
     this.end();
   }
 
-  #send(message: Message): void {
+  #send(message: EncodedMessage): void {
     this.#served?.metrics?.sent(message.length);
     this.#sendHeaders();
     const { sender } = this.connection;
@@ -367,19 +374,19 @@ export class GrpcCall
     this.#compressing = sent;
   }
 
-  async #sendCompressed(message: Message, before: Promise<void> | undefined): Promise<void> {
-    const whole = await this.lane.inSlices(joined(message));
+  async #sendCompressed(message: EncodedMessage, before: Promise<void> | undefined): Promise<void> {
+    const whole = await this.lane.runInSlices(joinPieces(message));
     const [packed] = await Promise.all([compress(whole), before]);
     this.#compressingBytes -= message.length;
     this.connection.compressingBytes -= message.length;
     this.connection.sender.sendMessage(this, 1, packed);
     this.connection.scheduleFlush();
-    this.drained();
+    this.handleDrain();
   }
 
   #sendStatus(code: Code, message: string, httpStatus = "200"): void {
     if (this.#isHandled) return;
-    this.#handled(code);
+    this.#markHandled(code);
     this.reservation?.release();
     const compressing = this.#compressing;
     if (compressing === undefined) this.#writeStatus(code, message, httpStatus);
@@ -404,7 +411,7 @@ export class GrpcCall
     this.connection.scheduleFlush();
   }
 
-  #handled(code: Code): void {
+  #markHandled(code: Code): void {
     this.#isHandled = true;
     const metrics = this.#served?.metrics;
     if (metrics !== undefined) metrics.handled(code, (performance.now() - this.#startedAt) / 1000);
@@ -414,7 +421,7 @@ export class GrpcCall
     const listener = this.#onMessage;
     if (listener === undefined) return;
     this.#isDelivering = true;
-    this.#guarded(() => listener(message));
+    this.#runGuarded(() => listener(message));
     this.#isDelivering = false;
   }
 
@@ -434,12 +441,12 @@ export class GrpcCall
     const isEnd = this.isRemoteEnded && this.#messages.length === 0 && !this.#isPaused;
     if (!isEnd || this.#isEndDelivered || listener === undefined || this.isClosed) return;
     this.#isEndDelivered = true;
-    this.#guarded(listener);
+    this.#runGuarded(listener);
   }
 
   #deliverLater(): void {
     this.#isDelivering = true;
-    this.lane.later(() => {
+    this.lane.runLater(() => {
       this.#isDelivering = false;
       this.#deliverAll();
     });
@@ -452,16 +459,16 @@ export class GrpcCall
   }
 
   /** Runs a handler's callback. An exception fails the call. */
-  #guarded(listener: () => void): void {
+  #runGuarded(listener: () => void): void {
     try {
       listener();
     } catch (error) {
-      this.#refuse(error);
+      this.#failWithError(error);
     }
   }
 
-  #refuse(error: unknown): void {
-    const status = statusOfError(this.#host.logger, this.path, error);
+  #failWithError(error: unknown): void {
+    const status = toRpcStatus(this.#host.logger, this.path, error);
     if (this.#isHandled) return;
     if (status === NO_ROOM) this.#retrySeconds = 1;
     this.fail(status);
@@ -471,12 +478,12 @@ export class GrpcCall
 
   /** Resets the stream of a client that reads too slowly. */
   #resetSlowReader(): void {
-    this.#handled(Code.resourceExhausted);
-    this.reset(ErrorCode.enhanceYourCalm);
-    this.#lose(RPC_ERRORS.sendBufferFull);
+    this.#markHandled(Code.resourceExhausted);
+    this.reset(Http2ErrorCode.enhanceYourCalm);
+    this.#abort(RPC_ERRORS.sendBufferFull);
   }
 
-  #lose(reason: RpcError): void {
+  #abort(reason: RpcError): void {
     this.out.isOver = true;
     this.cancel(reason, this.#host.logger);
   }

@@ -10,7 +10,7 @@ export const COMPRESSED_BYTES_MIN = 1024;
 const BEST_SPEED = { level: 1 };
 
 /** zlib is loaded on first use, because few clients compress. */
-const zlib = (): typeof import("node:zlib") => process.getBuiltinModule("node:zlib");
+const loadZlib = (): typeof import("node:zlib") => process.getBuiltinModule("node:zlib");
 
 /**
  * Decompresses a message if it is compressed, and otherwise returns it as it is.
@@ -18,7 +18,7 @@ const zlib = (): typeof import("node:zlib") => process.getBuiltinModule("node:zl
  * @param encoding The call's `grpc-encoding`.
  * @throws RpcError with the text of grpc-go's `checkRecvPayload` and `decompress`.
  */
-export function decompressed(
+export function decompressMessage(
   flag: number,
   message: Uint8Array,
   encoding: string,
@@ -30,7 +30,7 @@ export function decompressed(
     throw new RpcError(Code.internal, "grpc: compressed flag set with identity or empty encoding");
   }
   try {
-    return zlib().gunzipSync(message, { maxOutputLength: bytesMax });
+    return loadZlib().gunzipSync(message, { maxOutputLength: bytesMax });
   } catch (error) {
     const { code, message: reason } = error as NodeJS.ErrnoException;
     if (code === "ERR_BUFFER_TOO_LARGE") {
@@ -43,5 +43,5 @@ export function decompressed(
 
 /** Compresses off the main thread. */
 export function compress(message: Uint8Array): Promise<Uint8Array> {
-  return promisify(zlib().gzip)(message, BEST_SPEED);
+  return promisify(loadZlib().gzip)(message, BEST_SPEED);
 }

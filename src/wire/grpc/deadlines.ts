@@ -18,7 +18,7 @@ export class CallDeadlines {
   #tick = 0;
 
   add(expiring: Expiring): void {
-    const tick = tickOf(expiring);
+    const tick = getDeadlineTick(expiring);
     if (tick === undefined) return;
     const bucket = this.#byTick.get(tick);
     if (bucket === undefined) this.#byTick.set(tick, new Set([expiring]));
@@ -30,7 +30,7 @@ export class CallDeadlines {
   }
 
   delete(expiring: Expiring): void {
-    const tick = tickOf(expiring);
+    const tick = getDeadlineTick(expiring);
     if (tick === undefined) return;
     const bucket = this.#byTick.get(tick);
     if (bucket?.delete(expiring) === true && bucket.size === 0) this.#byTick.delete(tick);
@@ -52,6 +52,6 @@ export class CallDeadlines {
 }
 
 /** The first tick at which the deadline has passed. */
-function tickOf({ deadline }: Expiring): number | undefined {
+function getDeadlineTick({ deadline }: Expiring): number | undefined {
   return deadline === undefined ? undefined : Math.floor(deadline / TICK_MS) + 1;
 }

@@ -2,13 +2,13 @@
 
 export interface MessageSink {
   /** Called with the length of the next message. Returning false stops the reader permanently. */
-  begins(length: number): boolean;
+  handlePrefix(length: number): boolean;
   /**
    * Called with each complete message. Returning false stops the reader.
    * @param flag 1 if the message is compressed, otherwise 0.
    * @param bytes May be a view of the input.
    */
-  message(flag: number, bytes: Uint8Array): boolean;
+  handleMessage(flag: number, bytes: Uint8Array): boolean;
 }
 
 /** The size of the compressed flag and the length. */
@@ -59,7 +59,7 @@ export class MessageReader {
       this.#length = -1;
       this.#payload = NONE;
       this.#payloadBytes = 0;
-      this.#isStopped = !this.#sink.message(this.#prefix[0] ?? 0, whole);
+      this.#isStopped = !this.#sink.handleMessage(this.#prefix[0] ?? 0, whole);
     }
   }
 
@@ -80,7 +80,7 @@ export class MessageReader {
     this.#prefixBytes = 0;
     this.#length =
       (prefix[1] ?? 0) * 0x100_0000 + (((prefix[2] ?? 0) << 16) | ((prefix[3] ?? 0) << 8) | (prefix[4] ?? 0));
-    if (!this.#sink.begins(this.#length)) this.stop();
+    if (!this.#sink.handlePrefix(this.#length)) this.stop();
     return to;
   }
 

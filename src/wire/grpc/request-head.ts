@@ -30,10 +30,10 @@ export interface GrpcHead {
   readonly encoding: string;
   readonly acceptsGzip: boolean;
   /** If set, the call is invalid and fails at once with this status. */
-  readonly rejection: HeadRefusal | undefined;
+  readonly rejection: HeadRejection | undefined;
 }
 
-export interface HeadRefusal {
+export interface HeadRejection {
   readonly httpStatus: string;
   readonly code: Code;
   readonly message: string;
@@ -59,7 +59,7 @@ const PSEUDO_FIELDS: ReadonlySet<string> = new Set([":method", ":scheme", ":auth
  * Parses a request's headers, given as alternating names and values.
  * @returns undefined for a malformed request (RFC 9113 §8.1.1).
  */
-export function readHead(headers: readonly string[]): RequestHead | undefined {
+export function parseRequestHead(headers: readonly string[]): RequestHead | undefined {
   const pseudo = new Map<string, string>();
   let at = 0;
   for (; at < headers.length && headers[at]?.startsWith(":") === true; at += 2) {
@@ -73,12 +73,12 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
   const method = pseudo.get(":method") ?? "";
   const path = pseudo.get(":path") ?? "";
   const scheme = pseudo.get(":scheme") ?? "";
-  const authority = pseudo.get(":authority") ?? valuesOf(fields, "host")[0] ?? "";
+  const authority = pseudo.get(":authority") ?? getHeaderValues(fields, "host")[0] ?? "";
   if (!NAME.test(method.toLowerCase())) return undefined;
   if (method === "CONNECT") {
     if (pseudo.has(":scheme") || pseudo.has(":path") || authority === "") return undefined;
   } else if (scheme === "" || path === "") return undefined;
-  const lengths = valuesOf(fields, "content-length");
+  const lengths = getHeaderValues(fields, "content-length");
   const [length] = lengths;
   if (lengths.some((each) => each !== length || !/^\d{1,15}$/.test(each))) return undefined;
   return {
@@ -88,8 +88,8 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
     authority,
     fields,
     contentLength: length === undefined ? undefined : Number(length),
-    bytes: headerListBytes(headers),
-    grpc: readGrpc(method, fields),
+    bytes: getHeaderListBytes(headers),
+    grpc: parseGrpcHead(method, fields),
   };
 }
 
@@ -97,12 +97,12 @@ export function readHead(headers: readonly string[]): RequestHead | undefined {
  * Returns the size of a header list: the lengths of its names and values, plus 32 bytes for each pair (RFC 9113
  * §6.5.2).
  */
-export function headerListBytes(headers: readonly string[]): number {
+export function getHeaderListBytes(headers: readonly string[]): number {
   return headers.reduce((bytes, text) => bytes + text.length + 16, 0);
 }
 
 /** Returns all values of a header in order. `name` must be in lower case. */
-export function valuesOf(fields: readonly string[], name: string): string[] {
+export function getHeaderValues(fields: readonly string[], name: string): string[] {
   const values: string[] = [];
   for (let at = 0; at < fields.length; at += 2) {
     if (fields[at] === name) values.push(fields[at + 1] ?? "");
@@ -120,49 +120,49 @@ function areFieldsValid(fields: readonly string[]): boolean {
   return true;
 }
 
-function readGrpc(method: string, fields: readonly string[]): GrpcHead | undefined {
-  const [contentType = ""] = valuesOf(fields, "content-type");
-  const subtype = subtypeOf(contentType);
+function parseGrpcHead(method: string, fields: readonly string[]): GrpcHead | undefined {
+  const [contentType = ""] = getHeaderValues(fields, "content-type");
+  const subtype = parseContentSubtype(contentType);
   if (subtype === undefined) return undefined;
-  const [timeout] = valuesOf(fields, "grpc-timeout");
+  const [timeout] = getHeaderValues(fields, "grpc-timeout");
   const timeoutMs = timeout === undefined ? undefined : parseTimeout(timeout);
-  const accepted = valuesOf(fields, "grpc-accept-encoding").flatMap((each) => each.split(","));
+  const accepted = getHeaderValues(fields, "grpc-accept-encoding").flatMap((each) => each.split(","));
   return {
     contentType: subtype === "" ? GRPC : `${GRPC}+${subtype}`,
     timeoutMs: typeof timeoutMs === "number" ? timeoutMs : undefined,
-    encoding: valuesOf(fields, "grpc-encoding").at(-1) ?? "",
+    encoding: getHeaderValues(fields, "grpc-encoding").at(-1) ?? "",
     acceptsGzip: accepted.some((each) => each.trim() === "gzip"),
-    rejection: refusalOf(method, fields, typeof timeoutMs === "string" ? timeoutMs : undefined),
+    rejection: findRejection(method, fields, typeof timeoutMs === "string" ? timeoutMs : undefined),
   };
 }
 
 /** Returns the subtype, such as `proto` in `application/grpc+proto`, or undefined if the content type is not gRPC. */
-function subtypeOf(contentType: string): string | undefined {
+function parseContentSubtype(contentType: string): string | undefined {
   if (contentType === GRPC) return "";
   if (!contentType.startsWith(GRPC)) return undefined;
   const separator = contentType[GRPC.length];
   return separator === "+" || separator === ";" ? contentType.slice(GRPC.length + 1) : undefined;
 }
 
-function refusalOf(
+function findRejection(
   method: string,
   fields: readonly string[],
   badTimeout: string | undefined,
-): HeadRefusal | undefined {
-  const refuse = (httpStatus: string, message: string): HeadRefusal => ({
+): HeadRejection | undefined {
+  const reject = (httpStatus: string, message: string): HeadRejection => ({
     httpStatus,
     code: Code.internal,
     message,
   });
-  const hosts = valuesOf(fields, "host").length;
+  const hosts = getHeaderValues(fields, "host").length;
   if (hosts > 1) {
-    return refuse("400", `num values of host: ${hosts}, must only have 1 value as per HTTP/2 spec`);
+    return reject("400", `num values of host: ${hosts}, must only have 1 value as per HTTP/2 spec`);
   }
-  if (badTimeout !== undefined) return refuse("400", `malformed grpc-timeout: ${badTimeout}`);
+  if (badTimeout !== undefined) return reject("400", `malformed grpc-timeout: ${badTimeout}`);
   for (let at = 0; at < fields.length; at += 2) {
     const [name = "", value = ""] = fields.slice(at, at + 2);
     if (name.endsWith("-bin") && decodeBinary(value) === undefined) {
-      return refuse(
+      return reject(
         "400",
         `malformed binary metadata ${JSON.stringify(value)} in header ${JSON.stringify(name)}`,
       );
@@ -170,7 +170,7 @@ function refusalOf(
   }
   if (method !== "POST") {
     const text = `Received a HEADERS frame with :method ${JSON.stringify(method)} which should be POST`;
-    return refuse("405", text);
+    return reject("405", text);
   }
   return undefined;
 }

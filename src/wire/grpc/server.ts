@@ -6,7 +6,7 @@ import { assert } from "#lib/assert.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { RpcType } from "../proto/rpc-method.ts";
 import { Bridge } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
@@ -18,9 +18,9 @@ import { ConnectionError } from "./http2/http2.ts";
 import type { KeepaliveTimes } from "./http2/keepalive.ts";
 import type { Stream } from "./http2/stream.ts";
 import type { MethodMetrics } from "./metrics.ts";
-import { RefusedRequest } from "./refused-request.ts";
+import { RejectedRequest } from "./rejected-request.ts";
 import type { RequestHead } from "./request-head.ts";
-import type { Call, Methods } from "./service.ts";
+import type { Methods, ServerCall } from "./service.ts";
 
 /** Bounds on what a client can make the server keep. */
 export interface GrpcLimits {
@@ -37,9 +37,9 @@ export interface GrpcServerOptions {
   readonly limits: GrpcLimits;
   readonly keepalive: KeepaliveTimes;
   /** Returns the limit on the streams that a client may have open across its connections, if it has one. */
-  readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
+  readonly getSlots?: (socket: Socket) => ClientSlots | undefined;
   /** Returns the address of the client behind a trusted proxy, or undefined for a direct call. */
-  readonly forwardedFor?: (call: Call) => string | undefined;
+  readonly forwardedFor?: (call: ServerCall) => string | undefined;
   /** Handles HTTP/2 requests that are not gRPC. */
   readonly fallback: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
   /** Called once for each method. */
@@ -73,21 +73,21 @@ export class GrpcServer {
   constructor(options: GrpcServerOptions) {
     const { limits, keepalive } = options;
     const logger = options.logger.named("wire/grpc");
-    const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+    const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
     const shortestMs = Math.min(keepalive.intervalMs || TICK_MS_MAX, keepalive.timeoutMs || TICK_MS_MAX);
     this.#tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, shortestMs / TICKS));
-    this.#calls = callHost(options);
+    this.#calls = createCallHost(options);
     this.#bridge = new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
     this.#host = {
       streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
       headerListBytesMax: HEADER_LIST_BYTES_MAX,
       keepalive,
       open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
-      slotsOf: options.slotsOf,
+      getSlots: options.getSlots,
       accept: (connection, id, head) => this.#accept(connection, id, head),
-      closed: (connection) => this.#remove(connection),
+      onClose: (connection) => this.#remove(connection),
       onBug: (error) => logBug(logger, "an HTTP/2 frame", error),
-      failed(connection, error) {
+      onError(connection, error) {
         const remote = connection.client.address;
         if (error instanceof ConnectionError) {
           warn("closed an HTTP/2 connection", { "remote-addr": remote, reason: error.message });
@@ -131,14 +131,14 @@ export class GrpcServer {
   }
 
   #accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream {
-    if (head === undefined) return new RefusedRequest(connection, id, HEADERS_TOO_LARGE);
+    if (head === undefined) return new RejectedRequest(connection, id, HEADERS_TOO_LARGE);
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
-    if (head.method === "CONNECT") return new RefusedRequest(connection, id, NO_TUNNEL);
+    if (head.method === "CONNECT") return new RejectedRequest(connection, id, NO_TUNNEL);
     const seconds = connection.lane.checkBacklog();
     if (seconds > 0)
-      return new RefusedRequest(connection, id, [":status", "429", "retry-after", `${seconds}`]);
-    if (!this.#bridge.hasRoomFor(connection)) return new RefusedRequest(connection, id, BUSY);
+      return new RejectedRequest(connection, id, [":status", "429", "retry-after", `${seconds}`]);
+    if (!this.#bridge.hasRoomFor(connection)) return new RejectedRequest(connection, id, BUSY);
     return new BridgedRequest(connection, id, head, this.#bridge);
   }
 
@@ -155,7 +155,7 @@ const HEADERS_TOO_LARGE: readonly string[] = Object.freeze([":status", "431"]);
 const BUSY: readonly string[] = Object.freeze([":status", "503"]);
 const NO_TUNNEL: readonly string[] = Object.freeze([":status", "405"]);
 
-function callHost({ methods, metrics, limits, forwardedFor, logger }: GrpcServerOptions): CallHost {
+function createCallHost({ methods, metrics, limits, forwardedFor, logger }: GrpcServerOptions): CallHost {
   const served = new Map<string, ServedMethod>();
   const services = new Set<string>();
   for (const [path, method] of methods) {

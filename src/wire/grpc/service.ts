@@ -13,12 +13,12 @@
 import { RefusedError } from "#lib/errors.ts";
 import { type Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import { joined, type Message } from "../proto/pieces.ts";
+import { type EncodedMessage, joinPieces } from "../proto/pieces.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
-import { whenRoom } from "./when-room.ts";
+import { runWithReservation } from "./run-with-reservation.ts";
 
 /** The context of a call, as its handler sees it. */
-export interface Call {
+export interface ServerCall {
   /** `/package.Service/Method`. */
   readonly path: string;
   /** True after a reset, an expired deadline or a lost connection. A completed call is never cancelled. */
@@ -53,7 +53,7 @@ export type PartWriter = (part: Uint8Array) => Promise<void>;
  * the status, and any other error becomes Internal. After the end, all methods do nothing.
  */
 export interface ServerStream<Request, Response> {
-  readonly call: Call;
+  readonly call: ServerCall;
   /** Messages are queued within the stream's window until a listener is set. */
   onMessage(listener: (message: Request) => void): void;
   /** Fires when the client has half-closed the stream and all its messages have been delivered. */
@@ -81,7 +81,7 @@ export interface ServerStream<Request, Response> {
 /** A method may return its response synchronously, which is cheaper than a promise. */
 export type UnaryMethod = {
   readonly type: "unary";
-  readonly answer: (message: Uint8Array, call: Call) => Message | Promise<Message>;
+  readonly handle: (message: Uint8Array, call: ServerCall) => EncodedMessage | Promise<EncodedMessage>;
 };
 export type ServerStreamMethod = {
   readonly type: "server_stream";
@@ -107,37 +107,44 @@ export type Encode<T> = (message: T) => Uint8Array;
  */
 export function unary<Request, Response>(
   decode: Decode<Request>,
-  encode: (response: Response) => Message,
-  handler: (request: Request, call: Call) => Response | Promise<Response>,
+  encode: (response: Response) => EncodedMessage,
+  handler: (request: Request, call: ServerCall) => Response | Promise<Response>,
   estimate?: (request: Request) => number,
 ): UnaryMethod {
   let lastBytes = USUAL_BYTES;
-  const settled = (response: Response, call: Call): Message => {
+  const encodeResponse = (response: Response, call: ServerCall): EncodedMessage => {
     if (call.reservation !== undefined && call.isCanceled) throw call.signal.reason;
     const bytes = encode(response);
     lastBytes = bytes.length;
     call.reservation?.settle(lastBytes);
     return bytes;
   };
-  const run = (request: Request, call: Call): Message | Promise<Message> => {
-    const answer = handler(request, call);
-    return answer instanceof Promise ? answer.then((known) => settled(known, call)) : settled(answer, call);
+  const run = (request: Request, call: ServerCall): EncodedMessage | Promise<EncodedMessage> => {
+    const result = handler(request, call);
+    return result instanceof Promise
+      ? result.then((known) => encodeResponse(known, call))
+      : encodeResponse(result, call);
   };
-  const sizeOf = (request: Request, length: number): number => length + (estimate?.(request) ?? lastBytes);
+  const estimateBytes = (request: Request, length: number): number =>
+    length + (estimate?.(request) ?? lastBytes);
   // This is defined out here, because a closure inside `handle` would be allocated for every call.
-  const runLater = (request: Request, length: number, call: Call): Message | Promise<Message> =>
-    whenRoom(
+  const runLater = (
+    request: Request,
+    length: number,
+    call: ServerCall,
+  ): EncodedMessage | Promise<EncodedMessage> =>
+    runWithReservation(
       call,
-      () => sizeOf(request, length),
+      () => estimateBytes(request, length),
       () => run(request, call),
       length,
     );
   return {
     type: "unary",
-    answer(message, call) {
-      const request = decoded(decode, message);
+    handle(message, call) {
+      const request = decodeOrFail(decode, message);
       const { length } = message;
-      if (call.reservation?.take(sizeOf(request, length)) !== false) return run(request, call);
+      if (call.reservation?.take(estimateBytes(request, length)) !== false) return run(request, call);
       return runLater(request, length, call);
     },
   };
@@ -152,7 +159,7 @@ export function serverStream<Request, Response>(
   return {
     type: "server_stream",
     open: (message, stream) =>
-      handler(decoded(decode, message), new TypedStream(stream, decodesNothing, encode)),
+      handler(decodeOrFail(decode, message), new TypedStream(stream, rejectSecondMessage, encode)),
   };
 }
 
@@ -167,7 +174,7 @@ export function bidiStream<Request, Response>(
 
 /** Decodes and encodes the messages of a byte stream. */
 class TypedStream<Request, Response> implements ServerStream<Request, Response> {
-  readonly call: Call;
+  readonly call: ServerCall;
   readonly #bytes: ServerStream<Uint8Array, Uint8Array>;
   readonly #decode: Decode<Request>;
   readonly #encode: Encode<Response>;
@@ -184,7 +191,7 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
   }
 
   onMessage(listener: (message: Request) => void): void {
-    this.#bytes.onMessage((message) => listener(decoded(this.#decode, message)));
+    this.#bytes.onMessage((message) => listener(decodeOrFail(this.#decode, message)));
   }
 
   onEnd(listener: () => void): void {
@@ -225,7 +232,7 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
 }
 
 /** Decodes a request. @throws RpcError with the text of grpc-go's `recv` if the message is malformed. */
-function decoded<T>(decode: Decode<T>, message: Uint8Array): T {
+function decodeOrFail<T>(decode: Decode<T>, message: Uint8Array): T {
   try {
     return decode(message);
   } catch (error) {
@@ -239,12 +246,15 @@ export const SECOND_MESSAGE: RpcError = new RpcError(
   "grpc: received a second message, but the method accepts only one",
 );
 
-function decodesNothing(): never {
+function rejectSecondMessage(): never {
   throw SECOND_MESSAGE;
 }
 
 /** Waits for a method's response, and joins its pieces into one buffer in the caller's lane. */
-export async function wholeMessage(answer: Message | Promise<Message>, call: Call): Promise<Uint8Array> {
-  const message = await answer;
-  return message instanceof Uint8Array ? message : call.lane.inSlices(joined(message));
+export async function awaitWholeMessage(
+  result: EncodedMessage | Promise<EncodedMessage>,
+  call: ServerCall,
+): Promise<Uint8Array> {
+  const message = await result;
+  return message instanceof Uint8Array ? message : call.lane.runInSlices(joinPieces(message));
 }

@@ -4,7 +4,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { UsageError } from "#lib/errors.ts";
-import { commonNameOf } from "./common-name.ts";
+import { getCommonName } from "./common-name.ts";
 import { matchesHost } from "./host-name.ts";
 
 /** At most one list may have entries. Two empty lists allow every name. */
@@ -18,13 +18,13 @@ export interface AllowedNames {
  * are allowed.
  * @throws UsageError if both lists are given.
  */
-export function nameCheck({
+export function createNameCheck({
   commonNames,
   hostnames,
 }: AllowedNames): ((certificate: X509Certificate) => void) | undefined {
   if (commonNames.length > 0 && hostnames.length > 0) {
     throw new UsageError(
-      `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${quoted(commonNames)}, hostnames=${quoted(hostnames)})`,
+      `AllowedCNs and AllowedHostnames are mutually exclusive (cns=${formatGoList(commonNames)}, hostnames=${formatGoList(hostnames)})`,
       { advice: "give only one of the two flags" },
     );
   }
@@ -32,11 +32,11 @@ export function nameCheck({
   return (certificate) => {
     const allowed =
       commonNames.length > 0
-        ? commonNames.includes(commonNameOf(certificate.toLegacyObject()) ?? "")
+        ? commonNames.includes(getCommonName(certificate.toLegacyObject()) ?? "")
         : hostnames.some((host) => matchesHost(certificate, host));
     if (!allowed) throw new Error("client certificate authentication failed");
   };
 }
 
-const quoted = (names: readonly string[]): string =>
+const formatGoList = (names: readonly string[]): string =>
   `[${names.map((name) => JSON.stringify(name)).join(" ")}]`;

@@ -6,18 +6,24 @@
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import {
   type CertificateRequest,
   issueCertificate,
   reissueCertificate,
   type ValidityPeriod,
 } from "./certificate.ts";
-import { dayOf } from "./certificate-faults.ts";
-import { CERTIFICATE_MODE, KEY_MODE, refuseExisting, replaceFile, writeNewFile } from "./key-files.ts";
-import { certificatesIn, isSignedBy, type KeyPairFiles, oneLine, privateKeyIn } from "./key-pair.ts";
+import { formatUtcDay } from "./certificate-faults.ts";
+import { CERTIFICATE_MODE, checkFileAbsent, KEY_MODE, replaceFile, writeNewFile } from "./key-files.ts";
+import {
+  formatDistinguishedName,
+  isSignedBy,
+  type KeyPairFiles,
+  parsePemCertificates,
+  parsePemPrivateKey,
+} from "./key-pair.ts";
 import { readCertificateFile } from "./reloading.ts";
-import { type CrlFile, revocationList, revokedSerials } from "./revocation-list.ts";
+import { type CrlFile, createRevocationList, parseRevokedSerials } from "./revocation-list.ts";
 import type { Issuer } from "./signing.ts";
 
 export interface Authority extends Issuer {
@@ -35,12 +41,12 @@ const BACKDATED_MS = 5 * 60_000;
 /** Matches PEM blocks other than certificates. Some servers want the key in the same file. */
 const OTHER_PEM_BLOCKS = /-----BEGIN (?![A-Z0-9 ]*CERTIFICATE-----)[^-]+-----.+?-----END [^-]+-----\n?/gs;
 
-export const filesOf = (folder: string, name: string): KeyPairFiles => ({
+export const getKeyPairFiles = (folder: string, name: string): KeyPairFiles => ({
   certFile: join(folder, `${name}.pem`),
   keyFile: join(folder, `${name}.key`),
 });
 
-export const authorityFiles = (folder: string) => ({
+export const getAuthorityFiles = (folder: string) => ({
   caFile: join(folder, "ca.pem"),
   keyFile: join(folder, "ca.key"),
   // etcd 3.6 and later read revocation lists only as DER.
@@ -48,15 +54,20 @@ export const authorityFiles = (folder: string) => ({
 });
 
 /** Creates a new CA in `folder`. @throws RefusedError file_exists; EnvironmentError */
-export function createAuthority(folder: string, commonName: string, lifeMs: number, now: Date): Authority {
+export function createAuthority(
+  folder: string,
+  commonName: string,
+  lifetimeMs: number,
+  now: Date,
+): Authority {
   const request: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
-  const { caFile: certFile, keyFile, crlFile } = authorityFiles(folder);
+  const { caFile: certFile, keyFile, crlFile } = getAuthorityFiles(folder);
   // Check all files first, so that a rejection does not leave half a CA behind.
-  refuseExisting(certFile, "keep using this CA, or choose another --dir for a new one");
-  for (const file of [keyFile, ...revocationFiles({ crlFile })])
-    refuseExisting(file, "remove it if its CA is no longer in use, or choose another --dir");
+  checkFileAbsent(certFile, "keep using this CA, or choose another --dir for a new one");
+  for (const file of [keyFile, ...listRevocationFiles({ crlFile })])
+    checkFileAbsent(file, "remove it if its CA is no longer in use, or choose another --dir");
   writePair({ certFile, keyFile }, (key) =>
-    issueCertificate({ ...request, key }, datesFrom(now, lifeMs), "self"),
+    issueCertificate({ ...request, key }, computeValidity(now, lifetimeMs), "self"),
   );
   const authority = openAuthority(folder);
   // Write an empty revocation list, so that flags can name the file from the start.
@@ -66,7 +77,7 @@ export function createAuthority(folder: string, commonName: string, lifeMs: numb
 
 /** Loads the CA in `folder`. @throws RefusedError no_authority; EnvironmentError naming the unusable file. */
 export function openAuthority(folder: string): Authority {
-  const { caFile, keyFile, crlFile } = authorityFiles(folder);
+  const { caFile, keyFile, crlFile } = getAuthorityFiles(folder);
   if (!existsSync(caFile)) {
     throw new RefusedError("no_authority", `no CA found in ${folder} (${caFile})`, {
       advice: "create one with `quorate pki init`, or set --dir",
@@ -74,7 +85,7 @@ export function openAuthority(folder: string): Authority {
   }
   const certificates = readCertificates(caFile);
   const [certificate] = certificates;
-  const key = privateKeyIn(keyFile, readCertificateFile(keyFile));
+  const key = parsePemPrivateKey(keyFile, readCertificateFile(keyFile));
   if (certificate?.checkPrivateKey(key) !== true) {
     throw new EnvironmentError(
       "certificate_unusable",
@@ -84,7 +95,7 @@ export function openAuthority(folder: string): Authority {
   if (!certificate.ca) {
     throw new EnvironmentError(
       "certificate_unusable",
-      `${caFile} is not a CA certificate (subject ${oneLine(certificate.subject)})`,
+      `${caFile} is not a CA certificate (subject ${formatDistinguishedName(certificate.subject)})`,
       { advice: "set --dir to a CA's directory" },
     );
   }
@@ -97,10 +108,10 @@ export function issuePair(
   authority: Authority,
   files: KeyPairFiles,
   request: Omit<CertificateRequest, "key">,
-  lifeMs: number,
+  lifetimeMs: number,
   now: Date,
 ): void {
-  const dates = datesWithin(authority, now, lifeMs);
+  const dates = computeValidityWithinCa(authority, now, lifetimeMs);
   writePair(files, (key) => issueCertificate({ ...request, key }, dates, authority) + authority.chain);
   addDerList(authority, now);
 }
@@ -115,7 +126,7 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
   if (certificate === undefined || !isSignedBy(certificate, authority.certificate)) {
     throw new RefusedError(
       "not_ours",
-      `cannot renew ${certFile}: it was signed by ${oneLine(certificate?.issuer ?? "nobody")}, not by ` +
+      `cannot renew ${certFile}: it was signed by ${formatDistinguishedName(certificate?.issuer ?? "nobody")}, not by ` +
         `the CA in ${authority.caFile}`,
       { advice: "set --dir to the issuer's directory" },
     );
@@ -127,9 +138,11 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
       { advice: "remove it and its key, and create a new certificate" },
     );
   }
-  const lifeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
+  const lifetimeMs = certificate.validToDate.getTime() - certificate.validFromDate.getTime() - BACKDATED_MS;
   const isAuthority = certificate.raw.equals(authority.certificate.raw);
-  const dates = isAuthority ? datesFrom(now, lifeMs) : datesWithin(authority, now, lifeMs);
+  const dates = isAuthority
+    ? computeValidity(now, lifetimeMs)
+    : computeValidityWithinCa(authority, now, lifetimeMs);
   const chain = isAuthority ? others.map(String).join("") : authority.chain;
   const kept = readCertificateFile(certFile).toString("latin1").match(OTHER_PEM_BLOCKS) ?? [];
   replaceFile(certFile, reissueCertificate(certificate, dates, authority) + chain + kept.join(""));
@@ -150,37 +163,37 @@ export function revoke(authority: Authority, certificates: readonly X509Certific
     throw new RefusedError(
       "not_ours",
       each.ca
-        ? `${oneLine(each.subject)} is a CA and cannot be revoked`
-        : `${oneLine(each.subject)} was not signed by the CA in ${caFile}`,
+        ? `${formatDistinguishedName(each.subject)} is a CA and cannot be revoked`
+        : `${formatDistinguishedName(each.subject)} was not signed by the CA in ${caFile}`,
       { advice: each.ca ? "remove it from ca.pem on every member" : "set --dir to the issuer's directory" },
     );
   }
   const before = readLists(authority);
-  const { der, pem } = revocationList(authority, certificates, now, before);
+  const { der, pem } = createRevocationList(authority, certificates, now, before);
   for (const list of before) replaceFile(list.path, list.path === path ? der : pem);
   if (!existsSync(path)) writeNewFile(path, der, CERTIFICATE_MODE);
 }
 
 /** The revocation lists in the folder. An existing `crl.pem` is kept current, because members may still read it. */
-export function revocationFiles({ crlFile }: Pick<Authority, "crlFile">): readonly string[] {
+export function listRevocationFiles({ crlFile }: Pick<Authority, "crlFile">): readonly string[] {
   return [crlFile, join(dirname(crlFile), "crl.pem")].filter((path) => existsSync(path));
 }
 
 const readLists = (authority: Pick<Authority, "crlFile">): readonly CrlFile[] =>
-  revocationFiles(authority).map((path) => ({ path, content: readCertificateFile(path) }));
+  listRevocationFiles(authority).map((path) => ({ path, content: readCertificateFile(path) }));
 
 /** Creates `crl.der` in a folder that has only `crl.pem`. @throws EnvironmentError */
 export function addDerList(authority: Authority, now: Date): void {
-  if (!existsSync(authority.crlFile) && revocationFiles(authority).length > 0) revoke(authority, [], now);
+  if (!existsSync(authority.crlFile) && listRevocationFiles(authority).length > 0) revoke(authority, [], now);
 }
 
 /** Whether the certificate is on one of the folder's revocation lists. @throws EnvironmentError */
 export function isRevoked(authority: Pick<Authority, "crlFile">, { serialNumber }: X509Certificate): boolean {
-  return readLists(authority).some((list) => revokedSerials(list).has(BigInt(`0x${serialNumber}`)));
+  return readLists(authority).some((list) => parseRevokedSerials(list).has(BigInt(`0x${serialNumber}`)));
 }
 
 /** Lists a folder's certificate files by name, the CA first. @throws RefusedError no_authority; EnvironmentError */
-export function certificateFiles(folder: string): readonly string[] {
+export function listCertificateFiles(folder: string): readonly string[] {
   if (!existsSync(folder)) {
     throw new RefusedError("no_authority", `the directory ${folder} does not exist`, {
       advice: "create a CA with `quorate pki init`, or set --dir",
@@ -190,10 +203,10 @@ export function certificateFiles(folder: string): readonly string[] {
   try {
     names = readdirSync(folder).filter((name) => name.endsWith(".pem"));
   } catch (error) {
-    const message = `cannot read the directory ${folder}: ${messageOf(error)}`;
+    const message = `cannot read the directory ${folder}: ${getErrorMessage(error)}`;
     throw new EnvironmentError("certificate_unreadable", message, { cause: error });
   }
-  const ca = basename(authorityFiles(folder).caFile);
+  const ca = basename(getAuthorityFiles(folder).caFile);
   return [ca, ...names.filter((name) => name !== ca).toSorted()]
     .filter((name) => names.includes(name))
     .map((name) => join(folder, name))
@@ -203,37 +216,41 @@ export function certificateFiles(folder: string): readonly string[] {
 /** Whether a certificate is self-signed. It verifies the signature instead of only comparing the names. */
 export const isSelfSigned = (certificate: X509Certificate): boolean => isSignedBy(certificate, certificate);
 
-function writePair({ certFile, keyFile }: KeyPairFiles, certificateFor: (key: KeyObject) => string): void {
+function writePair({ certFile, keyFile }: KeyPairFiles, createCertificate: (key: KeyObject) => string): void {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  const certificate = certificateFor(privateKey);
-  for (const file of [certFile, keyFile]) refuseExisting(file, "choose another --name, or remove the file");
+  const certificate = createCertificate(privateKey);
+  for (const file of [certFile, keyFile]) checkFileAbsent(file, "choose another --name, or remove the file");
   writeNewFile(keyFile, String(privateKey.export({ type: "pkcs8", format: "pem" })), KEY_MODE);
   writeNewFile(certFile, certificate, CERTIFICATE_MODE);
 }
 
-function datesFrom(now: Date, lifeMs: number): ValidityPeriod {
+function computeValidity(now: Date, lifetimeMs: number): ValidityPeriod {
   return {
     notBefore: new Date(now.getTime() - BACKDATED_MS),
-    notAfter: new Date(now.getTime() + lifeMs),
+    notAfter: new Date(now.getTime() + lifetimeMs),
   };
 }
 
 /** Caps the validity at the CA's, because a certificate is useless once its CA has expired. */
-function datesWithin(
+function computeValidityWithinCa(
   { certificate: { validToDate }, caFile }: Authority,
   now: Date,
-  lifeMs: number,
+  lifetimeMs: number,
 ): ValidityPeriod {
   if (validToDate <= now) {
-    throw new RefusedError("authority_expired", `the CA in ${caFile} expired on ${dayOf(validToDate)}`, {
-      advice: `run \`quorate pki renew ${caFile}\`, then copy ca.pem to all members and clients`,
-    });
+    throw new RefusedError(
+      "authority_expired",
+      `the CA in ${caFile} expired on ${formatUtcDay(validToDate)}`,
+      {
+        advice: `run \`quorate pki renew ${caFile}\`, then copy ca.pem to all members and clients`,
+      },
+    );
   }
-  const { notBefore, notAfter } = datesFrom(now, lifeMs);
+  const { notBefore, notAfter } = computeValidity(now, lifetimeMs);
   return { notBefore, notAfter: notAfter < validToDate ? notAfter : validToDate };
 }
 
 /** Reads all certificates of a PEM file. @throws EnvironmentError */
 export function readCertificates(path: string): readonly X509Certificate[] {
-  return certificatesIn(path, readCertificateFile(path));
+  return parsePemCertificates(path, readCertificateFile(path));
 }

@@ -3,7 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import { plural } from "#lib/plural.ts";
 import type { CertificateFaultCode } from "./certificate-fault-code.ts";
-import { matchesHost, namesOf } from "./host-name.ts";
+import { listCertificateNames, matchesHost } from "./host-name.ts";
 
 export interface CertificateFault {
   /** A stable identifier, such as `expired`. */
@@ -28,10 +28,10 @@ const PURPOSES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as
 const ANY_PURPOSE = "2.5.29.37.0";
 
 /** Formats the UTC day, such as `2026-01-31`. */
-export const dayOf = (date: Date): string => date.toISOString().slice(0, 10);
+export const formatUtcDay = (date: Date): string => date.toISOString().slice(0, 10);
 
 /** Counts whole days. The result is negative for a past date. */
-export const daysUntil = (date: Date, now: Date): number =>
+export const countDaysUntil = (date: Date, now: Date): number =>
   Math.floor((date.getTime() - now.getTime()) / DAY_MS);
 
 /**
@@ -43,13 +43,13 @@ export function isRenewalOverdue({ validFromDate, validToDate }: X509Certificate
 }
 
 /** Checks dates, usages and names, but not the issuer. */
-export function certificateFaults(
+export function findCertificateFaults(
   certificate: X509Certificate,
   { now, usages, hosts = [] }: ExpectedUse,
 ): readonly CertificateFault[] {
-  const faults = [...faultsOfDates(certificate, now)];
+  const faults = [...findDateFaults(certificate, now)];
   if (usages === "authority") return faults;
-  const has = purposesOf(certificate);
+  const has = listCertificatePurposes(certificate);
   for (const usage of usages.filter((each) => !has.includes(each))) {
     faults.push({
       code: "usage_missing",
@@ -58,7 +58,7 @@ export function certificateFaults(
     });
   }
   for (const host of hosts.filter((each) => !matchesHost(certificate, each))) {
-    const names = namesOf(certificate);
+    const names = listCertificateNames(certificate);
     faults.push({
       code: "name_missing",
       what:
@@ -66,7 +66,7 @@ export function certificateFaults(
         (names.length === 0
           ? "it has no subject alternative names, and the common name is ignored"
           : `its names are ${names.join(", ")}`),
-      fix: nameAdvice(host),
+      fix: getNameAdvice(host),
     });
   }
   return faults;
@@ -76,18 +76,18 @@ export function certificateFaults(
  * Says how to get a certificate for `host`. An SRV target needs a wildcard, because the discovery service names it
  * after the member's ID, which is not known yet when the certificate is created.
  */
-function nameAdvice(host: string): string {
+function getNameAdvice(host: string): string {
   const domain = /^[0-9a-f]{12,16}(?:-client)?\.([\w.-]+?)\.?$/.exec(host)?.[1];
   return domain === undefined
     ? `create a certificate with ${host} in --hosts, or use a URL that matches the certificate`
     : `create a certificate for ${domain} and *.${domain}: add \`--discovery-srv ${domain}\` to \`quorate pki server\` and \`quorate pki peer\``;
 }
 
-function* faultsOfDates(
+function* findDateFaults(
   { validFromDate, validToDate }: X509Certificate,
   now: Date,
 ): Generator<CertificateFault> {
-  const days = daysUntil(validToDate, now);
+  const days = countDaysUntil(validToDate, now);
   const fix = "renew it (`quorate pki renew`); etcd and quorate read the new file without a restart";
   if (validFromDate > now) {
     yield {
@@ -96,11 +96,11 @@ function* faultsOfDates(
       fix: "check the clocks of this machine and of the machine that issued the certificate",
     };
   } else if (validToDate <= now) {
-    yield { code: "expired", what: `expired on ${dayOf(validToDate)}`, fix };
+    yield { code: "expired", what: `expired on ${formatUtcDay(validToDate)}`, fix };
   } else if (days < EXPIRES_SOON_DAYS) {
     yield {
       code: "expires_soon",
-      what: `expires on ${dayOf(validToDate)}, in ${plural(days, "day")}`,
+      what: `expires on ${formatUtcDay(validToDate)}, in ${plural(days, "day")}`,
       fix,
     };
   }
@@ -110,7 +110,7 @@ function* faultsOfDates(
  * Returns the purposes that a certificate allows. Without the extended key usage extension, it is valid for every
  * purpose.
  */
-export function purposesOf({ keyUsage }: X509Certificate): readonly ("server" | "client")[] {
+export function listCertificatePurposes({ keyUsage }: X509Certificate): readonly ("server" | "client")[] {
   const all = ["server", "client"] as const;
   // Node's types omit that `keyUsage` can be undefined.
   const oids: readonly string[] | undefined = keyUsage;

@@ -29,16 +29,16 @@ import {
   Validity,
   Version,
 } from "@peculiar/asn1-x509";
-import { newSerial, nextSerial } from "./serial-number.ts";
+import { createRenewalSerial, createSerial } from "./serial-number.ts";
 import {
-  algorithmIdentifier,
-  authorityKeyExtension,
-  extension,
+  buildAuthorityKeyExtension,
+  buildX509Extension,
+  computeKeyId,
+  encodePem,
+  getAlgorithmIdentifier,
+  getIssuerIdentity,
   type Issuer,
-  identityOf,
-  keyIdOf,
   parseCertificate,
-  pemOf,
   signAsn,
   toArrayBuffer,
 } from "./signing.ts";
@@ -80,21 +80,31 @@ export function issueCertificate(
     (host) => new GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
   );
   const content = new TBSCertificate({
-    subject: nameOf(request),
+    subject: buildSubjectName(request),
     subjectPublicKeyInfo,
     extensions: new Extensions([
-      extension(id_ce_keyUsage, true, new KeyUsage(usage)),
-      extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: isAuthority })),
-      extension(id_ce_subjectKeyIdentifier, false, new SubjectKeyIdentifier(keyIdOf(subjectPublicKeyInfo))),
+      buildX509Extension(id_ce_keyUsage, true, new KeyUsage(usage)),
+      buildX509Extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: isAuthority })),
+      buildX509Extension(
+        id_ce_subjectKeyIdentifier,
+        false,
+        new SubjectKeyIdentifier(computeKeyId(subjectPublicKeyInfo)),
+      ),
       ...(isAuthority
         ? []
-        : [extension(id_ce_extKeyUsage, false, new ExtendedKeyUsage(usages.map((each) => PURPOSES[each])))]),
+        : [
+            buildX509Extension(
+              id_ce_extKeyUsage,
+              false,
+              new ExtendedKeyUsage(usages.map((each) => PURPOSES[each])),
+            ),
+          ]),
       ...(names.length === 0
         ? []
-        : [extension(id_ce_subjectAltName, false, new SubjectAlternativeName(names))]),
+        : [buildX509Extension(id_ce_subjectAltName, false, new SubjectAlternativeName(names))]),
     ]),
   });
-  return signed(content, newSerial(), dates, issuer === "self" ? key : issuer);
+  return signCertificate(content, createSerial(), dates, issuer === "self" ? key : issuer);
 }
 
 /** Reissues a certificate for the same key, with new dates and the next serial number. @returns PEM. */
@@ -103,15 +113,15 @@ export function reissueCertificate(
   dates: ValidityPeriod,
   issuer: Issuer,
 ): string {
-  const serial = nextSerial(certificate.serialNumber);
-  return signed(parseCertificate(certificate).tbsCertificate, serial, dates, issuer);
+  const serial = createRenewalSerial(certificate.serialNumber);
+  return signCertificate(parseCertificate(certificate).tbsCertificate, serial, dates, issuer);
 }
 
 /**
  * Signs a certificate and returns it as PEM.
  * @param issuer A bare key creates a self-signed certificate.
  */
-function signed(
+function signCertificate(
   content: TBSCertificate,
   serial: Buffer,
   { notBefore, notAfter }: ValidityPeriod,
@@ -121,9 +131,9 @@ function signed(
   const key = "certificate" in issuer ? issuer.key : issuer;
   const identity =
     "certificate" in issuer
-      ? identityOf(issuer.certificate)
-      : { name: subject, keyId: keyIdOf(subjectPublicKeyInfo) };
-  const signatureAlgorithm = algorithmIdentifier(key);
+      ? getIssuerIdentity(issuer.certificate)
+      : { name: subject, keyId: computeKeyId(subjectPublicKeyInfo) };
+  const signatureAlgorithm = getAlgorithmIdentifier(key);
   const tbsCertificate = new TBSCertificate({
     version: Version.v3,
     serialNumber: toArrayBuffer(serial),
@@ -134,14 +144,14 @@ function signed(
     subjectPublicKeyInfo,
     extensions: new Extensions([
       ...extensions.filter(({ extnID }) => extnID !== id_ce_authorityKeyIdentifier),
-      authorityKeyExtension(identity),
+      buildAuthorityKeyExtension(identity),
     ]),
   });
   const signatureValue = signAsn(tbsCertificate, key);
-  return pemOf("CERTIFICATE", new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
+  return encodePem("CERTIFICATE", new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
 }
 
-function nameOf({ organization, commonName }: CertificateRequest): Name {
+function buildSubjectName({ organization, commonName }: CertificateRequest): Name {
   const part = (type: string, utf8String: string | undefined): RelativeDistinguishedName[] =>
     utf8String === undefined
       ? []

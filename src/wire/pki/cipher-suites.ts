@@ -4,7 +4,7 @@
  */
 
 import { UsageError } from "#lib/errors.ts";
-import { nodeTls } from "#lib/node-tls.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
 
 const TLS13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"] as const;
 
@@ -41,9 +41,9 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
  * @param names Go's names, in order of preference.
  * @throws UsageError for a name that Go does not know (with etcd's text), or a suite that this TLS library lacks.
  */
-export function opensslCiphers(names: readonly string[]): string | undefined {
+export function toOpensslCiphers(names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
-  const supported = new Set(nodeTls().getCiphers());
+  const supported = new Set(loadNodeTls().getCiphers());
   const chosen = names.filter((name) => !TLS13.some((suite) => suite === name));
   const ciphers = chosen.map((name) => {
     const openssl = OPENSSL_NAMES[name];

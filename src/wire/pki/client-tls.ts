@@ -3,14 +3,14 @@ import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
 import { toError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { nodeTls } from "#lib/node-tls.ts";
-import { type AllowedNames, nameCheck } from "./allowed-names.ts";
-import { matchesHost, namesOf } from "./host-name.ts";
-import { certificateIn, checkKeyPair, type KeyPairFiles } from "./key-pair.ts";
-import { reloading } from "./reloading.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import { type AllowedNames, createNameCheck } from "./allowed-names.ts";
+import { listCertificateNames, matchesHost } from "./host-name.ts";
+import { checkKeyPair, type KeyPairFiles, parsePemCertificate } from "./key-pair.ts";
+import { loadWithReload } from "./reloading.ts";
 import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
 import type { ClientTls } from "./tls.ts";
-import { systemAuthorities } from "./trust.ts";
+import { loadSystemAuthorities } from "./trust.ts";
 
 export interface ClientTlsOptions {
   /** The client certificate, for servers that request one. */
@@ -30,7 +30,7 @@ export interface ClientTlsOptions {
 export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
   const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
   const paths = [trustedCaFile, files?.certFile, files?.keyFile].filter((path) => path !== undefined);
-  const material = reloading(
+  const material = loadWithReload(
     paths,
     (contents) => {
       const ca = trustedCaFile === undefined ? undefined : contents[0];
@@ -42,24 +42,24 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
         allowPartialTrustChain: true,
         ...protocol,
       };
-      if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
+      if (trustedCaFile !== undefined && ca !== undefined) parsePemCertificate(trustedCaFile, ca);
       if (paths.length > 0) checkContext(settings, paths);
       // The context is created on first use, because the system's trust store is slow to load.
       let context: SecureContext | undefined;
       return () => {
-        context ??= nodeTls().createSecureContext(
-          ca !== undefined || skipVerification ? settings : { ...settings, ca: systemAuthorities() },
+        context ??= loadNodeTls().createSecureContext(
+          ca !== undefined || skipVerification ? settings : { ...settings, ca: loadSystemAuthorities() },
         );
         return context;
       };
     },
     logger,
   );
-  const checkName = nameCheck(options.allowed);
+  const checkName = createNameCheck(options.allowed);
   const checkServerIdentity = (host: string, { raw }: { readonly raw: Buffer }): Error | undefined => {
     const certificate = new X509Certificate(raw);
     try {
-      if (!matchesHost(certificate, host)) throw new Error(hostMismatchText(certificate, host));
+      if (!matchesHost(certificate, host)) throw new Error(describeHostMismatch(certificate, host));
       checkName?.(certificate);
       return undefined;
     } catch (error) {
@@ -75,15 +75,15 @@ export function openClientTls(options: ClientTlsOptions, logger: Logger): Client
   };
 }
 
-function hostMismatchText(certificate: X509Certificate, host: string): string {
-  const names = namesOf(certificate);
+function describeHostMismatch(certificate: X509Certificate, host: string): string {
+  const names = listCertificateNames(certificate);
   return names.length === 0
     ? `x509: certificate is not valid for any names, but wanted to match ${host}`
     : `x509: certificate is valid for ${names.join(", ")}, not ${host}`;
 }
 
 /** Also accepts certificates for `name`. With SRV discovery, a certificate may name the domain instead of the host. */
-export function acceptingName(name: string, tls: ClientTls): ClientTls {
+export function withAcceptedName(name: string, tls: ClientTls): ClientTls {
   return {
     options() {
       const options = tls.options();

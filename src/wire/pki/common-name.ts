@@ -9,7 +9,7 @@ interface NamedCertificate {
  * Returns a certificate's common name. If it has several, the last one counts, as in Go. Allow lists and authentication
  * must agree on this.
  */
-export function commonNameOf({ subject }: NamedCertificate): string | undefined {
+export function getCommonName({ subject }: NamedCertificate): string | undefined {
   const name = subject?.CN;
   return typeof name === "string" ? name : name?.at(-1);
 }

@@ -23,7 +23,9 @@ const ENTRY = /(?:, )?([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)/gy;
  * Returns the DNS names and IP addresses among the subject alternative names. Other kinds, such as URIs and email
  * addresses, are left out.
  */
-export function alternativeNames({ subjectAltName = "" }: X509Certificate): Record<"dns" | "ip", string[]> {
+export function parseAlternativeNames({
+  subjectAltName = "",
+}: X509Certificate): Record<"dns" | "ip", string[]> {
   const dns: string[] = [];
   const ip: string[] = [];
   for (const [, kind, written = ""] of subjectAltName.matchAll(ENTRY)) {
@@ -35,5 +37,5 @@ export function alternativeNames({ subjectAltName = "" }: X509Certificate): Reco
 }
 
 /** Lists the host names, and then the IP addresses. */
-export const namesOf = (certificate: X509Certificate): string[] =>
-  Object.values(alternativeNames(certificate)).flat();
+export const listCertificateNames = (certificate: X509Certificate): string[] =>
+  Object.values(parseAlternativeNames(certificate)).flat();

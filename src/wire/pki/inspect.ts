@@ -2,15 +2,21 @@
 import type { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
-import { authorityFiles, isRevoked, isSelfSigned, readCertificates, revocationFiles } from "./authority.ts";
+import {
+  getAuthorityFiles,
+  isRevoked,
+  isSelfSigned,
+  listRevocationFiles,
+  readCertificates,
+} from "./authority.ts";
 import {
   type CertificateFault,
-  certificateFaults,
   type ExpectedUse,
-  purposesOf,
+  findCertificateFaults,
+  listCertificatePurposes,
 } from "./certificate-faults.ts";
-import { namesOf } from "./host-name.ts";
-import { isSignedBy, missingIssuer, oneLine, privateKeyIn } from "./key-pair.ts";
+import { listCertificateNames } from "./host-name.ts";
+import { findMissingIssuer, formatDistinguishedName, isSignedBy, parsePemPrivateKey } from "./key-pair.ts";
 import { readCertificateFile } from "./reloading.ts";
 
 export interface CertificateReport {
@@ -30,32 +36,32 @@ export interface CertificateReport {
 export function inspectFile(file: string, now: Date): readonly CertificateReport[] {
   const certificates = readCertificates(file);
   return certificates.map((certificate, at) => {
-    const expected: ExpectedUse = { now, usages: certificate.ca ? "authority" : usagesByName(file) };
+    const expected: ExpectedUse = { now, usages: certificate.ca ? "authority" : inferUsages(file) };
     return {
       file,
-      subject: oneLine(certificate.subject),
-      issuer: oneLine(certificate.issuer),
+      subject: formatDistinguishedName(certificate.subject),
+      issuer: formatDistinguishedName(certificate.issuer),
       serial: certificate.serialNumber.toLowerCase(),
-      usages: certificate.ca ? "authority" : purposesOf(certificate),
-      names: namesOf(certificate),
+      usages: certificate.ca ? "authority" : listCertificatePurposes(certificate),
+      names: listCertificateNames(certificate),
       notBefore: certificate.validFromDate,
       notAfter: certificate.validToDate,
       faults: [
-        ...certificateFaults(certificate, expected),
+        ...findCertificateFaults(certificate, expected),
         // The other certificates are the chain, whose keys are elsewhere.
-        ...(at === 0 ? [...faultsOfKey(file, certificate), ...faultsOfFolder(file, certificates)] : []),
+        ...(at === 0 ? [...findKeyFaults(file, certificate), ...findFolderFaults(file, certificates)] : []),
       ],
     };
   });
 }
 
 /** Infers the required usages from the file names that `quorate pki` uses. */
-function usagesByName(file: string): readonly ("server" | "client")[] {
+function inferUsages(file: string): readonly ("server" | "client")[] {
   if (/-(?:server|peer)\.pem$/.test(file)) return ["server", "client"];
   return file.endsWith("-client.pem") ? ["client"] : [];
 }
 
-function* faultsOfKey(file: string, certificate: X509Certificate): Generator<CertificateFault> {
+function* findKeyFaults(file: string, certificate: X509Certificate): Generator<CertificateFault> {
   const keyFile = file.replace(/\.\w+$/, ".key");
   if (keyFile === file || !existsSync(keyFile)) return;
   const mode = statSync(keyFile).mode & 0o777;
@@ -68,7 +74,7 @@ function* faultsOfKey(file: string, certificate: X509Certificate): Generator<Cer
   }
   // An unreadable key probably belongs to another user, which is fine.
   if (!isReadable(keyFile)) return;
-  if (!certificate.checkPrivateKey(privateKeyIn(keyFile, readCertificateFile(keyFile)))) {
+  if (!certificate.checkPrivateKey(parsePemPrivateKey(keyFile, readCertificateFile(keyFile)))) {
     yield {
       code: "key_differs",
       what: `does not match the key ${keyFile}`,
@@ -87,14 +93,14 @@ function isReadable(path: string): boolean {
 }
 
 /** Checks a certificate against the `ca.pem` and `crl.der` in its folder. */
-function* faultsOfFolder(
+function* findFolderFaults(
   file: string,
   [certificate, ...chain]: readonly X509Certificate[],
 ): Generator<CertificateFault> {
-  const { caFile, crlFile } = authorityFiles(dirname(file));
+  const { caFile, crlFile } = getAuthorityFiles(dirname(file));
   if (certificate === undefined) return;
   if (file === caFile) {
-    const missing = missingIssuer([certificate, ...chain]);
+    const missing = findMissingIssuer([certificate, ...chain]);
     if (missing === undefined) return;
     yield {
       code: "root_missing",
@@ -106,7 +112,7 @@ function* faultsOfFolder(
   if (isRevoked({ crlFile }, certificate)) {
     yield {
       code: "revoked",
-      what: `is on the revocation list, ${revocationFiles({ crlFile }).join(" and ")}`,
+      what: `is on the revocation list, ${listRevocationFiles({ crlFile }).join(" and ")}`,
       fix: "remove this certificate and create a new one",
     };
   }
@@ -115,7 +121,7 @@ function* faultsOfFolder(
   if (!signers.some((signer) => isSignedBy(certificate, signer))) {
     yield {
       code: "other_authority",
-      what: `was signed by ${oneLine(certificate.issuer)}, which is not in ${basename(caFile)}`,
+      what: `was signed by ${formatDistinguishedName(certificate.issuer)}, which is not in ${basename(caFile)}`,
       fix: `reissue it with this CA, or append its issuer's certificate to ${caFile}`,
     };
   }

@@ -1,7 +1,7 @@
 /** Writes certificates and keys durably, with safe permissions and without accidental overwrites. */
 import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { codeOf, EnvironmentError, messageOf, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
@@ -19,13 +19,14 @@ export function writeNewFile(path: string, content: string | Uint8Array, mode: n
     syncPath(dirname(path));
   } catch (error) {
     // EEXIST can also mean that the folder is a file.
-    if (codeOf(error) === "EEXIST") refuseExisting(path, "choose another --name, or remove the file", error);
-    throw unwritable(path, error);
+    if (getErrorCode(error) === "EEXIST")
+      checkFileAbsent(path, "choose another --name, or remove the file", error);
+    throw unwritableError(path, error);
   }
 }
 
 /** Checks that nothing exists at `path`. @throws RefusedError file_exists */
-export function refuseExisting(path: string, advice: string, cause?: unknown): void {
+export function checkFileAbsent(path: string, advice: string, cause?: unknown): void {
   if (!existsSync(path)) return;
   throw new RefusedError("file_exists", `${path} already exists`, { advice, cause });
 }
@@ -59,12 +60,12 @@ export function writePrivateFile(
     renameSync(temporary, path);
     syncPath(dirname(path));
   } catch (error) {
-    throw unwritable(path, error);
+    throw unwritableError(path, error);
   }
 }
 
-function unwritable(path: string, error: unknown): EnvironmentError {
-  return new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${messageOf(error)}`, {
+function unwritableError(path: string, error: unknown): EnvironmentError {
+  return new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${getErrorMessage(error)}`, {
     cause: error,
   });
 }

@@ -1,8 +1,8 @@
 /** Parses PEM certificates and keys, and checks that they match. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { unusable } from "./reloading.ts";
+import { unusableFileError } from "./reloading.ts";
 
 /** The contents of the two files, in PEM. */
 export interface KeyPair {
@@ -20,57 +20,61 @@ export interface KeyPairFiles {
  * @throws EnvironmentError naming the file that is invalid or does not match the other.
  */
 export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
-  const served = certificateIn(certFile, pair.cert);
-  if (!served.checkPrivateKey(privateKeyIn(keyFile, pair.key))) {
-    throw unusable(keyFile, `the key does not match the certificate in ${certFile}`);
+  const served = parsePemCertificate(certFile, pair.cert);
+  if (!served.checkPrivateKey(parsePemPrivateKey(keyFile, pair.key))) {
+    throw unusableFileError(keyFile, `the key does not match the certificate in ${certFile}`);
   }
-  warnOfDates(certFile, served, logger);
+  warnIfOutsideValidity(certFile, served, logger);
   return pair;
 }
 
 /** Parses the first certificate of a PEM file. @throws EnvironmentError if it has no certificate. */
-export function certificateIn(path: string, pem: Buffer): X509Certificate {
+export function parsePemCertificate(path: string, pem: Buffer): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (error) {
-    throw unusable(path, `expected a PEM certificate: ${messageOf(error)}`, error);
+    throw unusableFileError(path, `expected a PEM certificate: ${getErrorMessage(error)}`, error);
   }
 }
 
 /** Parses all certificates of a PEM file, in order. @throws EnvironmentError if it has no certificate. */
-export function certificatesIn(path: string, pem: Buffer): readonly X509Certificate[] {
+export function parsePemCertificates(path: string, pem: Buffer): readonly X509Certificate[] {
   const blocks = pem
     .toString("latin1")
     .match(/-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END [^-]+-----/g);
-  return (blocks ?? [""]).map((block) => certificateIn(path, Buffer.from(block)));
+  return (blocks ?? [""]).map((block) => parsePemCertificate(path, Buffer.from(block)));
 }
 
 /** Joins the lines of a subject or issuer, which Node formats as `O=Example\nCN=infra1`. */
-export const oneLine = (name: string): string => name.replaceAll("\n", ", ");
+export const formatDistinguishedName = (name: string): string => name.replaceAll("\n", ", ");
 
 /** Compares the names and verifies the signature. It ignores the dates. */
 export const isSignedBy = (certificate: X509Certificate, authority: X509Certificate): boolean =>
   certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 
 /** Returns the name of an issuer that the chain lacks, or undefined if the chain reaches its root. */
-export function missingIssuer(certificates: readonly X509Certificate[]): string | undefined {
+export function findMissingIssuer(certificates: readonly X509Certificate[]): string | undefined {
   const top = certificates.find(
     (each) => each.ca && !certificates.some((authority) => isSignedBy(each, authority)),
   );
-  return top && oneLine(top.issuer);
+  return top && formatDistinguishedName(top.issuer);
 }
 
 /** Parses a PEM private key. @throws EnvironmentError if the file has no key, or the key needs a passphrase. */
-export function privateKeyIn(path: string, pem: Buffer): ReturnType<typeof createPrivateKey> {
+export function parsePemPrivateKey(path: string, pem: Buffer): ReturnType<typeof createPrivateKey> {
   try {
     return createPrivateKey(pem);
   } catch (error) {
-    throw unusable(path, `expected a PEM private key without a passphrase: ${messageOf(error)}`, error);
+    throw unusableFileError(
+      path,
+      `expected a PEM private key without a passphrase: ${getErrorMessage(error)}`,
+      error,
+    );
   }
 }
 
 /** Invalid dates only cause a warning, because our clock may be wrong and some clients do not verify. */
-function warnOfDates(
+function warnIfOutsideValidity(
   certFile: string,
   { validFromDate, validToDate }: X509Certificate,
   logger: Logger,

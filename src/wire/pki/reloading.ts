@@ -4,7 +4,7 @@
  * check costs about 50 µs, against a millisecond for a handshake.
  */
 import { readFileSync } from "node:fs";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
@@ -17,13 +17,13 @@ type FileKind = "certificate" | "key";
  * @param make Builds the value. If a file is unusable, it throws an EnvironmentError that names the file.
  * @throws EnvironmentError if the files are unreadable or unusable at the start.
  */
-export function reloading<T>(
+export function loadWithReload<T>(
   paths: readonly string[],
   make: (contents: readonly Buffer[]) => T,
   logger: Logger,
   kind: FileKind = "certificate",
 ): Reloading<T> {
-  const read = (): Buffer[] => paths.map((path) => readFileOf(kind, path));
+  const read = (): Buffer[] => paths.map((path) => readPkiFile(kind, path));
   let contents = read();
   let value = make(contents);
   let lastProblem = "";
@@ -39,7 +39,7 @@ export function reloading<T>(
         files: paths,
       });
     } catch (error) {
-      const problem = messageOf(error);
+      const problem = getErrorMessage(error);
       if (problem !== lastProblem) {
         logger.error(`changed ${kind} files cannot be used; the old ones stay in use`, {
           error: problem,
@@ -53,20 +53,20 @@ export function reloading<T>(
 
 /** @throws EnvironmentError certificate_unreadable */
 export function readCertificateFile(path: string): Buffer {
-  return readFileOf("certificate", path);
+  return readPkiFile("certificate", path);
 }
 
 /** @throws EnvironmentError certificate_unreadable or key_unreadable */
-export function readFileOf(kind: FileKind, path: string): Buffer {
+export function readPkiFile(kind: FileKind, path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    const message = `cannot read a ${kind} file: ${messageOf(error)}`;
+    const message = `cannot read a ${kind} file: ${getErrorMessage(error)}`;
     throw new EnvironmentError(`${kind}_unreadable`, message, { cause: error });
   }
 }
 
 /** Creates the error for a file with invalid content. */
-export function unusable(path: string, problem: string, cause?: unknown): EnvironmentError {
+export function unusableFileError(path: string, problem: string, cause?: unknown): EnvironmentError {
   return new EnvironmentError("certificate_unusable", `${path}: ${problem}`, { cause });
 }

@@ -4,10 +4,10 @@
  * Source: etcd `client/pkg/transport/listener_tls.go` `checkCertSAN`.
  */
 import type { X509Certificate } from "node:crypto";
-import { messageOf } from "#lib/errors.ts";
-import { plainAddress } from "#lib/networks.ts";
-import { namesOfAddress, systemResolver } from "#lib/resolver.ts";
-import { alternativeNames, matchesHost } from "./host-name.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { normalizeAddress } from "#lib/networks.ts";
+import { resolveReverse, systemResolver } from "#lib/resolver.ts";
+import { matchesHost, parseAlternativeNames } from "./host-name.ts";
 
 /** DNS lookups, which tests replace. */
 export interface HostResolver {
@@ -17,7 +17,7 @@ export interface HostResolver {
 }
 
 const DNS: HostResolver = {
-  reverse: namesOfAddress,
+  reverse: resolveReverse,
   addresses: (name) => systemResolver.addresses(name),
 };
 
@@ -30,14 +30,14 @@ export async function checkRemoteHost(
   address: string,
   resolver: HostResolver = DNS,
 ): Promise<void> {
-  const { dns, ip } = alternativeNames(certificate);
-  const host = plainAddress(address);
+  const { dns, ip } = parseAlternativeNames(certificate);
+  const host = normalizeAddress(address);
   if (ip.length > 0) {
     if (matchesHost(certificate, host)) return;
     if (dns.length === 0) throw new Error(`x509: certificate is valid for ${ip.join(", ")}, not ${host}`);
   }
   if (dns.length === 0) return;
-  const problem = await dnsMismatch(dns, host, resolver);
+  const problem = await findDnsMismatch(dns, host, resolver);
   if (problem === undefined) return;
   const list = dns.map((name) => JSON.stringify(name)).join(" ");
   throw new Error(`tls: "${host}" does not match any of DNSNames [${list}]${problem}`);
@@ -48,7 +48,7 @@ export async function checkRemoteHost(
  * @returns undefined if a name matches. Otherwise it returns a suffix for the error message: the last DNS error in
  * parentheses, or an empty string.
  */
-async function dnsMismatch(
+async function findDnsMismatch(
   dns: readonly string[],
   host: string,
   resolver: HostResolver,
@@ -61,13 +61,13 @@ async function dnsMismatch(
     if (found.some((name) => exact.includes(name) || suffixes.some((suffix) => name.endsWith(suffix))))
       return undefined;
   } catch (error) {
-    problem = ` (${messageOf(error)})`;
+    problem = ` (${getErrorMessage(error)})`;
   }
   for (const name of exact) {
     try {
       if ((await resolver.addresses(name)).includes(host)) return undefined;
     } catch (error) {
-      problem = ` (${messageOf(error)})`;
+      problem = ` (${getErrorMessage(error)})`;
     }
   }
   return problem;

@@ -10,16 +10,16 @@ import {
   Time,
   Version,
 } from "@peculiar/asn1-x509";
-import { messageOf } from "#lib/errors.ts";
-import { unusable } from "./reloading.ts";
-import { serialsUpTo } from "./serial-number.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { unusableFileError } from "./reloading.ts";
+import { listSerialsUpTo } from "./serial-number.ts";
 import {
-  algorithmIdentifier,
-  authorityKeyExtension,
-  extension,
+  buildAuthorityKeyExtension,
+  buildX509Extension,
+  encodePem,
+  getAlgorithmIdentifier,
+  getIssuerIdentity,
   type Issuer,
-  identityOf,
-  pemOf,
   signAsn,
   toArrayBuffer,
 } from "./signing.ts";
@@ -37,17 +37,17 @@ export interface CrlFile {
 }
 
 /** Returns the serial numbers on a revocation list. @throws EnvironmentError if the file is not such a list. */
-export function revokedSerials(list: CrlFile): ReadonlySet<bigint> {
-  return serialsOf(revokedIn(list));
+export function parseRevokedSerials(list: CrlFile): ReadonlySet<bigint> {
+  return collectSerials(parseRevokedEntries(list));
 }
 
-const serialOf = (hex: string): bigint => BigInt(`0x${hex}`);
+const parseSerial = (hex: string): bigint => BigInt(`0x${hex}`);
 
-const serialOfEntry = ({ userCertificate }: RevokedCertificate): bigint =>
-  serialOf(Buffer.from(userCertificate).toString("hex"));
+const getEntrySerial = ({ userCertificate }: RevokedCertificate): bigint =>
+  parseSerial(Buffer.from(userCertificate).toString("hex"));
 
-const serialsOf = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> =>
-  new Set(revoked.map(serialOfEntry));
+const collectSerials = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> =>
+  new Set(revoked.map(getEntrySerial));
 
 /**
  * Creates a revocation list that is valid as long as its issuer. etcd ignores the dates, but OpenSSL rejects all
@@ -56,25 +56,25 @@ const serialsOf = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> 
  * @param before The existing lists, whose entries are kept.
  * @throws EnvironmentError if one of the existing lists is invalid.
  */
-export function revocationList(
+export function createRevocationList(
   issuer: Issuer,
   certificates: readonly X509Certificate[],
   now: Date,
   before: readonly CrlFile[],
 ): { readonly der: Uint8Array; readonly pem: string } {
   const known = [
-    ...new Map(before.flatMap(revokedIn).map((entry) => [serialOfEntry(entry), entry])).values(),
+    ...new Map(before.flatMap(parseRevokedEntries).map((entry) => [getEntrySerial(entry), entry])).values(),
   ];
-  const listed = serialsOf(known);
-  const added = [...new Set(certificates.flatMap(({ serialNumber }) => serialsUpTo(serialNumber)))]
-    .filter((serial) => !listed.has(serialOf(serial)))
+  const listed = collectSerials(known);
+  const added = [...new Set(certificates.flatMap(({ serialNumber }) => listSerialsUpTo(serialNumber)))]
+    .filter((serial) => !listed.has(parseSerial(serial)))
     .map((serial) => {
       const userCertificate = toArrayBuffer(Buffer.from(serial, "hex"));
       return new RevokedCertificate({ userCertificate, revocationDate: new Time(now) });
     });
   const revoked = [...known, ...added];
-  const identity = identityOf(issuer.certificate);
-  const signatureAlgorithm = algorithmIdentifier(issuer.key);
+  const identity = getIssuerIdentity(issuer.certificate);
+  const signatureAlgorithm = getAlgorithmIdentifier(issuer.key);
   const tbsCertList = new TBSCertList({
     version: Version.v2,
     signature: signatureAlgorithm,
@@ -84,16 +84,16 @@ export function revocationList(
     // The field must be absent rather than empty.
     ...(revoked.length === 0 ? {} : { revokedCertificates: revoked }),
     crlExtensions: [
-      authorityKeyExtension(identity),
-      extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime())),
+      buildAuthorityKeyExtension(identity),
+      buildX509Extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime())),
     ],
   });
   const signature = signAsn(tbsCertList, issuer.key);
   const list = new CertificateList({ tbsCertList, signatureAlgorithm, signature });
-  return { der: new Uint8Array(AsnConvert.serialize(list)), pem: pemOf("X509 CRL", list) };
+  return { der: new Uint8Array(AsnConvert.serialize(list)), pem: encodePem("X509 CRL", list) };
 }
 
-function revokedIn({ path, content }: CrlFile): readonly RevokedCertificate[] {
+function parseRevokedEntries({ path, content }: CrlFile): readonly RevokedCertificate[] {
   const [, base64] = PEM.exec(content.toString("latin1")) ?? [];
   const der = base64 === undefined ? content : Buffer.from(base64, "base64");
   const berOptions = { maxNodes: NODES_MAX, maxContentLength: LIST_BYTES_MAX };
@@ -101,7 +101,7 @@ function revokedIn({ path, content }: CrlFile): readonly RevokedCertificate[] {
     const { tbsCertList } = AsnConvert.parse(toArrayBuffer(der), CertificateList, { berOptions });
     return tbsCertList.revokedCertificates ?? [];
   } catch (error) {
-    const problem = `expected a certificate revocation list (PEM or DER): ${messageOf(error)}`;
-    throw unusable(path, problem, error);
+    const problem = `expected a certificate revocation list (PEM or DER): ${getErrorMessage(error)}`;
+    throw unusableFileError(path, problem, error);
   }
 }

@@ -5,7 +5,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { Logger } from "#lib/log/logger.ts";
-import { type Reloading, reloading } from "./reloading.ts";
+import { loadWithReload, type Reloading } from "./reloading.ts";
 
 /** This bound stops the walk through a circular chain. */
 const CHAIN_MAX = 16;
@@ -16,8 +16,8 @@ export async function openRevocations(
   logger: Logger,
 ): Promise<Reloading<ReadonlySet<bigint>>> {
   // The ASN.1 library is slow to load.
-  const { revokedSerials } = await import("./revocation-list.ts");
-  return reloading(
+  const { parseRevokedSerials: revokedSerials } = await import("./revocation-list.ts");
+  return loadWithReload(
     [crlFile],
     ([content = Buffer.alloc(0)]) => revokedSerials({ path: crlFile, content }),
     logger,
@@ -25,7 +25,7 @@ export async function openRevocations(
 }
 
 /** @throws Error with etcd's text if the certificate or one of its issuers is revoked. */
-export function refuseRevoked(revoked: ReadonlySet<bigint>, leaf: X509Certificate): void {
+export function checkNotRevoked(revoked: ReadonlySet<bigint>, leaf: X509Certificate): void {
   let certificate: X509Certificate | undefined = leaf;
   for (let depth = 0; certificate !== undefined && depth < CHAIN_MAX; depth++) {
     const { serialNumber } = certificate;

@@ -1,8 +1,8 @@
 /** The parts of a TLS context that servers and clients have in common. */
 import type { SecureContextOptions } from "node:tls";
-import { messageOf } from "#lib/errors.ts";
-import { nodeTls } from "#lib/node-tls.ts";
-import { unusable } from "./reloading.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import { unusableFileError } from "./reloading.ts";
 
 /** TLS versions and cipher suites. Undefined values select Node's defaults. */
 export interface TlsProtocol {
@@ -17,8 +17,8 @@ export const DEFAULT_PROTOCOL: TlsProtocol = { minVersion: "TLSv1.2" };
 /** Checks that OpenSSL accepts the options. @throws EnvironmentError naming `paths` if it does not. */
 export function checkContext(options: SecureContextOptions, paths: readonly string[]): void {
   try {
-    nodeTls().createSecureContext(options);
+    loadNodeTls().createSecureContext(options);
   } catch (error) {
-    throw unusable(paths.join(", "), messageOf(error), error);
+    throw unusableFileError(paths.join(", "), getErrorMessage(error), error);
   }
 }

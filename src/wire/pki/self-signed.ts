@@ -5,7 +5,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -19,7 +19,7 @@ const YEAR_MS = 365 * 24 * 3_600_000;
  * @param hosts The certificate's names and addresses. Empty strings are skipped.
  * @throws EnvironmentError if the folder is not writable.
  */
-export async function selfSigned(
+export async function ensureSelfSigned(
   folder: string,
   hosts: readonly string[],
   validityYears: number,
@@ -60,7 +60,7 @@ export async function selfSigned(
   } catch (error) {
     throw new EnvironmentError(
       "certificate_unwritable",
-      `cannot write the self-signed certificate to ${folder}: ${messageOf(error)}`,
+      `cannot write the self-signed certificate to ${folder}: ${getErrorMessage(error)}`,
       { cause: error },
     );
   }

@@ -11,7 +11,7 @@ const HEX_DIGITS = 2 * (RANDOM_BYTES + RENEWALS_BYTES);
 const RENEWALS_MAX = 10_000;
 
 /** Returns 16 bytes, with the renewal counter at 0. */
-export function newSerial(): Buffer {
+export function createSerial(): Buffer {
   const serial = Buffer.concat([randomBytes(RANDOM_BYTES), Buffer.alloc(RENEWALS_BYTES)]);
   // DER requires a positive number in its shortest form.
   serial[0] = ((serial[0] ?? 0) & 0x7f) | 0x40;
@@ -22,17 +22,17 @@ export function newSerial(): Buffer {
  * Returns the serial number for a renewed certificate.
  * @param before The previous serial number in hexadecimal.
  */
-export function nextSerial(before: string): Buffer {
-  const renewals = renewalsOf(before);
-  if (renewals === undefined) return newSerial();
+export function createRenewalSerial(before: string): Buffer {
+  const renewals = parseRenewalCount(before);
+  if (renewals === undefined) return createSerial();
   const serial = Buffer.from(before, "hex");
   serial.writeUInt32BE(renewals + 1, RANDOM_BYTES);
   return serial;
 }
 
 /** Returns the serial numbers of a certificate and all its predecessors, in hexadecimal. */
-export function serialsUpTo(newest: string): readonly string[] {
-  const renewals = renewalsOf(newest) ?? 0;
+export function listSerialsUpTo(newest: string): readonly string[] {
+  const renewals = parseRenewalCount(newest) ?? 0;
   const random = newest.slice(0, 2 * RANDOM_BYTES);
   const before = Array.from({ length: renewals }, (_unused, at) =>
     `${random}${at.toString(16).padStart(2 * RENEWALS_BYTES, "0")}`.toUpperCase(),
@@ -40,7 +40,7 @@ export function serialsUpTo(newest: string): readonly string[] {
   return [...before, newest];
 }
 
-function renewalsOf(serial: string): number | undefined {
+function parseRenewalCount(serial: string): number | undefined {
   const renewals = Number.parseInt(serial.slice(2 * RANDOM_BYTES), 16);
   return serial.length === HEX_DIGITS && renewals < RENEWALS_MAX ? renewals : undefined;
 }

@@ -2,14 +2,20 @@
 import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "#lib/log/logger.ts";
-import { type AllowedNames, nameCheck } from "./allowed-names.ts";
-import { certificateIn, certificatesIn, checkKeyPair, type KeyPairFiles, missingIssuer } from "./key-pair.ts";
-import { reloading } from "./reloading.ts";
+import { type AllowedNames, createNameCheck } from "./allowed-names.ts";
+import {
+  checkKeyPair,
+  findMissingIssuer,
+  type KeyPairFiles,
+  parsePemCertificate,
+  parsePemCertificates,
+} from "./key-pair.ts";
+import { loadWithReload } from "./reloading.ts";
 import { checkRemoteHost } from "./remote-host.ts";
-import { openRevocations, refuseRevoked } from "./revocation.ts";
+import { checkNotRevoked, openRevocations } from "./revocation.ts";
 import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
 import type { ServerTls } from "./tls.ts";
-import { systemAuthorities } from "./trust.ts";
+import { loadSystemAuthorities } from "./trust.ts";
 
 export interface ServerTlsOptions {
   readonly files: KeyPairFiles;
@@ -32,27 +38,27 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
   const { files, trustedCaFile, protocol = DEFAULT_PROTOCOL } = options;
   const clientCertAuth = options.clientCertAuth === true || trustedCaFile !== undefined;
   const paths = [files.certFile, files.keyFile, ...(trustedCaFile === undefined ? [] : [trustedCaFile])];
-  const material = reloading(
+  const material = loadWithReload(
     paths,
     ([cert = Buffer.alloc(0), key = Buffer.alloc(0), ca]): SecureContextOptions => {
       const settings = {
         ...checkKeyPair(files, { cert, key }, logger),
-        ...(clientCertAuth && { ca: ca ?? systemAuthorities() }),
+        ...(clientCertAuth && { ca: ca ?? loadSystemAuthorities() }),
         ...protocol,
       };
-      if (trustedCaFile !== undefined && ca !== undefined) certificateIn(trustedCaFile, ca);
+      if (trustedCaFile !== undefined && ca !== undefined) parsePemCertificate(trustedCaFile, ca);
       checkContext(settings, paths);
-      if (trustedCaFile !== undefined && ca !== undefined) warnOfMissingRoot(trustedCaFile, ca, logger);
+      if (trustedCaFile !== undefined && ca !== undefined) warnIfRootMissing(trustedCaFile, ca, logger);
       return settings;
     },
     logger,
   );
-  return { clientCertAuth, material, admit: await admission(options, clientCertAuth, logger) };
+  return { clientCertAuth, material, admit: await createAdmissionCheck(options, clientCertAuth, logger) };
 }
 
 /** Go trusts an intermediate CA by itself, but Node's server needs the chain up to the root. */
-function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
-  const missing = missingIssuer(certificatesIn(path, pem));
+function warnIfRootMissing(path: string, pem: Buffer, logger: Logger): void {
+  const missing = findMissingIssuer(parsePemCertificates(path, pem));
   if (missing === undefined) return;
   logger.warn("clients will be refused: append the missing issuer's certificate to the trusted CA file", {
     "trusted-ca-file": path,
@@ -60,12 +66,12 @@ function warnOfMissingRoot(path: string, pem: Buffer, logger: Logger): void {
   });
 }
 
-async function admission(
+async function createAdmissionCheck(
   { allowed, crlFile, checkRemoteHost: byAddress = false }: ServerTlsOptions,
   clientCertAuth: boolean,
   logger: Logger,
 ): Promise<ServerTls["admit"]> {
-  const checkName = allowed === undefined ? undefined : nameCheck(allowed);
+  const checkName = allowed === undefined ? undefined : createNameCheck(allowed);
   const revoked = crlFile === undefined ? undefined : await openRevocations(crlFile, logger);
   if (!clientCertAuth || (checkName === undefined && revoked === undefined && !byAddress)) {
     return () => undefined;
@@ -76,7 +82,7 @@ async function admission(
   ): Promise<void> => {
     // A Unix socket has no remote address.
     if (byAddress && address !== undefined) await checkRemoteHost(certificate, address);
-    if (revoked !== undefined) refuseRevoked(revoked(), certificate);
+    if (revoked !== undefined) checkNotRevoked(revoked(), certificate);
   };
   return (socket) => {
     const certificate = socket.getPeerX509Certificate();

@@ -27,28 +27,32 @@ export interface IssuerIdentity {
 }
 
 /** Uses the certificate's subject key identifier, or derives one from its public key (RFC 5280 §4.2.1.2). */
-export function identityOf(issuer: X509Certificate): IssuerIdentity {
+export function getIssuerIdentity(issuer: X509Certificate): IssuerIdentity {
   const { subject, subjectPublicKeyInfo, extensions = [] } = parseCertificate(issuer).tbsCertificate;
   const own = extensions.find(({ extnID }) => extnID === id_ce_subjectKeyIdentifier);
   const keyId =
     own === undefined
-      ? keyIdOf(subjectPublicKeyInfo)
+      ? computeKeyId(subjectPublicKeyInfo)
       : AsnConvert.parse(own.extnValue.buffer, SubjectKeyIdentifier).buffer;
   return { name: subject, keyId };
 }
 
 /** Computes a key identifier by method 1 of RFC 5280 §4.2.1.2. */
-export const keyIdOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
+export const computeKeyId = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
   toArrayBuffer(createHash("sha1").update(new Uint8Array(subjectPublicKey)).digest());
 
 /** Identifies the signing key, because a CA may have had several keys under one name. */
-export function authorityKeyExtension({ keyId }: IssuerIdentity): Extension {
+export function buildAuthorityKeyExtension({ keyId }: IssuerIdentity): Extension {
   const keyIdentifier = new KeyIdentifier(keyId);
-  return extension(id_ce_authorityKeyIdentifier, false, new AuthorityKeyIdentifier({ keyIdentifier }));
+  return buildX509Extension(
+    id_ce_authorityKeyIdentifier,
+    false,
+    new AuthorityKeyIdentifier({ keyIdentifier }),
+  );
 }
 
 /** Builds an extension whose `value` is an ASN.1 object. */
-export function extension(extnID: string, critical: boolean, value: unknown): Extension {
+export function buildX509Extension(extnID: string, critical: boolean, value: unknown): Extension {
   return new Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 }
 
@@ -66,7 +70,7 @@ const ALGORITHMS: Readonly<Record<string, Algorithm>> = {
   ed25519: { oid: "1.3.101.112", hash: null },
 };
 
-function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Algorithm {
+function selectAlgorithm({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Algorithm {
   const kind = (asymmetricKeyType === "ec" ? asymmetricKeyDetails?.namedCurve : asymmetricKeyType) ?? "";
   const found = ALGORITHMS[kind];
   if (found !== undefined) return found;
@@ -76,8 +80,8 @@ function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Al
 }
 
 /** Returns the identifier of the signature algorithm for a key. @throws RefusedError key_kind */
-export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
-  const { oid: algorithm } = algorithmOf(key);
+export function getAlgorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
+  const { oid: algorithm } = selectAlgorithm(key);
   return new AlgorithmIdentifier(
     key.asymmetricKeyType === "rsa" ? { algorithm, parameters: null } : { algorithm },
   );
@@ -85,11 +89,11 @@ export function algorithmIdentifier(key: KeyObject): AlgorithmIdentifier {
 
 /** Signs the DER form of an ASN.1 value. @throws RefusedError key_kind */
 export function signAsn(value: unknown, key: KeyObject): ArrayBuffer {
-  return toArrayBuffer(sign(algorithmOf(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
+  return toArrayBuffer(sign(selectAlgorithm(key).hash, new Uint8Array(AsnConvert.serialize(value)), key));
 }
 
 /** Encodes an ASN.1 object as PEM (RFC 7468). */
-export function pemOf(label: string, value: unknown): string {
+export function encodePem(label: string, value: unknown): string {
   const base64 = Buffer.from(AsnConvert.serialize(value)).toString("base64");
   return `-----BEGIN ${label}-----\n${base64.replaceAll(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
 }

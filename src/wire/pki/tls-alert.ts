@@ -30,16 +30,16 @@ const ALERT = { badCertificate: 42, certificateExpired: 45, unknownCa: 48 } as c
 export type Alert = (typeof ALERT)[keyof typeof ALERT];
 
 /** Returns the alert that Go sends for a verification error. Source: Go `crypto/tls` `processCertsFromClient`. */
-export function alertFor(refusal: string): Alert {
-  if (refusal === UNKNOWN_AUTHORITY) return ALERT.unknownCa;
-  if (refusal === "x509: certificate has expired or is not yet valid") return ALERT.certificateExpired;
+export function chooseAlert(reason: string): Alert {
+  if (reason === UNKNOWN_AUTHORITY) return ALERT.unknownCa;
+  if (reason === "x509: certificate has expired or is not yet valid") return ALERT.certificateExpired;
   return ALERT.badCertificate;
 }
 
 const SECRET = /^SERVER_TRAFFIC_SECRET_0 \S+ ([0-9a-f]+)/;
 
 /** Extracts the server's first traffic secret from a line of Node's `keylog` event. Other lines give undefined. */
-export function firstSecretIn(line: Buffer): Buffer | undefined {
+export function parseFirstSecret(line: Buffer): Buffer | undefined {
   const [, hex] = SECRET.exec(line.toString("latin1")) ?? [];
   return hex === undefined ? undefined : Buffer.from(hex, "hex");
 }
@@ -50,7 +50,7 @@ export function firstSecretIn(line: Buffer): Buffer | undefined {
  * @param suiteName The standard name of the cipher suite.
  * @returns undefined for an unknown suite.
  */
-export function firstAlert(suiteName: string, secret: Buffer, alert: Alert): Buffer | undefined {
+export function buildAlertRecord(suiteName: string, secret: Buffer, alert: Alert): Buffer | undefined {
   const suite = SUITES[suiteName];
   if (suite === undefined) return undefined;
   const content = Buffer.of(FATAL, alert, RECORD_TYPE.alert);

@@ -56,14 +56,14 @@ export const isUnknownAuthority = (code = ""): boolean => LOCAL_ERRORS[code] ===
 const ALERT_NUMBER = /SSL alert number (\d+)/;
 
 /** Returns Go's text for the remote alert in an OpenSSL message, or undefined if the message names no alert. */
-export function remoteAlertIn(message: string): string | undefined {
+export function describeRemoteAlert(message: string): string | undefined {
   const [, number] = ALERT_NUMBER.exec(message) ?? [];
   return number && `remote error: tls: ${ALERTS[Number(number)] ?? `alert(${number})`}`;
 }
 
 /** Returns Go's text for a TLS error, and the original message for any other error. */
-export function tlsErrorText(error: Error | NodeJS.ErrnoException): string {
-  const alert = remoteAlertIn(error.message);
+export function describeTlsError(error: Error | NodeJS.ErrnoException): string {
+  const alert = describeRemoteAlert(error.message);
   if (alert !== undefined) return alert;
   const code = "code" in error ? error.code : undefined;
   return (code === undefined ? undefined : LOCAL_ERRORS[code]) ?? error.message;

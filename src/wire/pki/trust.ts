@@ -1,6 +1,6 @@
 /** Decides which CAs verify a server outside the cluster. docs/reference/outgoing-requests.md has the rules for users. */
 import type { SecureContextOptions } from "node:tls";
-import { nodeTls } from "#lib/node-tls.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
 
 let trustStore: string[] | undefined;
 
@@ -8,9 +8,9 @@ let trustStore: string[] | undefined;
  * Returns the system's CAs, which `SSL_CERT_FILE` and `SSL_CERT_DIR` select, or Node's own list if the system has no CAs.
  * Loading them is slow.
  */
-export function systemAuthorities(): string[] {
-  trustStore ??= nodeTls().getCACertificates("system");
-  if (trustStore.length === 0) trustStore = nodeTls().getCACertificates("default");
+export function loadSystemAuthorities(): string[] {
+  trustStore ??= loadNodeTls().getCACertificates("system");
+  if (trustStore.length === 0) trustStore = loadNodeTls().getCACertificates("default");
   return trustStore;
 }
 
@@ -23,6 +23,6 @@ export function chooseTrust(ca?: Buffer): Pick<SecureContextOptions, "ca" | "all
   // Like Go and curl, we trust every certificate in the file, even if it is not a root.
   if (ca !== undefined) return { ca, allowPartialTrustChain: true };
   // In a clone, the public API may run under Node 18 or 20. They cannot list CAs, and use their default ones.
-  if (!Object.hasOwn(nodeTls(), "getCACertificates")) return {};
-  return { ca: [...systemAuthorities(), ...nodeTls().getCACertificates("extra")] };
+  if (!Object.hasOwn(loadNodeTls(), "getCACertificates")) return {};
+  return { ca: [...loadSystemAuthorities(), ...loadNodeTls().getCACertificates("extra")] };
 }

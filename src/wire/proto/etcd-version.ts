@@ -17,7 +17,7 @@ export const ETCD_VERSION = ETCD_RELEASES["3.5"];
 export const MIN_CLUSTER_VERSION = "3.0.0";
 
 /** Whether `version`, such as `3.6.14`, is `least` or newer. An unknown or unreadable version is treated as old. */
-export function isAtLeast(version: string | undefined, least: MinorVersion): boolean {
+export function isVersionAtLeast(version: string | undefined, least: MinorVersion): boolean {
   if (version === undefined) return false;
   // This runs for every entry and request, so it builds no arrays.
   if (!version.startsWith("3.")) return Number.parseInt(version, 10) > 3;

@@ -1,5 +1,5 @@
 /** Interprets the `key` and `range_end` of a request. Pure. Source: etcd `api/etcdserverpb/rpc.proto`. */
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 
 /** The `range_end` of a range without an upper bound. */
 const OPEN_END = "\0";
@@ -16,11 +16,11 @@ export interface KeyRange {
  * Returns the keys that a request selects. Both arguments are latin1 strings. An empty `rangeEnd` selects only `key`,
  * and "\0" selects all keys from `key` on. Any other `rangeEnd` that is not greater than `key` selects nothing.
  */
-export function keyRange(key: string, rangeEnd: string): KeyRange {
+export function toKeyRange(key: string, rangeEnd: string): KeyRange {
   if (rangeEnd === "") return { start: key, end: `${key}\0`, isSingle: true };
   return { start: key, end: rangeEnd === OPEN_END ? undefined : rangeEnd, isSingle: false };
 }
 
 /** Like `toKeyRange`, but takes the bytes of a request. The result has latin1 strings. */
-export const keyRangeOf = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange =>
-  keyRange(latin1Of(key), latin1Of(rangeEnd));
+export const decodeKeyRange = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange =>
+  toKeyRange(decodeLatin1(key), decodeLatin1(rangeEnd));

@@ -5,7 +5,7 @@
  */
 import { sha1 } from "@noble/hashes/legacy.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
-import { sorted } from "#lib/sorted.ts";
+import { sortCopy } from "#lib/sort-copy.ts";
 
 const ID_BYTES = 8;
 
@@ -16,22 +16,26 @@ const ID_BYTES = 8;
  * member added at run time.
  * @param addedAtSeconds Unix seconds, given only for a member added at run time.
  */
-export function memberId(peerUrls: readonly string[], clusterToken: string, addedAtSeconds?: number): bigint {
+export function computeMemberId(
+  peerUrls: readonly string[],
+  clusterToken: string,
+  addedAtSeconds?: number,
+): bigint {
   // Go sorts by bytes. URLs are ASCII after parsing, so the order of UTF-16 units is the same.
-  const text = `${sorted(peerUrls).join("")}${clusterToken}${addedAtSeconds ?? ""}`;
-  return firstBytes(sha1(utf8ToBytes(text)));
+  const text = `${sortCopy(peerUrls).join("")}${clusterToken}${addedAtSeconds ?? ""}`;
+  return hashToId(sha1(utf8ToBytes(text)));
 }
 
 /**
  * Computes a cluster's 64-bit ID: SHA-1 over the IDs of its first members in ascending order, each as eight big-endian
  * bytes.
  */
-export function clusterId(memberIds: readonly bigint[]): bigint {
+export function computeClusterId(memberIds: readonly bigint[]): bigint {
   const bytes = new Uint8Array(memberIds.length * ID_BYTES);
   const view = new DataView(bytes.buffer);
   const ascending = memberIds.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
   for (const [at, id] of ascending.entries()) view.setBigUint64(at * ID_BYTES, id);
-  return firstBytes(sha1(bytes));
+  return hashToId(sha1(bytes));
 }
 
 /** An id as etcd writes it everywhere: lower-case hex without leading zeros. */
@@ -39,6 +43,6 @@ export function formatId(id: bigint): string {
   return id.toString(16);
 }
 
-function firstBytes(hash: Uint8Array): bigint {
+function hashToId(hash: Uint8Array): bigint {
   return BigInt(`0x${bytesToHex(hash.subarray(0, ID_BYTES))}`);
 }

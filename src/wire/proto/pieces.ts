@@ -10,7 +10,7 @@ const NESTED_SHARED_BYTES_MIN = 1024;
 const ITEMS_PER_STEP = 1000;
 
 /** An encoded message. */
-export type Message = Uint8Array | Pieces;
+export type EncodedMessage = Uint8Array | Pieces;
 
 export class Pieces {
   readonly #pieces: Uint8Array[] = [];
@@ -27,18 +27,18 @@ export class Pieces {
   }
 
   /** Appends encoded fields, which must not change afterwards. */
-  raw(bytes: Uint8Array, isShared = bytes.length >= SHARED_BYTES_MIN): void {
+  appendRaw(bytes: Uint8Array, isShared = bytes.length >= SHARED_BYTES_MIN): void {
     if (!isShared) this.#packed.raw(bytes);
     if (isShared || this.#packed.length >= PACKED_BYTES) this.#closePacked();
     if (isShared) this.#push(bytes);
   }
 
   /** Appends a field of bytes, or a nested message. */
-  field(field: number, value: Message): void {
+  appendField(field: number, value: EncodedMessage): void {
     this.#packed.head(field, value.length);
     if (value instanceof Pieces)
-      for (const piece of value.list) this.raw(piece, piece.length >= NESTED_SHARED_BYTES_MIN);
-    else this.raw(value);
+      for (const piece of value.list) this.appendRaw(piece, piece.length >= NESTED_SHARED_BYTES_MIN);
+    else this.appendRaw(value);
   }
 
   #closePacked(): void {
@@ -52,7 +52,7 @@ export class Pieces {
 }
 
 /** Returns a message in one buffer. */
-export function* joined(message: Message): Steps<Uint8Array> {
+export function* joinPieces(message: EncodedMessage): Steps<Uint8Array> {
   return message instanceof Pieces ? yield* concatInSteps(message.list) : message;
 }
 
@@ -61,16 +61,16 @@ export function* joined(message: Message): Steps<Uint8Array> {
  * @param head The encoded form of all other fields.
  * @param encode Encodes a response that has only the given items.
  */
-export function* withList<T>(
+export function* encodeWithList<T>(
   head: Uint8Array,
   items: readonly T[],
   encode: (some: readonly T[]) => Uint8Array,
 ): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.raw(head);
+  pieces.appendRaw(head);
   for (let at = 0; at < items.length; at += ITEMS_PER_STEP) {
     if (at > 0) yield;
-    pieces.raw(encode(items.slice(at, at + ITEMS_PER_STEP)));
+    pieces.appendRaw(encode(items.slice(at, at + ITEMS_PER_STEP)));
   }
   return pieces;
 }

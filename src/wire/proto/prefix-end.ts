@@ -3,7 +3,7 @@
 const ZERO = Uint8Array.of(0);
 
 /** Returns the first key after all keys with the prefix, or a zero byte if no such key exists. */
-export function prefixEnd(prefix: Uint8Array): Uint8Array {
+export function getPrefixEnd(prefix: Uint8Array): Uint8Array {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last === -1) return ZERO;
   // `slice` would not copy a Buffer.

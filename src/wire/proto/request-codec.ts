@@ -97,7 +97,7 @@ export function decodeRequest(bytes: Uint8Array): Request {
         reader.skip();
     }
   }
-  if (!isRequest(request)) throw reader.refused(`unknown method ${JSON.stringify(request.method)}`);
+  if (!isRequest(request)) throw reader.createError(`unknown method ${JSON.stringify(request.method)}`);
   return request;
 }
 

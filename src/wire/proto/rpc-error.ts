@@ -2,7 +2,7 @@
  * The errors of the v3 API, each a gRPC code and a message. Clients compare the messages exactly, so each is defined
  * only here. Pure. Source: etcd `api/v3rpc/rpctypes/error.go@v3.5.16`, `server/etcdserver/api/v3rpc/util.go@v3.5.16`.
  */
-import { isAtLeast } from "./etcd-version.ts";
+import { isVersionAtLeast } from "./etcd-version.ts";
 
 /** gRPC status codes (github.com/grpc/grpc `doc/statuscodes.md`). */
 export const Code = {
@@ -171,12 +171,12 @@ const SINCE_36: ReadonlyMap<RpcError, RpcError> = new Map(
 );
 
 /** Returns an error of `RPC_ERRORS` with the code that it has in an etcd release, such as `3.6.14`. */
-export function errorOfRelease(version: string, error: RpcError): RpcError {
-  return (isAtLeast(version, "3.6") && SINCE_36.get(error)) || error;
+export function adaptErrorToRelease(version: string, error: RpcError): RpcError {
+  return (isVersionAtLeast(version, "3.6") && SINCE_36.get(error)) || error;
 }
 
 /** Returns the RpcError that `check` throws, if any. Any other error passes through. */
-export function rpcErrorOf(check: () => void): RpcError | undefined {
+export function catchRpcError(check: () => void): RpcError | undefined {
   try {
     check();
     return undefined;

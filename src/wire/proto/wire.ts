@@ -5,7 +5,7 @@
  * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
  */
 
-import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 
@@ -91,9 +91,10 @@ export class Reader {
     const wireType = this.#low & 7;
     this.#wireType = wireType;
     this.field = this.#high * 0x2000_0000 + (this.#low >>> 3);
-    if (this.field === 0 || this.field > FIELD_MAX) throw this.refused(`invalid field number ${this.field}`);
+    if (this.field === 0 || this.field > FIELD_MAX)
+      throw this.createError(`invalid field number ${this.field}`);
     if (((WIRE_TYPES >> wireType) & 1) === 0)
-      throw this.refused(`field ${this.field} has the unknown wire type ${wireType}`);
+      throw this.createError(`field ${this.field} has the unknown wire type ${wireType}`);
     return true;
   }
 
@@ -101,7 +102,7 @@ export class Reader {
   uint(): number {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
-    if (this.#high > 0x1f_ffff) throw this.refused(`field ${this.field} is beyond 2^53`);
+    if (this.#high > 0x1f_ffff) throw this.createError(`field ${this.field} is beyond 2^53`);
     return this.#high * 0x1_0000_0000 + this.#low;
   }
 
@@ -153,14 +154,14 @@ export class Reader {
       list.push(this.int32());
       return;
     }
-    const length = this.#length();
+    const length = this.#readLength();
     const end = this.#at;
     this.#at -= length;
     while (this.#at < end) {
       this.#varint();
       list.push(this.#low | 0);
     }
-    if (this.#at !== end) throw this.refused(`field ${this.field} ends within a number`);
+    if (this.#at !== end) throw this.createError(`field ${this.field} ends within a number`);
   }
 
   bool(): boolean {
@@ -171,26 +172,26 @@ export class Reader {
 
   /** Returns a view into the input without copying. */
   bytes(): Uint8Array {
-    const length = this.#length();
+    const length = this.#readLength();
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
   /** Reads a string and preserves bytes that are not valid UTF-8 (`src/lib/bytes/raw-text.ts`). */
   string(): string {
-    const length = this.#length();
-    return textOfRaw(this.#bytes, this.#at - length, this.#at);
+    const length = this.#readLength();
+    return decodeRawText(this.#bytes, this.#at - length, this.#at);
   }
 
   /** Reads a string and replaces invalid UTF-8 with U+FFFD. */
   wellFormed(): string {
-    const length = this.#length();
+    const length = this.#readLength();
     return utf8Decode(this.#bytes, this.#at - length, this.#at);
   }
 
   /** Returns a reader for the nested message in the current field. */
   message(messageName: string): Reader {
-    const length = this.#length();
-    if (this.#depth === DEPTH_MAX) throw this.refused(`messages are nested ${DEPTH_MAX} deep`);
+    const length = this.#readLength();
+    if (this.#depth === DEPTH_MAX) throw this.createError(`messages are nested ${DEPTH_MAX} deep`);
     return new Reader(this.#bytes, messageName, this.#at - length, this.#at, this.#depth + 1);
   }
 
@@ -200,7 +201,7 @@ export class Reader {
         this.#varint();
         break;
       case WIRE_BYTES:
-        this.#length();
+        this.#readLength();
         break;
       case WIRE_FIXED64:
         this.#advance(8);
@@ -211,16 +212,16 @@ export class Reader {
   }
 
   /** Creates the error for a malformed message. */
-  refused(reason: string): RefusedError {
+  createError(reason: string): RefusedError {
     return new RefusedError("malformed_message", `malformed ${this.#messageName}: ${reason}`);
   }
 
   #expect(wireType: number, kind: string): void {
-    if (this.#wireType !== wireType) throw this.refused(`field ${this.field} is not ${kind}`);
+    if (this.#wireType !== wireType) throw this.createError(`field ${this.field} is not ${kind}`);
   }
 
   /** Reads a length and skips that many bytes. */
-  #length(): number {
+  #readLength(): number {
     this.#expect(WIRE_BYTES, "bytes");
     this.#varint();
     const length = this.#high * 0x1_0000_0000 + this.#low;
@@ -229,13 +230,13 @@ export class Reader {
   }
 
   #advance(length: number): void {
-    if (length > this.#end - this.#at) throw this.refused("it ends within a field");
+    if (length > this.#end - this.#at) throw this.createError("it ends within a field");
     this.#at += length;
   }
 
   /** Reads at most ten bytes. Like Go's generated code, it drops bits beyond the 64th. */
   #varint(): void {
-    let byte = this.#byte();
+    let byte = this.#readByte();
     if (byte < 0x80) {
       this.#low = byte;
       this.#high = 0;
@@ -244,7 +245,7 @@ export class Reader {
     let low = byte & 0x7f;
     let high = 0;
     for (let shift = 7; shift < 70; shift += 7) {
-      byte = this.#byte();
+      byte = this.#readByte();
       const part = byte & 0x7f;
       if (shift < 28) low |= part << shift;
       else if (shift === 28) {
@@ -257,19 +258,19 @@ export class Reader {
         return;
       }
     }
-    throw this.refused("a number has more than ten bytes");
+    throw this.createError("a number has more than ten bytes");
   }
 
-  #byte(): number {
+  #readByte(): number {
     const byte = this.#at < this.#end ? this.#bytes[this.#at] : undefined;
-    if (byte === undefined) throw this.refused("it ends within a number");
+    if (byte === undefined) throw this.createError("it ends within a number");
     this.#at += 1;
     return byte;
   }
 }
 
 /** Returns the size in bytes of an unsigned varint. */
-export function varintSize(value: number): number {
+export function getVarintSize(value: number): number {
   if (value < 0x80) return 1;
   let size = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size += 1;
@@ -277,11 +278,11 @@ export function varintSize(value: number): number {
 }
 
 /** Returns the size in bytes of a 64-bit varint, from 1 to 10. */
-export function varintSize64(value: bigint): number {
+export function getVarintSize64(value: bigint): number {
   wide[0] = value;
   const high = halves[HIGH] ?? 0;
   const low = halves[LOW] ?? 0;
-  return high === 0 ? varintSize(low) : varintSize(high * 0x1_0000_0000 + low);
+  return high === 0 ? getVarintSize(low) : getVarintSize(high * 0x1_0000_0000 + low);
 }
 
 /** A Writer releases a buffer larger than this after each message. */
@@ -314,14 +315,14 @@ export class Writer {
 
   /** Writes a non-negative safe integer. */
   uint(field: number, value: number): void {
-    this.#room(FIELD_BYTES);
+    this.#reserve(FIELD_BYTES);
     this.#varint(field * 8);
     this.#varint(value);
   }
 
   /** Writes a signed or unsigned 64-bit number. Higher bits are dropped. */
   uint64(field: number, value: bigint): void {
-    this.#room(FIELD_BYTES);
+    this.#reserve(FIELD_BYTES);
     this.#varint(field * 8);
     this.#varint64(value);
   }
@@ -337,7 +338,7 @@ export class Writer {
     if (values.length === 0) return;
     const body = this.begin(field);
     for (const value of values) {
-      this.#room(FIELD_BYTES);
+      this.#reserve(FIELD_BYTES);
       if (value < 0) this.#varint64(BigInt(value));
       else this.#varint(value);
     }
@@ -345,7 +346,7 @@ export class Writer {
   }
 
   bool(field: number, value: boolean): void {
-    this.#room(FIELD_BYTES);
+    this.#reserve(FIELD_BYTES);
     this.#varint(field * 8);
     this.#bytes[this.#at++] = value ? 1 : 0;
   }
@@ -358,14 +359,14 @@ export class Writer {
   string(field: number, value: string): void {
     this.head(field, value.length);
     const start = this.#at;
-    this.#room(value.length);
+    this.#reserve(value.length);
     const bytes = this.#bytes;
     for (let i = 0; i < value.length; i += 1) {
       const code = value.charCodeAt(i);
       if (code >= 0x80) {
         // The length assumed ASCII, so write the field again.
-        this.#at = start - varintSize(value.length) - varintSize(field * 8);
-        this.bytes(field, rawOfText(value));
+        this.#at = start - getVarintSize(value.length) - getVarintSize(field * 8);
+        this.bytes(field, encodeRawText(value));
         return;
       }
       bytes[start + i] = code;
@@ -375,14 +376,14 @@ export class Writer {
 
   /** Writes the tag and length of a field. The caller must write `length` bytes next. */
   head(field: number, length: number): void {
-    this.#room(FIELD_BYTES);
+    this.#reserve(FIELD_BYTES);
     this.#varint(field * 8 + WIRE_BYTES);
     this.#varint(length);
   }
 
   /** Opens a field whose length is not known yet. @returns The position to pass to `end`. */
   begin(field: number): number {
-    this.#room(FIELD_BYTES);
+    this.#reserve(FIELD_BYTES);
     this.#varint(field * 8 + WIRE_BYTES);
     this.#at += 1;
     return this.#at;
@@ -393,8 +394,8 @@ export class Writer {
     const length = this.#at - start;
     if (length >= 0x80) {
       // Only one byte was reserved for the length.
-      const more = varintSize(length) - 1;
-      this.#room(more);
+      const more = getVarintSize(length) - 1;
+      this.#reserve(more);
       this.#bytes.copyWithin(start + more, start, this.#at);
       this.#at = start - 1;
       this.#varint(length);
@@ -404,7 +405,7 @@ export class Writer {
 
   /** Appends bytes without a tag or length. */
   raw(value: Uint8Array): void {
-    this.#room(value.length);
+    this.#reserve(value.length);
     this.#bytes.set(value, this.#at);
     this.#at += value.length;
   }
@@ -427,7 +428,7 @@ export class Writer {
     return this.#bytes.subarray(0, this.#at);
   }
 
-  #room(more: number): void {
+  #reserve(more: number): void {
     const needed = this.#at + more;
     if (needed <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));

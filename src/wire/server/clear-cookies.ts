@@ -7,10 +7,10 @@
 import type { Socket } from "node:net";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { FrameReader } from "../grpc/http2/frame-reader.ts";
-import { headerSize } from "../grpc/http2/header-table.ts";
+import { getHeaderSize } from "../grpc/http2/header-table.ts";
 import { HpackDecoder } from "../grpc/http2/hpack-decoder.ts";
 import { HpackEncoder } from "../grpc/http2/hpack-encoder.ts";
-import { ConnectionError, FRAME_HEAD_BYTES, FrameFlag, FrameType } from "../grpc/http2/http2.ts";
+import { ConnectionError, FRAME_HEADER_BYTES, FrameFlag, FrameType } from "../grpc/http2/http2.ts";
 
 /**
  * Beyond either limit, the browser is told to delete its cookies. The limits leave room for the other headers in a
@@ -44,7 +44,7 @@ export function hasTooManyCookies(fragment: Uint8Array): boolean {
     new HpackDecoder(0).decode(fragment, (name, value) => {
       if (name !== "cookie") return;
       cookies++;
-      bytes += headerSize(name, value);
+      bytes += getHeaderSize(name, value);
     });
   } catch (error) {
     if (!(error instanceof ConnectionError)) throw error;
@@ -65,10 +65,10 @@ export function clearCookies(socket: Socket, timeoutMs: number): void {
     if (++frames > FRAMES_MAX) drop();
   };
   const reader = new FrameReader({
-    dataBegins: countFrame,
-    dataPiece: () => undefined,
-    dataEnds: () => undefined,
-    frame(type, flags, streamId) {
+    onDataStart: countFrame,
+    onData: () => undefined,
+    onDataEnd: () => undefined,
+    onFrame(type, flags, streamId) {
       countFrame();
       // Chromium rejects a response that arrives before it has sent all headers.
       const hasHeaders = type === FrameType.headers || type === FrameType.continuation;
@@ -111,7 +111,7 @@ function encodeFrame(
   streamId: number,
   payload: Uint8Array = Buffer.alloc(0),
 ): Buffer {
-  const head = Buffer.alloc(FRAME_HEAD_BYTES);
+  const head = Buffer.alloc(FRAME_HEADER_BYTES);
   head.writeUIntBE(payload.length, 0, 3);
   head.writeUInt8(type, 3);
   head.writeUInt8(flags, 4);

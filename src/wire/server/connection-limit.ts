@@ -18,7 +18,7 @@ const ADVISED_MIN = 500;
  * Returns the most connections that this process may have open.
  * @param limits The content of Linux's `/proc/self/limits`.
  */
-export function connectionLimit(limits = readLimits()): number {
+export function getConnectionLimit(limits = readLimits()): number {
   const [, soft] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
   return soft === undefined ? FALLBACK : Math.max(1, Number(soft) - RESERVED);
 }
@@ -27,14 +27,14 @@ export function connectionLimit(limits = readLimits()): number {
  * Splits the connection limit in two, so that a flood of one kind of connection leaves room for the other kind. `main`
  * is for API clients. `side` is for a node's peers, or for a service's DNS clients.
  */
-export function divideConnectionLimit(limit = connectionLimit()): Record<"main" | "side", number> {
+export function divideConnectionLimit(limit = getConnectionLimit()): Record<"main" | "side", number> {
   const side = Math.floor(limit * SIDE_SHARE);
   return { main: limit - side, side: side + RESERVED_FOR_SIDE };
 }
 
 /** Warns if the limit on open files leaves few connections. Clients would see only closed connections. */
-export function warnOfLowConnectionLimit(logger: Logger): void {
-  const limit = connectionLimit();
+export function warnIfConnectionLimitLow(logger: Logger): void {
+  const limit = getConnectionLimit();
   if (limit >= ADVISED_MIN) return;
   logger.warn(
     "the limit on open files allows few connections; raise it with `ulimit -n 65536` or LimitNOFILE= in the systemd unit",

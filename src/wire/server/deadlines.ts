@@ -18,7 +18,7 @@ export interface Deadlines {
 const CHECKS_PER_DEADLINE = 5;
 
 /** Destroys the connection when a deadline passes. */
-export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: Deadlines): void {
+export function enforceDeadlines(socket: Socket, { writeMs, readMs, reading }: Deadlines): void {
   const shortest = Math.min(writeMs || Number.POSITIVE_INFINITY, readMs || Number.POSITIVE_INFINITY);
   if (!Number.isFinite(shortest)) return;
   const checkMs = Math.ceil(shortest / CHECKS_PER_DEADLINE);
@@ -34,14 +34,14 @@ export function holdToDeadlines(socket: Socket, { writeMs, readMs, reading }: De
     readStalledMs = socket.bytesRead !== read || !reading() ? 0 : readStalledMs + checkMs;
     written = flushed;
     read = socket.bytesRead;
-    if (writeMs > 0 && writeStalledMs >= writeMs) socket.destroy(timeout("write"));
-    else if (readMs > 0 && readStalledMs >= readMs) socket.destroy(timeout("read"));
+    if (writeMs > 0 && writeStalledMs >= writeMs) socket.destroy(timeoutError("write"));
+    else if (readMs > 0 && readStalledMs >= readMs) socket.destroy(timeoutError("read"));
   };
   const timer = setInterval(() => setImmediate(check), checkMs).unref();
   socket.once("close", () => clearInterval(timer));
 }
 
 /** Creates the error for a missed deadline, in Go's wording. */
-function timeout(what: "read" | "write"): NodeJS.ErrnoException {
+function timeoutError(what: "read" | "write"): NodeJS.ErrnoException {
   return Object.assign(new Error(`${what}: i/o timeout`), { code: "ETIMEDOUT" });
 }

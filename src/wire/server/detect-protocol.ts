@@ -19,15 +19,15 @@ const RECORD_BYTES_MAX = 16_384;
  * @param timeoutMs The connection is closed if its protocol is still unknown after this time.
  * @param onFailed Called instead of `onDetected` if that time passes or the client disconnects.
  */
-export function whenProtocolIsKnown(
+export function detectProtocol(
   socket: Socket,
   timeoutMs: number,
-  known: (protocol: DetectedProtocol) => void,
-  lost?: (isLate: boolean) => void,
+  onDetected: (protocol: DetectedProtocol) => void,
+  onFailed?: (isLate: boolean) => void,
 ): void {
   let seen: Buffer | undefined;
   const disconnect = (): void => {
-    lost?.(false);
+    onFailed?.(false);
     socket.destroy();
   };
   const cleanUp = (): void => {
@@ -36,22 +36,22 @@ export function whenProtocolIsKnown(
   };
   const onData = (chunk: Buffer): void => {
     seen = seen === undefined ? chunk : Buffer.concat([seen, chunk]);
-    const protocol = protocolOf(seen);
+    const protocol = identifyProtocol(seen);
     if (protocol === undefined) return;
     cleanUp();
     socket.pause();
     socket.unshift(seen);
-    known(protocol);
+    onDetected(protocol);
   };
   const timer = new IoTimeout(timeoutMs, () => {
-    lost?.(true);
+    onFailed?.(true);
     socket.destroy();
   });
   socket.on("data", onData).on("end", disconnect).on("error", disconnect).on("close", cleanUp);
 }
 
 /** Returns the protocol that the first bytes indicate, or undefined if more bytes are needed. */
-function protocolOf(seen: Buffer): DetectedProtocol | undefined {
+function identifyProtocol(seen: Buffer): DetectedProtocol | undefined {
   if (seen[0] === HANDSHAKE_RECORD) return isRecordPending(seen) ? undefined : "tls";
   const length = Math.min(seen.length, PREFACE.length);
   const isHttp2 = seen[0] === PREFACE[0] && PREFACE.compare(seen, 0, length, 0, length) === 0;

@@ -10,16 +10,16 @@
 
 import type { Socket } from "node:net";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { accountOf } from "#lib/limits/slow-client-budget.ts";
+import { getBudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { HeadCache } from "../grpc/http2/head-cache.ts";
 import { HeaderBlock } from "../grpc/http2/header-block.ts";
 import {
   ConnectionError,
-  ErrorCode,
   FRAME_BYTES_MAX,
-  FRAME_HEAD_BYTES,
+  FRAME_HEADER_BYTES,
   FrameFlag,
   FrameType,
+  Http2ErrorCode,
   PREFACE,
 } from "../grpc/http2/http2.ts";
 import { clearCookies, hasTooManyCookies } from "./clear-cookies.ts";
@@ -72,17 +72,17 @@ export class Http2Splitter {
  * Reads the connection's first request, and passes the connection to the right server.
  * @returns a function that closes the connection while it is still unrouted.
  */
-function route(socket: Socket, options: SplitOptions, decided: () => void): () => void {
+function route(socket: Socket, options: SplitOptions, onDecided: () => void): () => void {
   const { grpc, http, headersMs, clearsCookies = false } = options;
   const first = new FirstRequest(clearsCookies);
-  const meter = accountOf(socket)?.meter(() => socket.bytesRead);
+  const meter = getBudgetAccount(socket)?.addMeter(() => socket.bytesRead);
   let isSettingsSent = false;
   const cleanUp = (): void => {
     timer.clear();
     clearTimeout(settingsTimer);
     socket.off("data", onData).off("end", drop).off("error", drop).off("close", cleanUp);
     meter?.close();
-    decided();
+    onDecided();
   };
   const drop = (): void => {
     socket.destroy();
@@ -104,7 +104,7 @@ function route(socket: Socket, options: SplitOptions, decided: () => void): () =
     }
     cleanUp();
     socket.pause();
-    socket.unshift(first.unread());
+    socket.unshift(first.getBytesToReplay());
     const isAcknowledged = !isSettingsSent || first.isAcknowledged;
     if (kind === "cookies") clearCookies(socket, headersMs);
     else (kind === "http" && isAcknowledged ? http : grpc)(socket);
@@ -154,7 +154,7 @@ class FirstRequest {
     }
     if (this.#kind !== undefined) return this.#kind;
     if (this.#seen.length > SEEN_BYTES_MAX) return "http";
-    return this.#seen.length >= PREFACE.length + FRAME_HEAD_BYTES ? "begun" : "more";
+    return this.#seen.length >= PREFACE.length + FRAME_HEADER_BYTES ? "begun" : "more";
   }
 
   get isAcknowledged(): boolean {
@@ -162,35 +162,35 @@ class FirstRequest {
   }
 
   /** All received bytes, except the acknowledgement of our own SETTINGS. */
-  unread(): Buffer {
+  getBytesToReplay(): Buffer {
     const at = this.#acknowledgedAt;
     if (at === undefined) return this.#seen;
-    return Buffer.concat([this.#seen.subarray(0, at), this.#seen.subarray(at + FRAME_HEAD_BYTES)]);
+    return Buffer.concat([this.#seen.subarray(0, at), this.#seen.subarray(at + FRAME_HEADER_BYTES)]);
   }
 
   #read(isSettingsSent: boolean): void {
     const seen = this.#seen;
-    while (this.#at + FRAME_HEAD_BYTES <= seen.length) {
+    while (this.#at + FRAME_HEADER_BYTES <= seen.length) {
       const length = seen.readUIntBE(this.#at, 3);
       if (length > FRAME_BYTES_MAX)
-        throw new ConnectionError(ErrorCode.frameSizeError, "a frame is too long");
-      const end = this.#at + FRAME_HEAD_BYTES + length;
+        throw new ConnectionError(Http2ErrorCode.frameSizeError, "a frame is too long");
+      const end = this.#at + FRAME_HEADER_BYTES + length;
       if (end > seen.length) return;
       const type = seen[this.#at + 3] ?? 0;
       const flags = seen[this.#at + 4] ?? 0;
       const streamId = seen.readUInt32BE(this.#at + 5) & 0x7fff_ffff;
-      const payload = seen.subarray(this.#at + FRAME_HEAD_BYTES, end);
+      const payload = seen.subarray(this.#at + FRAME_HEADER_BYTES, end);
       if (type === FrameType.settings && (flags & FrameFlag.ack) !== 0 && isSettingsSent)
         this.#acknowledgedAt ??= this.#at;
       this.#at = end;
-      if (this.#kind === undefined) this.#frame(type, flags, streamId, payload);
+      if (this.#kind === undefined) this.#handleFrame(type, flags, streamId, payload);
     }
   }
 
-  #frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
+  #handleFrame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     let block: Uint8Array | undefined;
     if (type === FrameType.headers && this.#block.isOpen)
-      throw new ConnectionError(ErrorCode.protocolError, "HEADERS inside a header block");
+      throw new ConnectionError(Http2ErrorCode.protocolError, "HEADERS inside a header block");
     if (type === FrameType.headers) block = this.#block.begin(flags, streamId, payload);
     else if (type === FrameType.continuation) block = this.#block.continue(flags, streamId, payload);
     else if (!BEFORE_REQUESTS.has(type)) this.#kind = "http";

@@ -19,13 +19,13 @@ import { identifyClient } from "#lib/limits/client.ts";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
-import { assignLane, laneOf } from "#lib/limits/scheduler.ts";
+import { assignLane, getLane } from "#lib/limits/scheduler.ts";
 import { shareAccount } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { INITIAL_WINDOW } from "../grpc/http2/http2.ts";
-import { headerListBytes } from "../grpc/request-head.ts";
-import { type ForwardedFor, inLane } from "./in-lane.ts";
+import { getHeaderListBytes } from "../grpc/request-head.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
+import { type ForwardedFor, runInLane } from "./run-in-lane.ts";
 
 /** Concurrent requests per connection, including long polls. RFC 9113 §6.5.2 recommends at least 100. */
 const STREAMS_MAX = 100;
@@ -56,7 +56,7 @@ export interface Http2Options {
    */
   readonly requestsMax: number;
   /** The client's share of `requestsMax` across its connections; undefined means no limit. */
-  readonly slotsOf?: (socket: Socket) => ClientSlots | undefined;
+  readonly getSlots?: (socket: Socket) => ClientSlots | undefined;
   /** The uncompressed size of a request's headers, plus 32 bytes for each. */
   readonly headerBytesMax: number;
   readonly headerCountMax: number;
@@ -119,7 +119,7 @@ export class Http2Server {
   }
 
   #onSession(session: ServerHttp2Session, socket: Socket, ip: string): void {
-    this.#connections.set(session, { socket, slots: this.#options.slotsOf?.(socket) });
+    this.#connections.set(session, { socket, slots: this.#options.getSlots?.(socket) });
     const close = closeWhenIdle(session, socket, this.#options);
     session.on("stream", (stream) =>
       stream.once("close", () => {
@@ -135,7 +135,7 @@ export class Http2Server {
   #onRequest(incoming: Http2ServerRequest, outgoing: Http2ServerResponse): void {
     const { stream } = outgoing;
     // Node enforces the announced size only after the client has acknowledged it.
-    if (headerListBytes(incoming.rawHeaders) > this.#options.headerBytesMax) {
+    if (getHeaderListBytes(incoming.rawHeaders) > this.#options.headerBytesMax) {
       stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
       return;
     }
@@ -145,7 +145,7 @@ export class Http2Server {
       return;
     }
     this.#requests.add(stream, this.#options.forwardedFor?.(incoming) ?? socket?.remoteAddress ?? "");
-    const meter = socket && shareAccount(socket, stream)?.meter(() => debtOf(stream));
+    const meter = socket && shareAccount(socket, stream)?.addMeter(() => getStreamDebt(stream));
     stream.once("close", () => {
       this.#requests.delete(stream);
       slots?.release();
@@ -153,8 +153,8 @@ export class Http2Server {
     });
     if (this.#requests.size > this.#options.requestsMax) this.#evictRequest(stream);
     if (!this.#requests.has(stream)) return;
-    if (socket !== undefined) assignLane(incoming, laneOf(socket));
-    inLane(incoming, outgoing, this.#options.forwardedFor, () => {
+    if (socket !== undefined) assignLane(incoming, getLane(socket));
+    runInLane(incoming, outgoing, this.#options.forwardedFor, () => {
       void Promise.resolve(this.#options.onRequest(incoming, outgoing)).then(() => meter?.update());
     });
   }
@@ -180,7 +180,7 @@ export class Http2Server {
  * Returns the memory that a stream holds for its client. node:http2 does not count the bytes that a stream has
  * received, so an unfinished body counts as a full window.
  */
-function debtOf(stream: ServerHttp2Stream): number {
+function getStreamDebt(stream: ServerHttp2Stream): number {
   return stream.writableLength + (stream.endAfterHeaders || stream.readableEnded ? 0 : INITIAL_WINDOW);
 }
 

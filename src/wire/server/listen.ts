@@ -6,7 +6,7 @@ import { lstatSync, unlinkSync } from "node:fs";
 import { type AddressInfo, connect, isIP, type Server } from "node:net";
 import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
-import { portInUse } from "./port-in-use.ts";
+import { describePortInUse } from "./port-in-use.ts";
 
 /** A TCP port (0 picks a free one) or a Unix socket. */
 export type ListenAddress = HostPort | { readonly path: string };
@@ -29,21 +29,21 @@ export async function listen(server: Server, options: ListenOptions): Promise<vo
   const { address, reusePort = false } = options;
   try {
     if ("path" in address) server.listen({ path: await freeSocketFile(address.path), backlog: BACKLOG });
-    else server.listen({ ...(await bindable(address)), reusePort, backlog: BACKLOG });
+    else server.listen({ ...(await resolveBindAddress(address)), reusePort, backlog: BACKLOG });
     await once(server, "listening");
   } catch (error) {
-    throw listenError(options, error);
+    throw toListenError(options, error);
   }
 }
 
 /** The bound address, such as `127.0.0.1:2379`, or the path of the socket file. */
-export function boundTo(server: Server): string {
+export function getBoundAddress(server: Server): string {
   const bound = server.address() as AddressInfo | string;
   return typeof bound === "string" ? bound : joinHostPort(bound.address, bound.port);
 }
 
 /** Resolves a host name to the address to bind. It prefers IPv4, like Go's `net.Listen`. */
-async function bindable({ host, port }: HostPort): Promise<HostPort> {
+async function resolveBindAddress({ host, port }: HostPort): Promise<HostPort> {
   if (isIP(host) !== 0) return { host, port };
   const { address } = await lookup(host, { order: "ipv4first" });
   return { host: address, port };
@@ -72,12 +72,12 @@ async function isListening(path: string): Promise<boolean> {
   }
 }
 
-function listenError({ namedBy, address }: ListenOptions, error: unknown): EnvironmentError {
+function toListenError({ namedBy, address }: ListenOptions, error: unknown): EnvironmentError {
   const { code = "" } = error as NodeJS.ErrnoException;
   const [flag = ""] = namedBy.split(" ");
   const { problem, advice } =
     code === "EADDRINUSE" && "port" in address
-      ? portInUse(address.port, flag)
+      ? describePortInUse(address.port, flag)
       : (REASONS[code] ?? toProblem(error));
   return new EnvironmentError("listen_failed", `cannot listen on ${namedBy}: ${problem}`, {
     advice,

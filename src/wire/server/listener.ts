@@ -8,22 +8,28 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
-import { assignLane, connectionAccepted, Lane, laneOf } from "#lib/limits/scheduler.ts";
+import { assignLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { http } from "#lib/node-http.ts";
 import type { ServerTls } from "../pki/tls.ts";
-import { holdToDeadlines } from "./deadlines.ts";
-import { whenProtocolIsKnown } from "./detect-protocol.ts";
+import { enforceDeadlines } from "./deadlines.ts";
+import { detectProtocol } from "./detect-protocol.ts";
 import { failRequest } from "./fail-request.ts";
-import { type ForwardedFor, inLane } from "./in-lane.ts";
+import {
+  buildPlainRejection,
+  getRejectionReason,
+  type HttpRejection,
+  type HttpRejectionReason,
+  sendHttpRejection,
+} from "./http-rejection.ts";
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
-import { boundTo, type ListenOptions, listen } from "./listen.ts";
+import { getBoundAddress, type ListenOptions, listen } from "./listen.ts";
 import { OpenConnections } from "./open-connections.ts";
-import { admit, hasUnanswered, inTurn } from "./pipeline.ts";
-import { type HttpRefusal, plainRefusal, type RefusalReason, reasonOf, refuse } from "./refusal.ts";
-import { rawOf, TlsAcceptor } from "./tls-handshake.ts";
+import { admitPipelined, hasPendingRequest, runInPipelineOrder } from "./pipeline.ts";
+import { type ForwardedFor, runInLane } from "./run-in-lane.ts";
+import { getTcpSocket, TlsAcceptor } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
 
 export interface ListenerLimits {
@@ -89,7 +95,7 @@ export interface ListenerOptions extends ListenOptions {
   /** No request body is large or endless, so the stricter limit on fragments applies. */
   readonly hasSmallBodies?: boolean;
   /** Builds the response to a request that never reaches the handler. The default is Go's response. */
-  readonly buildRejection?: (reason: RefusalReason) => HttpRefusal;
+  readonly buildRejection?: (reason: HttpRejectionReason) => HttpRejection;
   /** Called with etcd's log fields for each client that fails the TLS handshake. */
   readonly onRejected: (fields: LogFields) => void;
   readonly logger: Logger;
@@ -107,14 +113,14 @@ export class Listener {
   readonly #server: Server;
   readonly #parseHttp1: (socket: Socket) => void;
   readonly #tls: TlsAcceptor | undefined;
-  readonly #refusal: (reason: RefusalReason) => HttpRefusal;
+  readonly #buildRejection: (reason: HttpRejectionReason) => HttpRejection;
   readonly #sockets = new Set<Socket>();
   /** The sockets whose protocol is not known yet. */
   readonly #undetected = new Set<Socket>();
   /** Maps the TCP socket of an HTTP/1.1 connection to the socket that carries its requests, which differs with TLS. */
   readonly #http1Sockets = new WeakMap<Socket, Socket>();
   readonly #connections: OpenConnections;
-  readonly #warn: ReturnType<typeof throttledLog>;
+  readonly #warn: ReturnType<typeof createThrottledLog>;
   readonly #latestRequests = new WeakMap<Socket, IncomingMessage>();
   #isClosing = false;
   /** The bound address with each scheme that is served, such as `http://127.0.0.1:2379`. */
@@ -128,7 +134,7 @@ export class Listener {
     server.on("error", (error) =>
       options.logger.error("a listener failed", { address: options.namedBy, error }),
     );
-    listener.urls = schemesOf(options).map((scheme) => `${scheme}://${boundTo(server)}`);
+    listener.urls = listSchemes(options).map((scheme) => `${scheme}://${getBoundAddress(server)}`);
     return listener;
   }
 
@@ -139,14 +145,14 @@ export class Listener {
     this.#options = options;
     this.#server = server;
     this.#connections = options.connections ?? new OpenConnections();
-    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
-    this.#refusal = options.buildRejection ?? plainRefusal;
+    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    this.#buildRejection = options.buildRejection ?? buildPlainRejection;
     this.#parseHttp1 = takeConnectionHandler(server);
     this.#tls =
       tls &&
       new TlsAcceptor({
         tls,
-        protocols: protocolsOf(options),
+        protocols: listAlpnProtocols(options),
         handshakeMs: limits.headersMs,
         onRejected,
         onSecure: (socket) => this.#serveSecure(socket),
@@ -156,18 +162,20 @@ export class Listener {
     server.on("request", (incoming, outgoing) => this.#onRequest(incoming, outgoing));
     if (options.webSockets === true)
       serveUpgrades(server, (incoming, outgoing) => {
-        this.#http1Sockets.delete(rawOf(incoming.socket));
+        this.#http1Sockets.delete(getTcpSocket(incoming.socket));
         this.#handle(incoming, outgoing);
       });
     server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
       if (!socket.writable || error.code === "ECONNRESET") socket.destroy();
-      else refuse(socket as Socket, this.#refusal(reasonOf(error)));
+      else sendHttpRejection(socket as Socket, this.#buildRejection(getRejectionReason(error)));
     });
     // Without a handler, Node sends this response itself, and the request escapes the limits.
     server.on("checkExpectation", (incoming, outgoing) => {
       if (this.#admit(incoming, outgoing)) outgoing.writeHead(417).end();
     });
-    server.on("connect", (_incoming, socket) => refuse(socket as Socket, this.#refusal("connect")));
+    server.on("connect", (_incoming, socket) =>
+      sendHttpRejection(socket as Socket, this.#buildRejection("connect")),
+    );
   }
 
   /**
@@ -192,7 +200,7 @@ export class Listener {
   }
 
   #accept(socket: Socket): void {
-    connectionAccepted();
+    noteNewConnection();
     // Nothing else handles the socket's errors while it waits for its turn. They can be ignored, because a `close`
     // event follows every error.
     socket.on("error", ignore);
@@ -228,22 +236,22 @@ export class Listener {
   /** HTTP/2 connections and WebSockets count as busy, because their streams are not visible here. */
   readonly #isIdle = (raw: Socket): boolean => {
     const http1 = this.#http1Sockets.get(raw);
-    return http1 === undefined ? this.#undetected.has(raw) : !hasUnanswered(http1);
+    return http1 === undefined ? this.#undetected.has(raw) : !hasPendingRequest(http1);
   };
 
   /**
    * Detects the protocol of a new connection, or of the decrypted side of a TLS connection, and passes the socket on.
    */
   #detect(socket: Socket): void {
-    const raw = rawOf(socket);
+    const raw = getTcpSocket(socket);
     this.#undetected.add(raw);
     // Pass the socket on in its lane, because the next step can be expensive: a TLS handshake, or parsing everything
     // that has arrived.
-    whenProtocolIsKnown(
+    detectProtocol(
       socket,
       this.#options.limits.headersMs,
       (protocol) =>
-        laneOf(socket).run(() => {
+        getLane(socket).run(() => {
           if (socket.destroyed) return;
           // The HTTP parser rejects TLS inside TLS as a malformed request.
           const tls = socket === raw && (protocol === "tls" || !this.#options.plain) ? this.#tls : undefined;
@@ -259,8 +267,8 @@ export class Listener {
 
   #serveSecure(socket: TLSSocket): void {
     socket.on("error", ignore);
-    assignLane(socket, laneOf(rawOf(socket)));
-    this.#undetected.delete(rawOf(socket));
+    assignLane(socket, getLane(getTcpSocket(socket)));
+    this.#undetected.delete(getTcpSocket(socket));
     if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
     else this.#detect(socket);
   }
@@ -278,8 +286,8 @@ export class Listener {
       socket.destroy();
       return;
     }
-    this.#http1Sockets.set(rawOf(socket), socket);
-    holdToDeadlines(socket, { ...limits, reading: () => awaitsBody(this.#latestRequests.get(socket)) });
+    this.#http1Sockets.set(getTcpSocket(socket), socket);
+    enforceDeadlines(socket, { ...limits, reading: () => isAwaitingBody(this.#latestRequests.get(socket)) });
     if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
     this.#parseHttp1(socket);
     // Protocol detection paused the socket. Unlike TLS and HTTP/2, the HTTP/1.1 server does not drain it by itself.
@@ -290,23 +298,24 @@ export class Listener {
     if (!this.#admit(incoming, outgoing)) return;
     if (this.#isClosing) outgoing.shouldKeepAlive = false;
     if (this.#options.limits.readMs > 0) this.#latestRequests.set(incoming.socket, incoming);
-    inTurn(outgoing, () => this.#handle(incoming, outgoing));
+    runInPipelineOrder(outgoing, () => this.#handle(incoming, outgoing));
   }
 
   #admit(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
     const { limits, hasSmallBodies = false } = this.#options;
     if (mayBeChunked(incoming, limits) || (hasSmallBodies && "content-length" in incoming.headers))
       limitFragments(incoming, incoming.socket, hasSmallBodies ? SMALL_BODIES : STREAMED_BODIES);
-    return admit(incoming.socket, outgoing);
+    return admitPipelined(incoming.socket, outgoing);
   }
 
   #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const { hostOptional, onRequest, forwardedFor, logger } = this.#options;
     const client = forwardedFor?.(incoming);
-    if (client !== undefined) this.#connections.assign(rawOf(incoming.socket), client);
-    inLane(incoming, outgoing, forwardedFor, () => {
+    if (client !== undefined) this.#connections.assign(getTcpSocket(incoming.socket), client);
+    runInLane(incoming, outgoing, forwardedFor, () => {
       try {
-        if (hostOptional !== true && lacksHost(incoming)) writeRefusal(outgoing, this.#refusal("noHost"));
+        if (hostOptional !== true && lacksHost(incoming))
+          writeRejection(outgoing, this.#buildRejection("noHost"));
         else onRequest?.(incoming, outgoing);
       } catch (error) {
         failRequest(logger, outgoing, error);
@@ -338,12 +347,12 @@ function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOpti
   return server;
 }
 
-function protocolsOf({ onHttp2, preferHttp1 }: ListenerOptions): string[] {
+function listAlpnProtocols({ onHttp2, preferHttp1 }: ListenerOptions): string[] {
   if (onHttp2 === undefined) return ["http/1.1"];
   return preferHttp1 === true ? ["http/1.1", "h2"] : ["h2", "http/1.1"];
 }
 
-function schemesOf({ address, plain, tls }: ListenerOptions): string[] {
+function listSchemes({ address, plain, tls }: ListenerOptions): string[] {
   const open = "path" in address ? "unix" : "http";
   const secure = "path" in address ? "unixs" : "https";
   return [...(plain ? [open] : []), ...(tls === undefined ? [] : [secure])];
@@ -378,7 +387,7 @@ function lacksHost({ headers, httpVersion }: IncomingMessage): boolean {
 }
 
 /** Responds in pipeline order, and then closes the connection. */
-function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: HttpRefusal): void {
+function writeRejection(outgoing: ServerResponse, { status, contentType, body }: HttpRejection): void {
   outgoing.shouldKeepAlive = false;
   outgoing.writeHead(Number.parseInt(status, 10), {
     "Content-Type": contentType,
@@ -388,7 +397,7 @@ function writeRefusal(outgoing: ServerResponse, { status, contentType, body }: H
 }
 
 /** True if the body is incomplete and the handler is not applying backpressure. */
-function awaitsBody(incoming: IncomingMessage | undefined): boolean {
+function isAwaitingBody(incoming: IncomingMessage | undefined): boolean {
   return (
     incoming !== undefined && !incoming.complete && incoming.readableLength < incoming.readableHighWaterMark
   );

@@ -9,31 +9,31 @@ import type { Socket } from "node:net";
  * A connection with more pending requests than this is closed. Pausing it would come too late, because one chunk of
  * input can hold thousands of requests. Few clients pipeline at all.
  */
-const UNANSWERED_MAX = 32;
+const PENDING_REQUESTS_MAX = 32;
 
-class Unanswered {
+class PendingRequests {
   count = 0;
-  readonly answered = (): void => {
+  readonly onResponseClosed = (): void => {
     this.count -= 1;
   };
 }
 
-const unanswered = new WeakMap<Socket, Unanswered>();
+const pendingBySocket = new WeakMap<Socket, PendingRequests>();
 
 /** Counts a request until its response ends. @returns false if it exceeds the limit. */
-export function admit(socket: Socket, outgoing: ServerResponse): boolean {
-  let requests = unanswered.get(socket);
+export function admitPipelined(socket: Socket, outgoing: ServerResponse): boolean {
+  let requests = pendingBySocket.get(socket);
   if (requests === undefined) {
-    requests = new Unanswered();
-    unanswered.set(socket, requests);
+    requests = new PendingRequests();
+    pendingBySocket.set(socket, requests);
   }
-  if (requests.count === UNANSWERED_MAX) {
+  if (requests.count === PENDING_REQUESTS_MAX) {
     stopParser(socket);
     socket.destroy();
     return false;
   }
   requests.count += 1;
-  outgoing.on("close", requests.answered);
+  outgoing.on("close", requests.onResponseClosed);
   return true;
 }
 
@@ -47,12 +47,12 @@ function stopParser({ parser }: Socket & { readonly parser?: { onIncoming: () =>
 }
 
 /** Whether a request on this connection still waits for its response. */
-export function hasUnanswered(socket: Socket): boolean {
-  return (unanswered.get(socket)?.count ?? 0) > 0;
+export function hasPendingRequest(socket: Socket): boolean {
+  return (pendingBySocket.get(socket)?.count ?? 0) > 0;
 }
 
 /** Calls `serve` after the earlier responses on the connection have ended, unless the client disconnects first. */
-export function inTurn(outgoing: ServerResponse, serve: () => void): void {
+export function runInPipelineOrder(outgoing: ServerResponse, serve: () => void): void {
   // Node assigns the socket to one response at a time.
   if (outgoing.socket === null) outgoing.once("socket", serve);
   else serve();

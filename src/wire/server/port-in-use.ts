@@ -15,7 +15,7 @@ const USUAL_HOLDERS: Readonly<Record<number, string>> = {
  * Says which program probably holds a port, and what to do about it.
  * @param flag The flag that sets the port, with its dashes.
  */
-export function portInUse(port: number, flag: string): Problem {
+export function describePortInUse(port: number, flag: string): Problem {
   const holder = USUAL_HOLDERS[port] ?? "another quorate, such as `npm start` or `npm run up`";
   return {
     problem: `the port is in use, probably by ${holder}`,

@@ -6,14 +6,14 @@
 import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { toError } from "#lib/errors.ts";
-import { remoteOf } from "#lib/host-port.ts";
+import { formatRemoteAddress } from "#lib/host-port.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import type { LogFields } from "#lib/log/logger.ts";
-import { nodeTls } from "#lib/node-tls.ts";
-import { alternativeNames } from "../pki/host-name.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import { parseAlternativeNames } from "../pki/host-name.ts";
 import type { ServerTls } from "../pki/tls.ts";
-import { alertFor, firstAlert, firstSecretIn } from "../pki/tls-alert.ts";
-import { tlsErrorText } from "../pki/tls-error.ts";
+import { buildAlertRecord, chooseAlert, parseFirstSecret } from "../pki/tls-alert.ts";
+import { describeTlsError } from "../pki/tls-error.ts";
 
 export interface TlsAcceptorOptions {
   readonly tls: ServerTls;
@@ -39,7 +39,7 @@ export class TlsAcceptor {
     const { tls } = options;
     this.#options = options;
     this.#material = tls.material();
-    this.#server = nodeTls().createServer({
+    this.#server = loadNodeTls().createServer({
       ...this.#material,
       requestCert: tls.clientCertAuth,
       rejectUnauthorized: tls.clientCertAuth,
@@ -56,7 +56,7 @@ export class TlsAcceptor {
     if (material !== this.#material) this.#server.setSecureContext(material);
     this.#material = material;
     // Read the address once now. Node caches it, so it can still be logged after the connection has closed.
-    remoteOf(raw);
+    formatRemoteAddress(raw);
     // A client that half-closes during the handshake can never finish it.
     raw.allowHalfOpen = false;
     // Node's own `handshakeTimeout` would count a pause of this process against the client.
@@ -73,11 +73,11 @@ export class TlsAcceptor {
   /** Logs a client that never sent a whole first record. */
   rejectEarly(raw: Socket, isLate: boolean): void {
     const error = isLate ? "tls: handshake timed out" : "EOF";
-    this.#options.onRejected({ "remote-addr": remoteOf(raw), "server-name": "", error });
+    this.#options.onRejected({ "remote-addr": formatRemoteAddress(raw), "server-name": "", error });
   }
 
   #keepSecret(line: Buffer, socket: TLSSocket): void {
-    const secret = firstSecretIn(line);
+    const secret = parseFirstSecret(line);
     if (secret === undefined) return;
     this.#secrets.set(socket, secret);
     // Node internal: without this, Node closes the connection before we can send the alert that tells the client why.
@@ -87,7 +87,7 @@ export class TlsAcceptor {
 
   #authorize(socket: TLSSocket): void {
     const { tls, onSecure } = this.#options;
-    this.#timeouts.get(rawOf(socket))?.clear();
+    this.#timeouts.get(getTcpSocket(socket))?.clear();
     // The socket has no other error handler yet.
     socket.on("error", ignore);
     let admission: Promise<void> | undefined;
@@ -114,19 +114,19 @@ export class TlsAcceptor {
    */
   #reject(socket: TLSSocket, error: Error, secret?: Buffer): void {
     const certificate = socket.getPeerX509Certificate();
-    const names = certificate === undefined ? undefined : alternativeNames(certificate);
+    const names = certificate === undefined ? undefined : parseAlternativeNames(certificate);
     // This code is the only trace of an unverified certificate, because Node just closes the connection.
     const code = socket.authorizationError as unknown as string | undefined;
-    const reason = tlsErrorText(code ? Object.assign(new Error(code), { code }) : error);
+    const reason = describeTlsError(code ? Object.assign(new Error(code), { code }) : error);
     this.#options.onRejected({
-      "remote-addr": remoteOf(rawOf(socket)),
+      "remote-addr": formatRemoteAddress(getTcpSocket(socket)),
       "server-name": typeof socket.servername === "string" ? socket.servername : "",
       ...(names === undefined ? {} : { "ip-addresses": names.ip, "dns-names": names.dns }),
       error: reason,
     });
-    const alert = secret && firstAlert(socket.getCipher().standardName, secret, alertFor(reason));
+    const alert = secret && buildAlertRecord(socket.getCipher().standardName, secret, chooseAlert(reason));
     if (alert === undefined) socket.destroy();
-    else rawOf(socket).write(alert, () => socket.destroy());
+    else getTcpSocket(socket).write(alert, () => socket.destroy());
   }
 }
 
@@ -135,6 +135,6 @@ const ignore = (): void => undefined;
  * The TCP socket under a TLS socket. Node internal: a TLS server has no public link between the two, and alerts and
  * shutdown need it. `test/wire/server/listener.test.ts` fails if `_parent` changes.
  */
-export function rawOf(socket: Socket): Socket {
+export function getTcpSocket(socket: Socket): Socket {
   return (socket as Socket & { readonly _parent?: Socket | null })._parent ?? socket;
 }

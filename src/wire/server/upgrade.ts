@@ -5,7 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { http } from "#lib/node-http.ts";
-import { hasUnanswered } from "./pipeline.ts";
+import { hasPendingRequest } from "./pipeline.ts";
 
 export interface Upgrade {
   readonly request: IncomingMessage;
@@ -38,7 +38,7 @@ export function serveUpgrades(
   server.on("upgrade", (incoming, socket: Socket, head) => {
     socket.on("error", () => socket.destroy());
     // Do not upgrade while earlier pipelined requests are pending, because this response would overtake theirs.
-    if (hasUnanswered(socket)) {
+    if (hasPendingRequest(socket)) {
       socket.destroy();
       return;
     }

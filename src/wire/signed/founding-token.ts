@@ -9,7 +9,10 @@ import type { SignedRegistration } from "./messages.ts";
  * Each nonce identifies a founder's disk. Without the nonces, a service could replay the old registrations to a founder
  * that has lost its disk, and that founder would vote again under its old member ID.
  */
-export function foundingToken(token: string, founders: readonly Pick<SignedRegistration, "nonce">[]): string {
+export function deriveFoundingToken(
+  token: string,
+  founders: readonly Pick<SignedRegistration, "nonce">[],
+): string {
   const nonces = founders.map(({ nonce }) => nonce).toSorted();
   return `${token}-${bytesToHex(sha256(utf8ToBytes(nonces.join("")))).slice(0, 32)}`;
 }

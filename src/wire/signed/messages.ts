@@ -40,7 +40,7 @@ interface Signed {
 }
 
 /** A token's settings. Every report repeats them, so that the token can be created again from a report. */
-export interface TokenSettings {
+export interface SignedTokenSettings {
   /** The wanted number of voting members. */
   readonly size: number;
   readonly label?: string | undefined;
@@ -51,7 +51,7 @@ export interface TokenSettings {
 }
 
 /** Creates a token, and allows `size` machines to found its cluster from `time` until `foundUntil`. */
-export interface Descriptor extends Signed, TokenSettings {
+export interface Descriptor extends Signed, SignedTokenSettings {
   readonly purpose: "descriptor";
   /** The end of the founding window, in milliseconds since 1970. */
   readonly foundUntil: number;
@@ -128,7 +128,7 @@ export interface Health {
 }
 
 /** The state of a running cluster. A resize is a report with another size. */
-export interface Report extends Signed, TokenSettings {
+export interface Report extends Signed, SignedTokenSettings {
   readonly purpose: "report";
   /** Lower-case hex. */
   readonly clusterId: string;
@@ -203,9 +203,9 @@ export interface Deletion extends Signed {
   readonly purpose: "deletion";
 }
 
-export type Message = Descriptor | SignedRegistration | Report | Deletion | Announcement;
-export type Purpose = Message["purpose"];
-export type MessageOf<P extends Purpose> = Extract<Message, { purpose: P }>;
+export type SignedMessage = Descriptor | SignedRegistration | Report | Deletion | Announcement;
+export type Purpose = SignedMessage["purpose"];
+export type MessageByPurpose<P extends Purpose> = Extract<SignedMessage, { purpose: P }>;
 
 /** A message as it is sent and stored. */
 export interface Envelope {
@@ -233,19 +233,19 @@ export interface SignedState {
  * Whether `report` is newer than `other`. It compares generations and sequence numbers, so it does not depend on any
  * clock.
  */
-export function isNewer(report: Report, other: Report | undefined): boolean {
+export function isNewerReport(report: Report, other: Report | undefined): boolean {
   return (
     other === undefined || (report.generation - other.generation || report.sequence - other.sequence) > 0
   );
 }
 
 /** Whether two member lists are equal, regardless of their order. */
-export function sameMembers(a: readonly ReportedMember[], b: readonly ReportedMember[]): boolean {
-  const others = new Set(b.map(fingerprint));
-  return a.length === b.length && a.every((member) => others.has(fingerprint(member)));
+export function hasSameMembers(a: readonly ReportedMember[], b: readonly ReportedMember[]): boolean {
+  const others = new Set(b.map(toFingerprint));
+  return a.length === b.length && a.every((member) => others.has(toFingerprint(member)));
 }
 
-function fingerprint({ id, name, peerUrls, clientUrls, isLearner, agentPort }: ReportedMember): string {
+function toFingerprint({ id, name, peerUrls, clientUrls, isLearner, agentPort }: ReportedMember): string {
   return JSON.stringify([id, name, peerUrls, clientUrls, isLearner, agentPort]);
 }
 

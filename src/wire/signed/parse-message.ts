@@ -10,12 +10,12 @@ import {
   type Health,
   MEMBER_STATES,
   type MemberHealth,
-  type Message,
-  type MessageOf,
+  type MessageByPurpose,
   type Purpose,
   REPLACED_MAX,
   type ReportedMember,
   SIGNED_TOKEN,
+  type SignedMessage,
 } from "./messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "./protection.ts";
 
@@ -89,7 +89,7 @@ const SETTINGS = {
   srvName: optional(printable),
 };
 
-const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> } = {
+const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageByPurpose<P>, "purpose">> } = {
   descriptor: { ...SETTINGS, foundUntil: time },
   registration: {
     ...SIGNED,
@@ -108,7 +108,7 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
     resizedAt: optional(time),
     replaces: optional(list(id, 0, REPLACED_MAX)),
     succeeds: optional(id),
-    members: reportedMembers,
+    members: parseReportedMembers,
     health: optional(health),
     lastBackup: optional(time),
   },
@@ -124,29 +124,30 @@ const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageOf<P>, "purpose">> 
 };
 
 /** Parses the JSON of a signed message. It does not check the signature. @throws RefusedError value_malformed */
-export function parseMessage(message: string): Message {
-  const json = parseJsonObject(message) ?? malformed("text", message, "a JSON object");
+export function parseMessage(message: string): SignedMessage {
+  const json = parseJsonObject(message) ?? throwMalformed("text", message, "a JSON object");
   const purpose = oneOf(Object.keys(FIELDS) as Purpose[])(json["purpose"], "purpose");
-  return { purpose, ...object<object>(FIELDS[purpose])(json, "") } as Message;
+  return { purpose, ...object<object>(FIELDS[purpose])(json, "") } as SignedMessage;
 }
 
 /** Makes any text acceptable as a reason in a report or an announcement. */
-export function reportedText(reason: string): string {
+export function toReportedText(reason: string): string {
   return truncate(reason.replaceAll(/\p{C}+/gu, " "), TEXT_LENGTH_MAX - 1).toWellFormed();
 }
 
-function reportedMembers(value: unknown, field: string): ReportedMember[] {
+function parseReportedMembers(value: unknown, field: string): ReportedMember[] {
   const members = list(member, 1, MEMBERS_MAX)(value, field);
-  const twin = members.find((each, at) => members.findIndex((other) => other.id === each.id) < at);
-  if (twin !== undefined) malformed(`${field}.id`, twin.id, "a different one for each member");
-  if (members.every(({ isLearner }) => isLearner)) malformed(field, members, "at least one voting member");
+  const duplicate = members.find((each, at) => members.findIndex((other) => other.id === each.id) < at);
+  if (duplicate !== undefined) throwMalformed(`${field}.id`, duplicate.id, "a different one for each member");
+  if (members.every(({ isLearner }) => isLearner))
+    throwMalformed(field, members, "at least one voting member");
   return members;
 }
 
 /** Leaves out the optional fields that are absent. */
 function object<T>(fields: Parsers<T>): Parser<T> {
   return (value, field) => {
-    const json = isJsonObject(value) ? value : malformed(field, value, "an object");
+    const json = isJsonObject(value) ? value : throwMalformed(field, value, "an object");
     const entries = Object.entries<Parser<unknown>>(fields).map(([name, parse]) => [
       name,
       parse(json[name], field === "" ? name : `${field}.${name}`),
@@ -161,20 +162,20 @@ function optional<T>(parse: Parser<T>): Parser<T | undefined> {
 
 function oneOf<T>(allowed: readonly T[]): Parser<T> {
   return (value, field) =>
-    allowed.find((each) => each === value) ?? malformed(field, value, allowed.join(" or "));
+    allowed.find((each) => each === value) ?? throwMalformed(field, value, allowed.join(" or "));
 }
 
 function text(form: RegExp, expected: string): Parser<string> {
   return (value, field) => {
     const isValid = typeof value === "string" && value.length <= TEXT_LENGTH_MAX && form.test(value);
-    return isValid ? value : malformed(field, value, expected);
+    return isValid ? value : throwMalformed(field, value, expected);
   };
 }
 
 function integer(least: number, most = Number.MAX_SAFE_INTEGER): Parser<number> {
   return (value, field) => {
     const isValid = typeof value === "number" && Number.isInteger(value) && value >= least && value <= most;
-    return isValid ? value : malformed(field, value, `a whole number from ${least} to ${most}`);
+    return isValid ? value : throwMalformed(field, value, `a whole number from ${least} to ${most}`);
   };
 }
 
@@ -182,10 +183,10 @@ function list<T>(parse: Parser<T>, least: number, most: number): Parser<T[]> {
   return (value, field) =>
     Array.isArray(value) && value.length >= least && value.length <= most
       ? value.map((item) => parse(item, field))
-      : malformed(field, value, `a list of ${least} to ${most}`);
+      : throwMalformed(field, value, `a list of ${least} to ${most}`);
 }
 
-function malformed(field: string, value: unknown, expected: string): never {
+function throwMalformed(field: string, value: unknown, expected: string): never {
   throw new RefusedError(
     "value_malformed",
     `the message's ${field} is ${describe(value)}: expected ${expected}`,

@@ -6,7 +6,7 @@ import type { SignedRegistration } from "./messages.ts";
 type Founder = Pick<SignedRegistration, "name" | "peerUrls">;
 
 /** Whether two founders have the same name and the same peer URLs. */
-export function isTwin(a: Founder, b: Founder): boolean {
+export function isSameFounder(a: Founder, b: Founder): boolean {
   return a.name === b.name && a.peerUrls.toSorted().join() === b.peerUrls.toSorted().join();
 }
 
@@ -19,5 +19,5 @@ export function supersedes(
   other: Founder & Pick<SignedRegistration, "nonce" | "time">,
 ): boolean {
   const nonces = [stored.nonce, ...(stored.replaces ?? [])];
-  return other.time <= stored.time && (nonces.includes(other.nonce) || isTwin(stored, other));
+  return other.time <= stored.time && (nonces.includes(other.nonce) || isSameFounder(stored, other));
 }

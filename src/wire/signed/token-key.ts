@@ -1,16 +1,16 @@
 /** The secret of a signed token, and the key pair that HKDF (RFC 5869) derives from it. */
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, randomBytes, sign } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
-import type { Envelope, Message } from "./messages.ts";
+import type { Envelope, SignedMessage } from "./messages.ts";
 import { addChecksum } from "./secret-checksum.ts";
-import { PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT, tokenOfKey } from "./verify-message.ts";
+import { deriveTokenFromKey, PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT } from "./verify-message.ts";
 
 /** The DER that precedes the 32 bytes of a private key (RFC 8410 §7). */
 const PRIVATE_KEY_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
 const SECRET_BYTES = 32;
 
 /** A message without its `token` field, which `TokenKey.sign` adds. */
-export type Unsigned<M = Message> = M extends Message ? Omit<M, "token"> : never;
+export type Unsigned<M = SignedMessage> = M extends SignedMessage ? Omit<M, "token"> : never;
 
 /** The secret is in a private field, so neither JSON nor `util.inspect` shows it. */
 export class TokenKey {
@@ -44,7 +44,7 @@ export class TokenKey {
     this.#privateKey = createPrivateKey({ key, format: "der", type: "pkcs8" });
     const der = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
     this.#publicKey = der.toString("hex").slice(PUBLIC_KEY_PREFIX.length);
-    this.token = tokenOfKey(this.#publicKey);
+    this.token = deriveTokenFromKey(this.#publicKey);
   }
 
   /** Derives a 32-byte key for one purpose. It reveals neither the secret nor the key for any other purpose. */

@@ -2,7 +2,7 @@
 import { createHash, verify } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
-import type { Envelope, Message } from "./messages.ts";
+import type { Envelope, SignedMessage } from "./messages.ts";
 import { parseMessage } from "./parse-message.ts";
 
 /** The DER that precedes the 32 bytes of a public key (RFC 8410 §4). */
@@ -11,7 +11,7 @@ export const PUBLIC_KEY_PREFIX = "302a300506032b6570032100";
 export const SIGNATURE_CONTEXT = "quorate signed message 1\n";
 
 /** Returns the token that belongs to a public key, which is given as 64 hex digits. */
-export function tokenOfKey(publicKey: string): string {
+export function deriveTokenFromKey(publicKey: string): string {
   return createHash("sha256").update(`quorate signed token 1\n${publicKey}`).digest("hex").slice(0, 48);
 }
 
@@ -21,20 +21,20 @@ export function tokenOfKey(publicKey: string): string {
  * @returns the message, and the envelope without unknown fields.
  * @throws RefusedError bad_signature, or value_malformed if the signature is valid but the message is not.
  */
-export function verifyMessage(token: string, value: unknown): { message: Message; envelope: Envelope } {
+export function verifyMessage(token: string, value: unknown): { message: SignedMessage; envelope: Envelope } {
   const { key, message: text, signature } = isJsonObject(value) ? value : {};
   if (!isHex(key, 64) || !isHex(signature, 128) || typeof text !== "string")
-    return refuse("has no signature");
-  if (tokenOfKey(key) !== token) refuse("is signed with the key of another token");
+    return rejectSignature("has no signature");
+  if (deriveTokenFromKey(key) !== token) rejectSignature("is signed with the key of another token");
   const publicKey = {
     key: Buffer.from(PUBLIC_KEY_PREFIX + key, "hex"),
     format: "der",
     type: "spki",
   } as const;
   if (!verify(null, Buffer.from(SIGNATURE_CONTEXT + text), publicKey, Buffer.from(signature, "hex")))
-    refuse("does not match its signature");
+    rejectSignature("does not match its signature");
   const message = parseMessage(text);
-  if (message.token !== token) refuse("is meant for another token");
+  if (message.token !== token) rejectSignature("is meant for another token");
   return { message, envelope: { key, message: text, signature } };
 }
 
@@ -42,6 +42,6 @@ function isHex(value: unknown, length: number): value is string {
   return typeof value === "string" && value.length === length && /^[0-9a-f]*$/.test(value);
 }
 
-function refuse(problem: string): never {
+function rejectSignature(problem: string): never {
   throw new RefusedError("bad_signature", `the message ${problem}`);
 }

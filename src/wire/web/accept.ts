@@ -1,9 +1,9 @@
 /** Decides from the Accept header whether a client wants a page, its live updates or data. */
 import { parseAccept } from "hono/utils/accept";
 
-export type Wanted = "data" | "page" | "events";
+export type ResponseKind = "data" | "page" | "events";
 
-const KINDS: ReadonlyMap<string, Wanted> = new Map([
+const KINDS: ReadonlyMap<string, ResponseKind> = new Map([
   ["application/json", "data"],
   ["text/html", "page"],
   ["text/event-stream", "events"],
@@ -18,11 +18,11 @@ const ACCEPT_LENGTH_MAX = 1000;
  * apart from those because it also lists XHTML (Fetch Standard, "document `Accept` header value"). `Sec-Fetch-Mode`
  * cannot replace this test, because browsers omit it over plain HTTP.
  */
-export function wantedBy(accept: string | undefined): Wanted {
+export function negotiateResponseKind(accept: string | undefined): ResponseKind {
   if (accept === undefined || accept === "*/*" || accept.length > ACCEPT_LENGTH_MAX) return "data";
   const ranges = parseAccept(accept).filter(({ q }) => q > 0);
-  const names = (wanted: string): boolean => ranges.some(({ type }) => type === wanted);
-  const isLibrary = names("*/*") && !names("application/xhtml+xml");
+  const isListed = (wanted: string): boolean => ranges.some(({ type }) => type === wanted);
+  const isLibrary = isListed("*/*") && !isListed("application/xhtml+xml");
   const [first] = ranges
     .filter(({ type }) => KINDS.has(type) && !(isLibrary && type === "text/html"))
     .toSorted((a, b) => b.q - a.q);

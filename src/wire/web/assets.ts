@@ -35,7 +35,7 @@ const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(F
 });
 
 /** Returns the hashed name of a file in `public/`. */
-export function assetName(file: string): string {
+export function getAssetName(file: string): string {
   return must(
     ASSETS.find(([name]) => name === file),
     () => `there is no public/${file}`,

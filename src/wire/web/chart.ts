@@ -45,10 +45,10 @@ export function chart(content: Chart): Markup {
   const heights = values.map((value = 0) => (top === 0 ? 0 : (value / top) * (HEIGHT - 2)));
   const axis = bars && html`<p aria-hidden="true">${bars.axis.map((text) => html`<span>${text}</span>`)}</p>`;
   const title = content.href === undefined ? name : html`<a href="${content.href}">${name}</a>`;
-  return html`<figure><figcaption>${title} <b>${headline}</b> ${note}</figcaption><svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} ${summary}, ${note}">${bars === undefined ? line(heights) : drawBars(content, bars, heights)}</svg>${axis}</figure>`;
+  return html`<figure><figcaption>${title} <b>${headline}</b> ${note}</figcaption><svg viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none" role="img" aria-label="${name} ${summary}, ${note}">${bars === undefined ? drawLine(heights) : drawBars(content, bars, heights)}</svg>${axis}</figure>`;
 }
 
-function line(heights: readonly number[]): Markup {
+function drawLine(heights: readonly number[]): Markup {
   const step = WIDTH / Math.max(1, heights.length - 1);
   const points = heights.map((y, at) => `${(at * step).toFixed(1)},${(HEIGHT - 1 - y).toFixed(1)}`).join(" ");
   const area = heights.length < 2 ? "" : `0,${HEIGHT} ${points} ${WIDTH},${HEIGHT}`;

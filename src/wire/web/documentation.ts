@@ -3,9 +3,9 @@
 import { posix } from "node:path";
 import { html } from "hono/html";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import { DOCUMENTS, PICTURES, pageNameOf } from "./documents.ts";
-import type { Part } from "./outline.ts";
-import { type Link, type Markup, type PageContent, pageResponse, rootOf } from "./page.ts";
+import { DOCUMENTS, PICTURES, toPageName } from "./documents.ts";
+import type { OutlinePart } from "./outline.ts";
+import { getRelativeRoot, type Link, type Markup, type PageContent, renderPageResponse } from "./page.ts";
 import { renderMarkdown } from "./render-markdown.ts";
 import { SEARCH, SearchPage, searchForm } from "./search-page.ts";
 
@@ -53,7 +53,7 @@ export class Documentation {
    */
   async respond(url: string, lane: Lane): Promise<Response> {
     const { pathname: path, searchParams } = new URL(url);
-    const root = rootOf(url, this.#base);
+    const root = getRelativeRoot(url, this.#base);
     const prefix = this.#base + FOLDER;
     if (!path.startsWith(prefix)) return redirect(root + FOLDER);
     const name = path.slice(prefix.length);
@@ -65,11 +65,11 @@ export class Documentation {
     if (name === SEARCH) {
       const query = searchParams.get("q")?.trim() ?? "";
       if (query === "") return redirect(root + FOLDER);
-      return this.#page(await this.#search.content(query, root + FOLDER, lane), name, root);
+      return this.#renderLayout(await this.#search.render(query, root + FOLDER, lane), name, root);
     }
 
     if (name.endsWith(".md")) {
-      const page = pageNameOf(name);
+      const page = toPageName(name);
       return redirect(root + FOLDER + (DOCUMENTS.has(page) ? page : INDEX));
     }
 
@@ -84,17 +84,24 @@ export class Documentation {
 
   async #render(name: string | undefined, root: string): Promise<CachedPage> {
     const folder = root + FOLDER;
-    const content = name === undefined ? missingPage(folder) : await contentOf(name, folder);
-    const response = await this.#page(content, name, root);
+    const content = name === undefined ? missingPage(folder) : await renderContent(name, folder);
+    const response = await this.#renderLayout(content, name, root);
     return {
       headers: Object.fromEntries(response.headers),
       body: new Uint8Array(await response.arrayBuffer()),
     };
   }
 
-  #page(content: PageContent, name: string | undefined, root: string): Promise<Response> {
+  #renderLayout(content: PageContent, name: string | undefined, root: string): Promise<Response> {
     const main = html`<div class="docs"><article>${content.main}</article>${navigation(name, root + FOLDER)}</div>`;
-    return pageResponse({ ...content, links: this.#links, here: FOLDER, root, styles: ["docs.css"], main });
+    return renderPageResponse({
+      ...content,
+      links: this.#links,
+      here: FOLDER,
+      root,
+      styles: ["docs.css"],
+      main,
+    });
   }
 }
 
@@ -109,7 +116,7 @@ function readChapters(): Chapter[] {
     title: section.slice(0, section.indexOf("\n")),
     pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = "", file = ""]) => [
       text,
-      pageNameOf(file),
+      toPageName(file),
     ]),
   }));
 }
@@ -142,7 +149,7 @@ function missingPage(folder: string): PageContent {
   return { title, main };
 }
 
-async function contentOf(name: string, folder: string): Promise<PageContent> {
+async function renderContent(name: string, folder: string): Promise<PageContent> {
   const source = DOCUMENTS.get(name)?.toString() ?? "";
   // The navigation already lists the index's chapters, so the front page shows only the introduction.
   const [shown = ""] = name === INDEX ? source.split(CHAPTER_HEADING, 1) : [source];
@@ -151,7 +158,7 @@ async function contentOf(name: string, folder: string): Promise<PageContent> {
     const [path = "", anchor] = target.split("#");
     const file = posix.join(posix.dirname(name), path);
     if (PICTURES.has(file)) return folder + file;
-    const page = path === "" ? name : pageNameOf(file);
+    const page = path === "" ? name : toPageName(file);
     return DOCUMENTS.has(page) ? folder + page + (anchor === undefined ? "" : `#${anchor}`) : undefined;
   });
   return {
@@ -160,7 +167,7 @@ async function contentOf(name: string, folder: string): Promise<PageContent> {
   };
 }
 
-function tableOfContents(parts: readonly Part[]): Markup {
+function tableOfContents(parts: readonly OutlinePart[]): Markup {
   const links = parts
     .filter(({ depth }) => depth === 2)
     .map(({ id, title }) => html`<a href="#${id}">${title}</a>`);

@@ -17,7 +17,7 @@ const MARKED_SOURCE = readFileSync(createRequire(import.meta.url).resolve("marke
 /** Markdown sources by page name: `cluster/tls` for `cluster/tls.md`, and the empty string for the index. */
 export const DOCUMENTS: ReadonlyMap<string, Buffer> = new Map(
   FILES.filter((file) => file.endsWith(".md")).map((file) => [
-    pageNameOf(file),
+    toPageName(file),
     readFileSync(join(FOLDER, file)),
   ]),
 );
@@ -31,7 +31,7 @@ export const PICTURES: ReadonlyMap<string, Buffer<ArrayBuffer>> = new Map(
 );
 
 /** Maps a path below `docs/` to its key in `DOCUMENTS`. */
-export function pageNameOf(file: string): string {
+export function toPageName(file: string): string {
   return file.replace(/(?:^README)?\.md$/, "");
 }
 

@@ -1,7 +1,7 @@
 /** The pages for unknown addresses and failed requests. */
 import { html } from "hono/html";
 import type { Markup, PageContent } from "./page.ts";
-import { sentence, verdict } from "./status.ts";
+import { formatMessageHtml, verdict } from "./status.ts";
 
 /** @param root See `Page.root`. */
 export function notFoundPage(root: string): PageContent {
@@ -14,7 +14,7 @@ export function notFoundPage(root: string): PageContent {
 
 export function errorPage(status: number, message: string, root: string): PageContent {
   const title = status >= 500 ? "Request failed" : "Request refused";
-  return { title, main: html`${verdict("bad", title, sentence(message))}<p>${homeLink(root)}</p>` };
+  return { title, main: html`${verdict("bad", title, formatMessageHtml(message))}<p>${homeLink(root)}</p>` };
 }
 
 function homeLink(root: string): Markup {

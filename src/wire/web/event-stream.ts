@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 
-export interface View {
+export interface LiveView {
   /** The HTML inside the page's `main` element. */
   readonly content: string;
   /** True if the content is final, so the page can stop listening. */
@@ -68,8 +68,8 @@ export class EventStreams {
   open(
     topic: string,
     variant: string,
-    render: () => Promise<View>,
-    opened: (end: () => void) => () => void,
+    render: () => Promise<LiveView>,
+    onOpen: (end: () => void) => () => void,
     from = "",
   ): Response {
     const views = this.#topics.get(topic) ?? new Map<string, SharedView>();
@@ -96,14 +96,14 @@ export class EventStreams {
     }
     this.#open.add(stream, from);
     view.streams.add(stream);
-    const forget = opened(() => stream.end());
+    const forget = onOpen(() => stream.end());
     this.#enforceLimits(views);
     view.refresh(false);
     return new Response(stream.body, { headers: HEADERS });
   }
 
   /** Refreshes the open pages of a topic, if there are any. */
-  changed(topic: string): void {
+  notifyChange(topic: string): void {
     for (const view of this.#topics.get(topic)?.values() ?? []) view.refresh(false);
   }
 
@@ -131,14 +131,14 @@ class SharedView {
   readonly streams = new Set<Stream>();
   /** `RETRY_LINE` and the latest event. Empty until the first rendering. */
   event: Buffer = Buffer.alloc(0);
-  readonly #render: () => Promise<View>;
+  readonly #render: () => Promise<LiveView>;
   readonly #onError: (error: unknown) => void;
   readonly #onResize: (change: number) => void;
   #isStale = false;
   #isRendering = false;
 
   constructor(
-    render: () => Promise<View>,
+    render: () => Promise<LiveView>,
     onError: (error: unknown) => void,
     onResize: (change: number) => void,
   ) {
@@ -174,7 +174,7 @@ class SharedView {
     }
   }
 
-  #broadcast({ content, over }: View, sendKeepAlive: boolean): void {
+  #broadcast({ content, over }: LiveView, sendKeepAlive: boolean): void {
     // The view has been forgotten if its last page left during the rendering.
     if (this.streams.size === 0) return;
     const event = Buffer.from(
@@ -199,13 +199,13 @@ class Stream {
   readonly body: ReadableStream<Uint8Array>;
   hasBegun = false;
   readonly #view: SharedView;
-  readonly #ended: () => void;
+  readonly #onEnd: () => void;
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
   #isBehind = false;
 
-  constructor(view: SharedView, ended: () => void) {
+  constructor(view: SharedView, onEnd: () => void) {
     this.#view = view;
-    this.#ended = ended;
+    this.#onEnd = onEnd;
     this.body = new ReadableStream<Uint8Array>({
       start: (controller) => {
         this.#controller = controller;
@@ -213,7 +213,7 @@ class Stream {
       pull: () => {
         if (this.#isBehind) this.send();
       },
-      cancel: () => this.#leave(),
+      cancel: () => this.#detach(),
     });
   }
 
@@ -228,7 +228,7 @@ class Stream {
 
   end(): void {
     this.#controller?.close();
-    this.#leave();
+    this.#detach();
   }
 
   /** Writes a chunk. If the previous chunk has not been read yet, it writes nothing and returns false. */
@@ -238,9 +238,9 @@ class Stream {
     return true;
   }
 
-  #leave(): void {
+  #detach(): void {
     if (this.#controller === undefined) return;
     this.#controller = undefined;
-    this.#ended();
+    this.#onEnd();
   }
 }

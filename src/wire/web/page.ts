@@ -1,7 +1,7 @@
 /** The HTML layout and response headers shared by all pages. */
 import { html } from "hono/html";
 import { VERSION } from "#lib/version.ts";
-import { assetName } from "./assets.ts";
+import { getAssetName } from "./assets.ts";
 
 /** HTML that is already escaped. */
 export type Markup = ReturnType<typeof html>;
@@ -54,8 +54,8 @@ const HEADERS = {
   "X-Robots-Tag": "noindex, nofollow",
 };
 
-export async function pageResponse(page: Page): Promise<Response> {
-  const text = String(await documentOf(page));
+export async function renderPageResponse(page: Page): Promise<Response> {
+  const text = String(await renderDocument(page));
   return new Response(text, { status: page.status ?? 200, headers: { ...HEADERS, ...page.headers } });
 }
 
@@ -63,12 +63,12 @@ export async function pageResponse(page: Page): Promise<Response> {
 const RELATIVE_DEPTH_MAX = 16;
 
 /** Returns the relative path from a URL to `prefix`. Relative links keep working under a proxy's path prefix. */
-export function rootOf(url: string, prefix = "/"): string {
+export function getRelativeRoot(url: string, prefix = "/"): string {
   const depth = new URL(url).pathname.slice(prefix.length).split("/").length - 1;
   return depth > RELATIVE_DEPTH_MAX ? prefix : "../".repeat(depth);
 }
 
-function documentOf({
+function renderDocument({
   links,
   here,
   title,
@@ -78,7 +78,7 @@ function documentOf({
   live,
   aside = html``,
 }: Page): Markup {
-  const asset = (file: string): string => `${root}assets/${assetName(file)}`;
+  const asset = (file: string): string => `${root}assets/${getAssetName(file)}`;
   const link = ([text, path]: Link): Markup =>
     html`<a href="${root + path || "./"}"${path === here ? html` aria-current="page"` : ""}>${text}</a> `;
   return html`<!doctype html>

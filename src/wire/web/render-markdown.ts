@@ -3,12 +3,12 @@ import { html, raw } from "hono/html";
 import type { Tokens } from "marked";
 import { copyable } from "./copyable.ts";
 import { loadMarked } from "./documents.ts";
-import { CALLOUT_MARKER, outlineOf, type Part, plainText } from "./outline.ts";
+import { CALLOUT_MARKER, type OutlinePart, parseOutline, toPlainText } from "./outline.ts";
 import type { Markup } from "./page.ts";
 
 export interface RenderedMarkdown {
   readonly content: Markup;
-  readonly parts: readonly Part[];
+  readonly parts: readonly OutlinePart[];
 }
 
 /**
@@ -17,10 +17,10 @@ export interface RenderedMarkdown {
  */
 export async function renderMarkdown(
   source: string,
-  urlOf: (target: string) => string | undefined,
+  resolveUrl: (target: string) => string | undefined,
 ): Promise<RenderedMarkdown> {
   const { Marked } = await loadMarked();
-  const { tokens, parts } = await outlineOf(source);
+  const { tokens, parts } = await parseOutline(source);
   const marked = new Marked({
     renderer: {
       heading(token) {
@@ -29,12 +29,12 @@ export async function renderMarkdown(
         return `<${tag} id="${id}"><a href="#${id}">${this.parser.parseInline(token.tokens)}</a></${tag}>\n`;
       },
       link(token) {
-        const url = urlOf(token.href);
+        const url = resolveUrl(token.href);
         const text = this.parser.parseInline(token.tokens);
         return url === undefined ? text : `<a href="${escapeHtml(url)}">${text}</a>`;
       },
       image({ href, text }) {
-        const url = urlOf(href);
+        const url = resolveUrl(href);
         const alt = escapeHtml(text);
         return url === undefined ? alt : `<img src="${escapeHtml(url)}" alt="${alt}">`;
       },
@@ -46,12 +46,12 @@ export async function renderMarkdown(
         const title = name.charAt(0) + name.slice(1).toLowerCase();
         return `<div class="callout ${name.toLowerCase()}" role="note"><b>${title}</b>${body.replace(CALLOUT_MARKER, "")}</div>\n`;
       },
-      code: (token) => textOf(renderCode(token)),
+      code: (token) => markupToString(renderCode(token)),
       table({ header, rows }) {
         const text = ({ tokens: inline }: Tokens.TableCell): string => this.parser.parseInline(inline);
         // On a phone the table has no header row, so the style sheet repeats the column names in the cells.
         const columns = header.map((cell) =>
-          header.length <= 2 || cell.text === "" ? "" : ` data-column="${escapeHtml(plainText(cell))}"`,
+          header.length <= 2 || cell.text === "" ? "" : ` data-column="${escapeHtml(toPlainText(cell))}"`,
         );
         const head = header.map((cell) => (cell.text === "" ? "<td></td>" : `<th>${text(cell)}</th>`));
         // Leave out the end tags of cells and rows, as HTML allows. That keeps a long page of flags small.
@@ -84,13 +84,13 @@ function renderConsole(text: string): Markup {
 }
 
 function escapeHtml(text: string): string {
-  return textOf(html`${text}`);
+  return markupToString(html`${text}`);
 }
 
 /**
  * Converts markup to a string. The cast is safe because a template only returns a promise if one of its values is a
  * promise.
  */
-function textOf(markup: Markup): string {
+function markupToString(markup: Markup): string {
   return (markup as Awaited<Markup>).toString();
 }

@@ -3,8 +3,8 @@
 import MiniSearch from "minisearch";
 import { must } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
-import { outlineOf, type Part } from "./outline.ts";
-import { termsOf, withPieces } from "./search-terms.ts";
+import { type OutlinePart, parseOutline } from "./outline.ts";
+import { expandCompoundTerm, extractSearchTerms } from "./search-terms.ts";
 
 /** Later terms of a query are ignored. A pasted log line fits. */
 const TERMS_MAX = 24;
@@ -16,23 +16,23 @@ const HITS_MAX = 15;
 /** Keeps the many flags of one command from hiding the guides. */
 const ROWS_PER_PAGE_MAX = 3;
 
-export interface Entry extends Part {
+export interface SearchEntry extends OutlinePart {
   /** The page's name, such as `cluster/tls`. */
   readonly page: string;
   readonly pageTitle: string;
 }
 
-export interface Hit extends Entry {
+export interface SearchHit extends SearchEntry {
   /** The terms of this entry that the query matched. */
   readonly terms: ReadonlySet<string>;
 }
 
 export class SearchIndex {
-  readonly #entries: Entry[] = [];
+  readonly #entries: SearchEntry[] = [];
   readonly #index = new MiniSearch({
     fields: ["title", "pageTitle", "text"],
-    tokenize: termsOf,
-    processTerm: withPieces,
+    tokenize: extractSearchTerms,
+    processTerm: expandCompoundTerm,
     searchOptions: {
       boost: { title: 3, pageTitle: 1.5 },
       tokenize: (terms) => terms.split(" "),
@@ -46,7 +46,7 @@ export class SearchIndex {
     for (const [page, source] of documents) {
       // The index page only repeats the titles of the others.
       if (page === "") continue;
-      const parts = [...(await outlineOf(source.toString())).parts.values()];
+      const parts = [...(await parseOutline(source.toString())).parts.values()];
       const pageTitle = parts[0]?.title ?? page;
       for (const part of parts.filter(({ passages }) => passages.length > 0)) {
         await ownLane.nextTurn();
@@ -58,8 +58,8 @@ export class SearchIndex {
   }
 
   /** Returns the best matches first. */
-  find(query: string): Hit[] {
-    const terms = [...new Set(termsOf(query))].slice(0, TERMS_MAX);
+  find(query: string): SearchHit[] {
+    const terms = [...new Set(extractSearchTerms(query))].slice(0, TERMS_MAX);
     const isInexact = (term: string, at: number): boolean =>
       term.length >= 3 && at >= terms.length - INEXACT_TERMS_MAX;
     const prefixed = this.#index.search(terms.join(" "), { prefix: isInexact });
@@ -76,7 +76,7 @@ export class SearchIndex {
       .map((result) => {
         const entry = must(this.#entries[result.id], () => `the search index has no entry ${result.id}`);
         const hit = { ...entry, terms: new Set(result.terms) };
-        return { hit, score: result.score * weightOf(hit, query) };
+        return { hit, score: result.score * computeWeight(hit, query) };
       })
       .toSorted((a, b) => b.score - a.score)
       .map(({ hit }) => hit)
@@ -92,9 +92,9 @@ export class SearchIndex {
  * Returns the factor for a hit's score. It favours a title whose terms are in the query, such as an error message, and
  * ranks guides above the reference and the internals.
  */
-function weightOf({ page, title, depth, terms }: Hit, query: string): number {
+function computeWeight({ page, title, depth, terms }: SearchHit, query: string): number {
   // Capitals after a flag are the placeholder for its value.
-  const wanted = termsOf(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
+  const wanted = extractSearchTerms(title.replace(/(?<=^-\S+) [A-Z].*/, ""));
   const covered = wanted.filter((term) => terms.has(term)).length / Math.max(wanted.length, 1);
   let kind = 1;
   if (page.startsWith("internals/")) kind = 0.4;

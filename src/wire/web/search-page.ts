@@ -4,8 +4,8 @@ import { html } from "hono/html";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { DOCUMENTS } from "./documents.ts";
 import type { Markup, PageContent } from "./page.ts";
-import { type Hit, SearchIndex } from "./search-index.ts";
-import { termsOf, WORD, withPieces } from "./search-terms.ts";
+import { type SearchHit, SearchIndex } from "./search-index.ts";
+import { expandCompoundTerm, extractSearchTerms, SEARCH_WORD } from "./search-terms.ts";
 
 /** The page's name in the documentation folder. */
 export const SEARCH = "search";
@@ -26,7 +26,7 @@ export class SearchPage {
    * Runs a search and renders its results.
    * @param folder The relative path to the documentation folder.
    */
-  async content(typed: string, folder: string, lane: Lane): Promise<PageContent> {
+  async render(typed: string, folder: string, lane: Lane): Promise<PageContent> {
     const query = typed.slice(0, QUERY_LENGTH_MAX).toWellFormed();
     const page = (title: string, body: Markup): PageContent => ({
       title,
@@ -41,7 +41,7 @@ export class SearchPage {
       : page("Search results", html`<ol class="hits">${hits.map((hit) => renderHit(hit, folder))}</ol>`);
   }
 
-  async #find(query: string, lane: Lane): Promise<Hit[]> {
+  async #find(query: string, lane: Lane): Promise<SearchHit[]> {
     this.#index ??= SearchIndex.build(DOCUMENTS);
     const index = await this.#index;
     this.#expiry ??= setTimeout(() => {
@@ -59,19 +59,20 @@ export function searchForm(folder: string, query = ""): Markup {
 }
 
 function renderHit(
-  { page, pageTitle, section, id, depth, title, passages, terms }: Hit,
+  { page, pageTitle, section, id, depth, title, passages, terms }: SearchHit,
   folder: string,
 ): Markup {
   const place = [...new Set([pageTitle, section])].filter((name) => name !== title).join(" › ");
   const url = folder + page + (depth === 1 ? "" : `#${id}`);
-  return html`<li><a href="${url}">${highlight(title, terms)}</a> <span class="hint">${place}</span><p>${highlight(excerptOf(passages, terms), terms)}</p></li>`;
+  return html`<li><a href="${url}">${highlight(title, terms)}</a> <span class="hint">${place}</span><p>${highlight(buildExcerpt(passages, terms), terms)}</p></li>`;
 }
 
 /** Picks the passage with the most distinct matching terms, and cuts it at spaces around its first match. */
-function excerptOf(passages: readonly string[], terms: ReadonlySet<string>): string {
-  const counts = passages.map((passage) => new Set(matchedTerms(passage, terms)).size);
+function buildExcerpt(passages: readonly string[], terms: ReadonlySet<string>): string {
+  const counts = passages.map((passage) => new Set(findMatchingTerms(passage, terms)).size);
   const text = (passages[counts.indexOf(Math.max(...counts))] ?? "").replaceAll(/\s+/g, " ");
-  const first = [...text.matchAll(WORD)].find(([word]) => matchedTerms(word, terms).length > 0)?.index ?? 0;
+  const first =
+    [...text.matchAll(SEARCH_WORD)].find(([word]) => findMatchingTerms(word, terms).length > 0)?.index ?? 0;
   const start = first < EXCERPT_LENGTH / 2 ? 0 : text.lastIndexOf(" ", first - EXCERPT_LEAD) + 1;
   const end = text.indexOf(" ", start + EXCERPT_LENGTH);
   return (start > 0 ? "… " : "") + (end < 0 ? text.slice(start) : `${text.slice(start, end)} …`);
@@ -80,14 +81,14 @@ function excerptOf(passages: readonly string[], terms: ReadonlySet<string>): str
 function highlight(text: string, terms: ReadonlySet<string>): (string | Markup)[] {
   // Because of the capturing group, `split` keeps the words, at the odd positions.
   return text
-    .split(new RegExp(`(${WORD.source})`, "u"))
+    .split(new RegExp(`(${SEARCH_WORD.source})`, "u"))
     .map((piece, at) =>
-      at % 2 === 1 && matchedTerms(piece, terms).length > 0 ? html`<mark>${piece}</mark>` : piece,
+      at % 2 === 1 && findMatchingTerms(piece, terms).length > 0 ? html`<mark>${piece}</mark>` : piece,
     );
 }
 
-function matchedTerms(text: string, terms: ReadonlySet<string>): string[] {
-  return termsOf(text)
-    .flatMap(withPieces)
+function findMatchingTerms(text: string, terms: ReadonlySet<string>): string[] {
+  return extractSearchTerms(text)
+    .flatMap(expandCompoundTerm)
     .filter((term) => terms.has(term));
 }

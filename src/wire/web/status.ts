@@ -32,7 +32,7 @@ export function badge(tone: keyof typeof ICONS, text: string): Markup {
 }
 
 /** Capitalizes an error message, ends it with a full stop and marks its flags as code. */
-export function sentence(message: string): Markup {
+export function formatMessageHtml(message: string): Markup {
   const text = message.replace(/^(?!etcd|quorate)[a-z](?=[a-z]* )/, (first) => first.toUpperCase());
   const parts = (/[.?…]$/.test(text) ? text : `${text}.`).split(/(?<= )(--[a-z][a-z0-9-]{3,}(?: FILE)?)/);
   return html`${parts.map((part, at) => (at % 2 === 0 ? part : html`<code>${part}</code>`))}`;

@@ -16,10 +16,10 @@ import { type AgentApi, NoAnswerError } from "#agent/ports/agent-api.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { responseOf } from "#wire/client/http-request.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { waitForResponse } from "#wire/client/http-request.ts";
 import { ATTEMPT, GREETING, ORDER, QUERY, STATUS } from "./samples.ts";
 import { advanceUntil, KEY, listenUntilTestEnds, OTHER_KEY, openTestPort, toPeerFlags } from "./test-port.ts";
 
@@ -72,7 +72,7 @@ async function openRawConnection(port = 0) {
   await once(socket, "secureConnect");
   const post = async (signature: string, body: string, more = {}): Promise<number | undefined> => {
     const headers = { connection: "keep-alive", [SIGNATURE_HEADER]: signature, ...more };
-    const response = await responseOf(
+    const response = await waitForResponse(
       request({ ...FREEZE, headers, createConnection: () => socket }).end(body),
     );
     await text(response);
@@ -148,7 +148,7 @@ describe("an agent's client", () => {
   it("tells a closed port from another program and from another token's agent", async () => {
     const ssh = await listenUntilTestEnds(createServer((socket) => socket.write("SSH-2.0-OpenSSH\r\n")));
     const { address } = await openTestPort();
-    expect(await readFailure(call(`127.0.0.1:${await freePort()}`).status())).toMatch(/^refused/);
+    expect(await readFailure(call(`127.0.0.1:${await getFreePort()}`).status())).toMatch(/^refused/);
     expect(await readFailure(call(ssh).status())).toMatch(/^stranger: another program/);
     expect(await readFailure(call(address, undefined, OTHER_KEY).status())).toMatch(
       /^stranger: .*another join URL/,
@@ -227,7 +227,7 @@ describe("the agent's port", () => {
   });
 
   it("reports a wrong secret and a busy --agent-port, and opens once both are corrected", async () => {
-    const agentPort = await freePort();
+    const agentPort = await getFreePort();
     const holder = await openTestPort({ agentPort });
     const openKey = vi
       .fn<() => typeof KEY>(() => KEY)
@@ -267,7 +267,7 @@ describe("the agent's local socket", () => {
   });
 
   it.skipIf(process.platform !== "linux")("replaces a stale socket, even at a very long path", async () => {
-    const dataDir = join(temporaryFolder(), "x".repeat(150));
+    const dataDir = join(createTemporaryFolder(), "x".repeat(150));
     const path = getSocketPath(dataDir);
     const { port } = await openTestPort({ dataDir });
     linkSync(path, `${path}.kept`);

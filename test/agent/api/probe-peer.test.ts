@@ -6,7 +6,7 @@ import { createServer, type Server } from "node:net";
 import { expect, it } from "vitest";
 import { probePeer } from "#agent/api/probe-peer.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
@@ -29,7 +29,9 @@ async function probe(scheme: string, server: Server, tls?: ClientTls) {
 it("tells a member's peer port from a closed port and from other programs", async () => {
   stopClock("setTimeout", "clearTimeout");
   expect(await probe("http", createHttpServer(answerAsMember))).toEqual(MEMBER);
-  expect((await probePeer(`http://127.0.0.1:${await freePort()}`, undefined, signal)).type).toBe("refused");
+  expect((await probePeer(`http://127.0.0.1:${await getFreePort()}`, undefined, signal)).type).toBe(
+    "refused",
+  );
   expect((await probePeer("nonsense", undefined, signal)).type).toBe("error");
   expect(
     (

@@ -8,9 +8,9 @@ import type { AgentApi } from "#agent/ports/agent-api.ts";
 import type { Problem } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Issued } from "#test/support/certificates.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { addChecksum } from "#wire/signed/secret-checksum.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { STATUS } from "./samples.ts";
@@ -29,8 +29,8 @@ interface TestPortOptions {
 export async function openTestPort(options: TestPortOptions = {}) {
   const {
     flags = [],
-    dataDir = temporaryFolder(),
-    agentPort = await freePort(),
+    dataDir = createTemporaryFolder(),
+    agentPort = await getFreePort(),
     openKey = () => KEY,
   } = options;
   const api = {
@@ -43,7 +43,7 @@ export async function openTestPort(options: TestPortOptions = {}) {
     recover: vi.fn<AgentApi["recover"]>().mockResolvedValue(),
   };
   const settings = {
-    member: toMemberSettings(nodeConfig(`--data-dir=${dataDir}`, ...flags)),
+    member: toMemberSettings(buildNodeConfig(`--data-dir=${dataDir}`, ...flags)),
     agentPort: agentPort === "default" ? undefined : agentPort,
     token: { name: KEY.token },
   };

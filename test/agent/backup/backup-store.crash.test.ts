@@ -2,18 +2,18 @@ import { readdirSync, readFileSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { DirectoryDestination } from "#agent/backup/directory-destination.ts";
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { folderStorage } from "#test/support/folder-storage.ts";
+import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { SEED } from "#test/support/seed.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { bytesOf, MemoryDestination } from "./memory-destination.ts";
+import { collectBytes, MemoryDestination } from "./memory-destination.ts";
 
-const FORMAT = encryptedFormat(new TokenKey("1".repeat(64)));
+const FORMAT = createEncryptedFormat(new TokenKey("1".repeat(64)));
 const openStore = (folder: string): BackupStore => new BackupStore(new DirectoryDestination(folder), FORMAT);
 
 function save(store: BackupStore, revision: number, keep: number): Promise<string> {
@@ -27,21 +27,23 @@ function save(store: BackupStore, revision: number, keep: number): Promise<strin
 /** Decrypts every listed backup, and returns their revisions, oldest first. */
 async function readBackups(folder: string): Promise<number[]> {
   const backups = (await openStore(folder).list()).toReversed();
-  const contents = backups.map(({ name }) => bytesOf(FORMAT.open(name, [readFileSync(join(folder, name))])));
+  const contents = backups.map(({ name }) =>
+    collectBytes(FORMAT.open(name, [readFileSync(join(folder, name))])),
+  );
   return (await Promise.all(contents)).map((bytes) => Number(bytes.toString()));
 }
 
 test.for([1, new Random(SEED).between(2, 3)])(
   "a backup that keeps %i removes the oldest ones only once it is complete, wherever it crashes",
   async (keep) => {
-    const folder = temporaryFolder();
+    const folder = createTemporaryFolder();
     // Assume that an operator has just lowered the number of backups to keep, so several must be removed.
     const older = Array.from({ length: keep + 1 }, (_, at) => at + 1);
     for (const revision of older) await save(openStore(folder), revision, older.length);
     const all = [...older, 10];
     let allowed = [older];
     await crashAtEveryStep({
-      storage: folderStorage(folder),
+      storage: createFolderStorage(folder),
       model: () => allowed,
       async run() {
         allowed = [older, all, all.slice(1), all.slice(2)];
@@ -65,10 +67,10 @@ test.for([1, new Random(SEED).between(2, 3)])(
 test("a fetched backup is complete or absent, wherever the command crashes", async () => {
   const store = new BackupStore(new MemoryDestination(), FORMAT);
   await save(store, 7, 1);
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   let allowed = ["absent", "7"];
   const steps = await crashAtEveryStep({
-    storage: folderStorage(folder),
+    storage: createFolderStorage(folder),
     model: () => allowed,
     async run() {
       await store.fetch(await store.list(), join(folder, "snapshot.db"), () => undefined);

@@ -1,14 +1,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { type BackupInfo, NO_CLUSTER } from "#agent/backup/backup-info.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { MemoryDestination } from "./memory-destination.ts";
 
-const FORMAT = encryptedFormat(new TokenKey("1".repeat(64)));
+const FORMAT = createEncryptedFormat(new TokenKey("1".repeat(64)));
 const info = (revision: number, generation = 1, time = 1e12): BackupInfo => ({
   clusterId: "c1",
   generation,
@@ -34,7 +34,7 @@ test("backups are ordered by generation, then by revision, and only then by the 
 
 test("retention keeps the newest backups, and touches neither another token's nor forged ones", async () => {
   const { destination, files, save, revisions } = open();
-  const other = open(encryptedFormat(new TokenKey()), destination);
+  const other = open(createEncryptedFormat(new TokenKey()), destination);
   await other.save(info(1));
   files.set((await save(info(2))).replace("-r2-", "-r9-"), Buffer.alloc(0));
   for (const revision of [3, 4, 5]) await save(info(revision), 2);
@@ -75,7 +75,7 @@ test("fetching skips a truncated backup, and an old backup under a newer name", 
   const third = await save(info(3));
   files.set(third, files.get(third)?.subarray(0, -1) ?? Buffer.of());
   files.set(second, files.get(first) ?? Buffer.of());
-  const file = join(temporaryFolder(), "snapshot.db");
+  const file = join(createTemporaryFolder(), "snapshot.db");
   const problems = [] as string[];
   expect(await store.fetch(await store.list(), file, (text) => problems.push(text))).toMatchObject(info(1));
   expect(readFileSync(file, "utf8")).toBe("secret data 1");
@@ -89,7 +89,7 @@ test("fetching leaves no file if the destination fails, or has no intact backup"
   const first = await save(info(1));
   const second = await save(info(2));
   const listed = await store.list();
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const fetch = (): Promise<unknown> => store.fetch(listed, join(folder, "snapshot.db"), () => undefined);
   files.delete(second);
   await expect(fetch()).rejects.toMatchObject({ code: "backup_failed" });
@@ -110,7 +110,7 @@ test("a backup in the first version of the format stays readable", async () => {
     "cluster-a953bbbc66d4-20010909T014640.000Z-g1-r7-c1-32e37d0a2079f6a53a57266d0322ac61.backup",
     Buffer.from("KL5dCuqEi7a0ilM9tt0GytgzQo8bRMzh3oX3Z0jNDRpuOlD6gbLkdnezCnW2DIOP2aiFMLqCUrok1twB", "base64"),
   );
-  const file = join(temporaryFolder(), "snapshot.db");
+  const file = join(createTemporaryFolder(), "snapshot.db");
   expect(await store.fetch(await store.list(), file, () => undefined)).toMatchObject({
     ...info(7),
     lastEntry: { term: 0, index: 0 },
@@ -120,9 +120,9 @@ test("a backup in the first version of the format stays readable", async () => {
 
 test("an encrypted backup of the registry has a name without a cluster, and with only the start of the token", () => {
   const key = new TokenKey();
-  const format = encryptedFormat(key, "discovery");
+  const format = createEncryptedFormat(key, "discovery");
   const about = { ...NO_CLUSTER, time: 1e12 };
-  const name = format.nameOf(about);
+  const name = format.formatName(about);
   expect(name).toMatch(
     new RegExp(`^discovery-${key.token.slice(0, 12)}-20010909T014640.000Z-\\w{32}.backup$`),
   );
@@ -147,7 +147,7 @@ test("a listing of more than 100,000 files fails, and is not read to its end", a
   expect(listed).toBe(100_001);
 });
 
-const BOTH_SECRETS = encryptedFormat(new TokenKey("2".repeat(64), new TokenKey("1".repeat(64))));
+const BOTH_SECRETS = createEncryptedFormat(new TokenKey("2".repeat(64), new TokenKey("1".repeat(64))));
 
 test("a new secret reads the previous one's backups without pruning them, and hides its own", async () => {
   const old = open();
@@ -155,7 +155,7 @@ test("a new secret reads the previous one's backups without pruning them, and hi
   const { store, save, revisions } = open(BOTH_SECRETS, old.destination);
   for (const revision of [2, 3]) await save(info(revision), 1);
   expect([await revisions(), await old.revisions()]).toEqual([[3, 1], [1]]);
-  const file = join(temporaryFolder(), "snapshot");
+  const file = join(createTemporaryFolder(), "snapshot");
   await store.download(name, file);
   expect(readFileSync(file, "utf8")).toBe("secret data 1");
 });

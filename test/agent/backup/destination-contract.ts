@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { expect } from "vitest";
 import type { Destination } from "#agent/backup/destination.ts";
-import { bytesOf } from "./memory-destination.ts";
+import { collectBytes } from "./memory-destination.ts";
 
 /**
  * Checks that a destination behaves as all of them must.
@@ -20,17 +20,17 @@ export async function checkDestination(destination: Destination, bytes: number):
 
   await destination.put("cluster-a", [content.subarray(0, 7), content.subarray(7)]);
   await destination.put("other", [content.subarray(0, 1)]);
-  async function* failing(): AsyncGenerator<Uint8Array> {
+  async function* failMidway(): AsyncGenerator<Uint8Array> {
     yield content;
     expect(await list()).toHaveLength(1);
     throw new Error("the source failed");
   }
   for (const name of ["cluster-a", "cluster-b"])
-    await expect(destination.put(name, failing())).rejects.toThrow("the source failed");
+    await expect(destination.put(name, failMidway())).rejects.toThrow("the source failed");
   expect(await list()).toEqual([{ name: "cluster-a", bytes }]);
-  expect((await bytesOf(destination.get("cluster-a"))).equals(content)).toBe(true);
+  expect((await collectBytes(destination.get("cluster-a"))).equals(content)).toBe(true);
 
   for (const name of ["cluster-a", "cluster-a", "other"]) await destination.remove(name);
   expect(await list()).toEqual([]);
-  await expect(bytesOf(destination.get("cluster-a"))).rejects.toThrow(/ENOENT|not exist/);
+  await expect(collectBytes(destination.get("cluster-a"))).rejects.toThrow(/ENOENT|not exist/);
 }

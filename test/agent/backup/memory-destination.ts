@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import type { Chunks, Destination, StoredFile } from "#agent/backup/destination.ts";
 
-export function bytesOf(chunks: Chunks): Promise<Buffer> {
+export function collectBytes(chunks: Chunks): Promise<Buffer> {
   return buffer(Readable.from(chunks));
 }
 
@@ -17,7 +17,7 @@ export class MemoryDestination implements Destination {
   }
 
   async put(name: string, content: Chunks): Promise<void> {
-    this.files.set(name, await bytesOf(content));
+    this.files.set(name, await collectBytes(content));
   }
 
   async *get(name: string): AsyncGenerator<Uint8Array> {

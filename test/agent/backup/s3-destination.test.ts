@@ -4,7 +4,7 @@ import { S3Client } from "@aws-sdk/client-s3";
 import { expect, test, vi } from "vitest";
 import type { Destination } from "#agent/backup/destination.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
-import { bytesOf } from "./memory-destination.ts";
+import { collectBytes } from "./memory-destination.ts";
 import { stubAwsVariables } from "./s3/fake-aws.ts";
 
 const PART = Buffer.alloc(16 * 1024 * 1024);
@@ -43,7 +43,7 @@ async function list(bucket: Destination): Promise<unknown[]> {
 test("a small backup is stored with its checksum in one request, and read and removed under the same key", async () => {
   const { bucket, requests } = await openBucket(() => ({ Body: [Buffer.from("data")] }));
   await bucket.put("name", [Buffer.from("data")]);
-  expect(String(await bytesOf(bucket.get("name")))).toBe("data");
+  expect(String(await collectBytes(bucket.get("name")))).toBe("data");
   await bucket.remove("name");
   expect(requests).toEqual([
     ["PutObject", { ...OBJECT, Body: 4, ContentMD5: createHash("md5").update("data").digest("base64") }],

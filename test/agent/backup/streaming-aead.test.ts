@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { decrypt, encrypt } from "#agent/backup/streaming-aead.ts";
-import { bytesOf } from "./memory-destination.ts";
+import { collectBytes } from "./memory-destination.ts";
 
 const KEY = Buffer.alloc(32, 7);
 const SEGMENT = 1024 * 1024;
@@ -18,16 +18,16 @@ test.for([
   [FIRST + LATER + 1, 3],
 ] as const)("a stream of %i bytes is encrypted in %i segments, and decrypted", async ([bytes, segments]) => {
   const plain = randomBytes(bytes);
-  const sealed = await bytesOf(encrypt(KEY, "name", [plain]));
+  const sealed = await collectBytes(encrypt(KEY, "name", [plain]));
   expect(sealed).toHaveLength(40 + bytes + 16 * segments);
-  const opened = await bytesOf(decrypt(KEY, "name", [sealed.subarray(0, 41), sealed.subarray(41)]));
+  const opened = await collectBytes(decrypt(KEY, "name", [sealed.subarray(0, 41), sealed.subarray(41)]));
   expect(opened.equals(plain)).toBe(true);
 });
 
 test("decryption rejects missing, repeated, reordered and foreign segments, and another key or name", async () => {
   const plain = Buffer.alloc(FIRST + 3 * LATER);
   const split = async (): Promise<Record<"a" | "b" | "c" | "d", Buffer>> => {
-    const sealed = await bytesOf(encrypt(KEY, "name", [plain]));
+    const sealed = await collectBytes(encrypt(KEY, "name", [plain]));
     const at = (index: number): Buffer => sealed.subarray(index * SEGMENT, (index + 1) * SEGMENT);
     return { a: at(0), b: at(1), c: at(2), d: at(3) };
   };
@@ -39,12 +39,12 @@ test("decryption rejects missing, repeated, reordered and foreign segments, and 
     decrypt(KEY, "other", [a, b, c, d]),
     decrypt(Buffer.alloc(32), "name", [a, b, c, d]),
   ])
-    await expect(bytesOf(opened)).rejects.toMatchObject({ code: "backup_damaged" });
-  expect((await bytesOf(decrypt(KEY, "name", [a, b, c, d]))).equals(plain)).toBe(true);
+    await expect(collectBytes(opened)).rejects.toMatchObject({ code: "backup_damaged" });
+  expect((await collectBytes(decrypt(KEY, "name", [a, b, c, d]))).equals(plain)).toBe(true);
 });
 
 test("decryption rejects a changed first byte, which no tag covers", async () => {
-  const sealed = await bytesOf(encrypt(KEY, "name", [Buffer.of(1)]));
+  const sealed = await collectBytes(encrypt(KEY, "name", [Buffer.of(1)]));
   const opened = decrypt(KEY, "name", [sealed.fill(41, 0, 1)]);
-  await expect(bytesOf(opened)).rejects.toMatchObject({ code: "backup_damaged" });
+  await expect(collectBytes(opened)).rejects.toMatchObject({ code: "backup_damaged" });
 });

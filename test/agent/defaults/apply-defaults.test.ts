@@ -62,7 +62,7 @@ test.for([
   ["--auto-compaction-retention 0", undefined],
   ["--auto-compaction-mode=revision", undefined],
 ] as const)("`etcd %s` is given the retention %s", ([line, expected]) => {
-  expect(apply(line).etcd.forRestart("").environment["ETCD_AUTO_COMPACTION_RETENTION"]).toBe(expected);
+  expect(apply(line).etcd.toRestartLaunch("").environment["ETCD_AUTO_COMPACTION_RETENTION"]).toBe(expected);
 });
 
 test("a file's TLS section keeps its own certificate, while the other section is completed", () => {

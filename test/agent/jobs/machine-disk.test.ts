@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./stored-machine.ts";
 
 test("an agent's state is private, and outlasts the member's data", async () => {
@@ -17,7 +17,7 @@ test("an agent's state is private, and outlasts the member's data", async () => 
 });
 
 test.for(["", '{"attempts":1}'])("the state %j is an error until its file is moved away", (text) => {
-  const dataDir = temporaryFolder();
+  const dataDir = createTemporaryFolder();
   const disk = openDisk({ dataDir });
   disk.writeState(EMPTY_STATE);
   writeFileSync(join(dataDir, "agent/state.json"), text);
@@ -27,7 +27,7 @@ test.for(["", '{"attempts":1}'])("the state %j is an error until its file is mov
 });
 
 test("a machine that has registered but never started looks like neither a member nor a proxy", () => {
-  const dataDir = temporaryFolder();
+  const dataDir = createTemporaryFolder();
   mkdirSync(join(dataDir, "proxy"));
   const disk = openDisk({ dataDir });
   disk.prepareToJoin();
@@ -37,15 +37,17 @@ test("a machine that has registered but never started looks like neither a membe
 });
 
 test("the log's free space is measured only if its folder is on another file system", () => {
-  const dataDir = temporaryFolder();
-  expect(openDisk({ dataDir }).freeWalBytes()).toBeUndefined();
-  expect(openDisk({ dataDir, walDir: join(temporaryFolder(), "wal") }).freeWalBytes()).toBeUndefined();
-  expect(openDisk({ dataDir, walDir: "/dev/not/yet/created" }).freeWalBytes()).toBeTypeOf("number");
+  const dataDir = createTemporaryFolder();
+  expect(openDisk({ dataDir }).getFreeWalBytes()).toBeUndefined();
+  expect(
+    openDisk({ dataDir, walDir: join(createTemporaryFolder(), "wal") }).getFreeWalBytes(),
+  ).toBeUndefined();
+  expect(openDisk({ dataDir, walDir: "/dev/not/yet/created" }).getFreeWalBytes()).toBeTypeOf("number");
 });
 
 test("a build only accepts a folder that the machine has moved aside", async () => {
   const source = { type: "data", folder: "aside-1/../.." } as const;
-  const building = openDisk({ dataDir: temporaryFolder() }).build(
+  const building = openDisk({ dataDir: createTemporaryFolder() }).build(
     { source, cluster: NEW_CLUSTER, revision: 9 },
     RUNNING,
   );

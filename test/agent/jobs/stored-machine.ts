@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MachineDisk, type MachineDiskOptions } from "#agent/jobs/machine-disk.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { foundCluster, foundingEntries } from "#etcd/members/founding.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { buildFoundingEntries, foundCluster } from "#etcd/members/founding.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
 import { createWal } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
@@ -11,7 +11,7 @@ import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { applyEntry, type Request, takeSnapshot } from "#test/node/state/support/v3-model.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { encodeInternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -57,12 +57,15 @@ export interface History {
 }
 
 export async function storeMember({ applied = [], pending = [], writeMore, walDir = "" }: History) {
-  const location = { dataDir: temporaryFolder(), walDir };
-  const { wal: directory, snapshots } = dataPaths(location);
+  const location = { dataDir: createTemporaryFolder(), walDir };
+  const { wal: directory, snapshots } = getDataPaths(location);
   const db = join(snapshots, "db");
   makeDirectory(snapshots);
   writeFileSync(db, await createDatabase(applied));
-  const entries = [...foundingEntries(OLD_CLUSTER.members), ...toEntries(2, 2, [...applied, ...pending])];
+  const entries = [
+    ...buildFoundingEntries(OLD_CLUSTER.members),
+    ...toEntries(2, 2, [...applied, ...pending]),
+  ];
   const wal = await createWal(
     { directory, logger: silentLogger, unsafeNoFsync: true, segmentBytes: 8192 },
     { nodeId: OLD_MEMBER.id, clusterId: OLD_CLUSTER.id },

@@ -2,14 +2,21 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { expect, test } from "vitest";
-import { type ClusterAccess, clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import {
+  type ClusterAccess,
+  openClusterAccess,
+  readEtcdctlCredentials,
+} from "#agent/member/cluster-access.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const HTTPS = "--initial-advertise-peer-urls=https://10.0.0.1:2380";
 
 function access(environment: Record<string, string>, ...flags: string[]): ClusterAccess {
-  return clusterAccess(nodeConfig(...flags), credentialsIn({ ETCDCTL_USER: "root:se:cret", ...environment }));
+  return openClusterAccess(
+    buildNodeConfig(...flags),
+    readEtcdctlCredentials({ ETCDCTL_USER: "root:se:cret", ...environment }),
+  );
 }
 
 test.for<[string, Record<string, string>, string[]]>([
@@ -23,7 +30,7 @@ test.for<[string, Record<string, string>, string[]]>([
 });
 
 test("a password is sent only over HTTPS that is verified against the given CA", () => {
-  const ca = join(temporaryFolder(), "ca.pem");
+  const ca = join(createTemporaryFolder(), "ca.pem");
   writeFileSync(ca, rootCertificates[0] ?? "");
   expect(["http://a:1", "https://a:1"].filter(access({ ETCDCTL_CACERT: ca }).allowsClient)).toEqual([
     "https://a:1",

@@ -7,7 +7,7 @@ import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
 import { formatJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const TOKEN_URL = "http://service/token";
@@ -40,11 +40,11 @@ test("etcd gets no discovery settings, and no flag that shadows a variable", () 
     argv: ["etcd", "--name", "a"],
     environment: { HOME: "/", ETCD_INITIAL_CLUSTER_STATE: "existing" },
   });
-  expect(etcd.forRestart("").environment).toEqual({ HOME: "/" });
+  expect(etcd.toRestartLaunch("").environment).toEqual({ HOME: "/" });
 });
 
 test("join prefers etcd's configuration file to flags, and changes only a copy of it", () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const file = join(folder, "etcd.yaml");
   const copy = join(folder, "etcd-settings.yaml");
   const kept = 'name: "no"\nfuture-setting: 9223372036854775807\n';
@@ -73,7 +73,7 @@ test("join passes unknown arguments to etcd unchanged", () => {
   fc.assert(
     fc.property(fc.array(word), (argv) => {
       expect(
-        new EtcdCommand({ argv, environment: {} }, { discovery: TOKEN_URL }).forRestart("").argv,
+        new EtcdCommand({ argv, environment: {} }, { discovery: TOKEN_URL }).toRestartLaunch("").argv,
       ).toEqual(argv);
     }),
   );
@@ -95,7 +95,7 @@ test.for([
   ([line, flag]) => {
     const etcd = command(line, { QUORATE_JOIN_URL: JOIN_URL }, flag);
     expect(readJoin(etcd).hasJoinUrl).toBe(false);
-    expect(etcd.forRestart("")).toEqual({ argv: ["etcd"], environment: {} });
+    expect(etcd.toRestartLaunch("")).toEqual({ argv: ["etcd"], environment: {} });
   },
 );
 
@@ -107,12 +107,12 @@ test("QUORATE_JOIN_URL beats the variables that an adopted cluster began with, a
 });
 
 test("a restart keeps a file's secret from etcd even if the data directory cannot be written", () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   vi.stubEnv("TMPDIR", folder);
   onTestFinished(() => void vi.unstubAllEnvs());
   const file = join(folder, "etcd.yaml");
   writeFileSync(file, `name: a\ndiscovery: ${JOIN_URL}\n`);
-  const [, flag = ""] = command(`etcd --config-file ${file}`, {}, "").forRestart(
+  const [, flag = ""] = command(`etcd --config-file ${file}`, {}, "").toRestartLaunch(
     join(folder, "missing"),
   ).argv;
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
@@ -133,7 +133,7 @@ test("join also finds its flags among the member's settings, and passes none of 
     backup: { to: "/b", keep: 24 },
     agentPort: undefined,
   });
-  expect(etcd.forRestart("")).toEqual({ argv: ["quorate", "node"], environment: {} });
+  expect(etcd.toRestartLaunch("")).toEqual({ argv: ["quorate", "node"], environment: {} });
 });
 
 test.for([
@@ -157,27 +157,27 @@ test("an agent's settings survive JSON, even without a quota", () => {
 });
 
 test("with a join URL, etcd gets --force-new-cluster from neither a flag, a variable nor a file", () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const signed = JOIN_URL;
   const forced = { ETCD_FORCE_NEW_CLUSTER: "true" };
   const file = join(folder, "etcd.yaml");
   const plain = { argv: ["etcd"], environment: {} };
-  expect(command("etcd --force-new-cluster", {}, signed).forRestart(folder)).toEqual(plain);
-  expect(command("etcd", forced, signed).forRestart(folder)).toEqual(plain);
+  expect(command("etcd --force-new-cluster", {}, signed).toRestartLaunch(folder)).toEqual(plain);
+  expect(command("etcd", forced, signed).toRestartLaunch(folder)).toEqual(plain);
   writeFileSync(file, "name: a\nforce-new-cluster: true\n");
-  command(`etcd --config-file ${file}`, {}, signed).forRestart(folder);
+  command(`etcd --config-file ${file}`, {}, signed).toRestartLaunch(folder);
   expect(readFileSync(join(folder, "etcd-settings.yaml"), "utf8")).toBe("name: a\n");
-  expect(command("etcd", forced).forRestart(folder).environment).toEqual(forced);
+  expect(command("etcd", forced).toRestartLaunch(folder).environment).toEqual(forced);
 });
 
 test("a file may tell a machine to wait, and etcd never sees that value", () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const file = join(folder, "etcd.yaml");
   writeFileSync(file, "name: a\ndiscovery-fallback: wait\n");
   const { values } = parseFlags(JOIN_FLAGS, ["--discovery", JOIN_URL], {});
   const etcd = command(`etcd --config-file ${file}`, {}, values.discovery);
   expect(readJoin(etcd).settings.policy.isSpare).toBe(true);
-  const [, flag = ""] = etcd.forRestart(folder).argv;
+  const [, flag = ""] = etcd.toRestartLaunch(folder).argv;
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
 });
 

@@ -4,16 +4,16 @@ import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
+import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
 
 /** A long timeout, because a server that stalls on a busy machine looks paused for a moment. */
 const PATIENT = { timeout: 60_000 };
 
-async function memberAt(server: Server, scheme: string) {
+async function listenAsMember(server: Server, scheme: string) {
   server.on("connection", (socket: Socket) => socket.on("error", () => undefined).unref());
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
@@ -21,13 +21,20 @@ async function memberAt(server: Server, scheme: string) {
   return { id: 1n, name: "b", peerUrls, clientUrls: [], isLearner: false };
 }
 
-async function stateOf(server: Server, scheme: string, ...flags: string[]): Promise<() => Promise<string>> {
-  const config = nodeConfig(...flags);
-  const probe = new PeerProbe(clusterAccess(config, credentialsIn({})), new AbortController().signal);
+async function createStateProbe(
+  server: Server,
+  scheme: string,
+  ...flags: string[]
+): Promise<() => Promise<string>> {
+  const config = buildNodeConfig(...flags);
+  const probe = new PeerProbe(
+    openClusterAccess(config, readEtcdctlCredentials({})),
+    new AbortController().signal,
+  );
   // Stub the request for the member list. It fails in every case anyway, but for a paused member only after a timeout.
-  vi.spyOn(probe, "views").mockResolvedValue([]);
-  const member = await memberAt(server, scheme);
-  return async () => (await probe.reach(member, 1n)).state;
+  vi.spyOn(probe, "readViews").mockResolvedValue([]);
+  const member = await listenAsMember(server, scheme);
+  return async () => (await probe.probeMember(member, 1n)).state;
 }
 
 test.skipIf(!HAS_OPENSSL)(
@@ -38,7 +45,10 @@ test.skipIf(!HAS_OPENSSL)(
       socket.on("error", () => undefined).end(),
     );
     await expect
-      .poll(await stateOf(server, "https", `--peer-trusted-ca-file=${makeAuthority().caFile}`), PATIENT)
+      .poll(
+        await createStateProbe(server, "https", `--peer-trusted-ca-file=${makeAuthority().caFile}`),
+        PATIENT,
+      )
       .toBe("gone");
   },
 );
@@ -46,7 +56,7 @@ test.skipIf(!HAS_OPENSSL)(
 test("a web server at a member's address is not that member", async () => {
   await expect
     .poll(
-      await stateOf(
+      await createStateProbe(
         createHttpServer((_, response) => response.writeHead(404).end()),
         "http",
       ),
@@ -56,21 +66,21 @@ test("a web server at a member's address is not that member", async () => {
 });
 
 test("a TLS member that accepts connections and sends nothing counts as paused", async () => {
-  await expect.poll(await stateOf(createServer(), "https"), PATIENT).toBe("listening");
+  await expect.poll(await createStateProbe(createServer(), "https"), PATIENT).toBe("listening");
 });
 
 test("peer traffic comes from the member's agent, and from its client URL only if the agent is silent", async () => {
   const metrics = 'etcd_server_id{server_id="1"} 1\netcd_network_peer_received_bytes_total{From="2"} 5\n';
-  const member = await memberAt(
+  const member = await listenAsMember(
     createHttpServer((_, response) => response.end(metrics)),
     "http",
   );
   const read = async (status: Pick<MachineStatus, "member"> | undefined) => {
-    const access = clusterAccess(nodeConfig(), credentialsIn({}));
+    const access = openClusterAccess(buildNodeConfig(), readEtcdctlCredentials({}));
     const probe = new PeerProbe(access, new AbortController().signal, () =>
       Promise.resolve(status as MachineStatus),
     );
-    const traffic = await probe.traffic([{ ...member, clientUrls: member.peerUrls }]);
+    const traffic = await probe.readTraffic([{ ...member, clientUrls: member.peerUrls }]);
     return traffic.get(1n)?.receivedBytes.get(2n);
   };
   expect(

@@ -12,11 +12,11 @@ const OWN_NONCE = "a".repeat(32);
 const key = new TokenKey();
 const start = Date.now();
 
-const urlsOf = (name: string): string[] => [`http://${name}:2380`];
+const getPeerUrls = (name: string): string[] => [`http://${name}:2380`];
 const descriptor = (size: number, time = start, foundUntil = time + DAY): Envelope =>
   key.sign({ purpose: "descriptor", time, size, foundUntil });
 const registration = (name: string, nonce = "b".repeat(32), signer = key, time = start): Envelope =>
-  signer.sign({ purpose: "registration", time, name, peerUrls: urlsOf(name), nonce });
+  signer.sign({ purpose: "registration", time, name, peerUrls: getPeerUrls(name), nonce });
 const report = key.sign({
   purpose: "report",
   time: start,
@@ -24,10 +24,10 @@ const report = key.sign({
   clusterId: "c1",
   generation: 1,
   sequence: 1,
-  members: [{ id: "b", name: "b", peerUrls: urlsOf("b"), clientUrls: [], isLearner: false }],
+  members: [{ id: "b", name: "b", peerUrls: getPeerUrls("b"), clientUrls: [], isLearner: false }],
 });
 
-interface Answer {
+interface ScriptedResponse {
   readonly descriptor?: Envelope;
   readonly registrations?: readonly Envelope[];
   readonly report?: Envelope;
@@ -39,7 +39,10 @@ interface Answer {
  * Sets up machine "a" and a service that responds as `answer` says. The service also lists the registrations that the
  * machine has posted. The machine's start is cut off after an hour.
  */
-function machine(answer: (nowMs: number) => Answer, { joinOnly = false, views = [] as PeerView[] } = {}) {
+function machine(
+  answer: (nowMs: number) => ScriptedResponse,
+  { joinOnly = false, views = [] as PeerView[] } = {},
+) {
   const seen = { nowMs: 1, nonce: undefined as string | undefined, posts: [] as Envelope[], requests: 0 };
   const request = (_url: URL, { body }: { body?: unknown }) => {
     seen.requests++;
@@ -50,12 +53,12 @@ function machine(answer: (nowMs: number) => Answer, { joinOnly = false, views = 
     return Promise.resolve({ status, headers, body: JSON.stringify(json), bytes: new Uint8Array() });
   };
   const founding = new Founding(
-    { name: "a", peerUrls: urlsOf("a"), protection: { peer: "plain", client: "plain" }, joinOnly },
+    { name: "a", peerUrls: getPeerUrls("a"), protection: { peer: "plain", client: "plain" }, joinOnly },
     {
       token: openReader(
         new SignedToken({ url: new URL(`http://service/${key.token}`), http: { request } }, key),
       ),
-      probe: { views: () => Promise.resolve(views) },
+      probe: { readViews: () => Promise.resolve(views) },
       checks: { beforeRegistration: () => Promise.resolve(), beforeStart: () => Promise.resolve() },
       mark: {
         read: () => seen.nonce,
@@ -85,7 +88,7 @@ test("a founder starts within a second of a last registration that comes in the 
   expect(seen.posts).toHaveLength(1);
 });
 
-test.for<[string, Answer, number]>([
+test.for<[string, ScriptedResponse, number]>([
   ["has an incomplete token", { descriptor: descriptor(2) }, 800],
   ["fails", { status: 500 }, 130],
   ["does not know the token", { status: 404 }, 130],
@@ -97,15 +100,15 @@ test.for<[string, Answer, number]>([
 });
 
 test("a service cannot put a machine to sleep with Retry-After", async () => {
-  const refusal = { status: 429, headers: { "retry-after": "999999999" } };
-  const { founding } = machine((nowMs) => (nowMs === 1 ? refusal : { report }));
+  const rateLimited = { status: 429, headers: { "retry-after": "999999999" } };
+  const { founding } = machine((nowMs) => (nowMs === 1 ? rateLimited : { report }));
   expect((await founding.begin()).type).toBe("join");
 });
 
 const forged = { ...descriptor(3), message: descriptor(1).message };
 const yesterday = { date: new Date(start - DAY).toUTCString() };
 
-test.for<[string, Answer, RegExp]>([
+test.for<[string, ScriptedResponse, RegExp]>([
   ["a forged size", { descriptor: forged }, /forged or damaged message.*quorate adopt/],
   [
     "a stranger's registration",
@@ -130,12 +133,12 @@ test.for<[string, Answer, RegExp]>([
   ["a deleted token", { status: 410 }, /410/],
 ])("%s ends a first start with its own message, and changes nothing", async ([, answer, message]) => {
   const { founding, seen } = machine(() => answer);
-  await expect(founding.look()).rejects.toThrow(message);
+  await expect(founding.previewStep()).rejects.toThrow(message);
   await expect(founding.begin()).rejects.toThrow(message);
   expect(seen).toMatchObject({ nonce: undefined, posts: [] });
 });
 
-test.for<[string, Answer, Parameters<typeof machine>[1]]>([
+test.for<[string, ScriptedResponse, Parameters<typeof machine>[1]]>([
   ["--join-only", { descriptor: descriptor(1) }, { joinOnly: true }],
   ["--join-only after the window", { descriptor: descriptor(1, start - 2 * DAY) }, { joinOnly: true }],
   ["a predecessor's registration", { descriptor: descriptor(1), registrations: [registration("a")] }, {}],
@@ -147,7 +150,7 @@ test.for<[string, Answer, Parameters<typeof machine>[1]]>([
   ],
 ])("with %s, a machine does not register, and waits for a report", async ([, answer, options]) => {
   const { founding, seen } = machine((nowMs) => (nowMs < MINUTE ? answer : { ...answer, report }), options);
-  expect(await founding.look()).toEqual({
+  expect(await founding.previewStep()).toEqual({
     type: "wait",
     reason: expect.stringContaining("has not reported"),
   });
@@ -173,7 +176,7 @@ test("a report lets a machine join, whatever the window and the clock say", asyn
 });
 
 test("a waiting founder restores a lost token, but a spare machine does not", async () => {
-  const lose = (answer: Answer) => machine((nowMs) => (nowMs === 1 ? answer : { status: 404 }));
+  const lose = (answer: ScriptedResponse) => machine((nowMs) => (nowMs === 1 ? answer : { status: 404 }));
   const founder = lose({ descriptor: descriptor(2) });
   const spare = lose({ descriptor: descriptor(1), registrations: [registration("b")] });
   for (const { founding } of [founder, spare])
@@ -193,7 +196,7 @@ test("a machine whose registration is replaced by a later one with its name stop
 
 test("a newcomer whose founders have never reported learns that it may need a new token", async () => {
   const { founding } = machine(() => ({ descriptor: descriptor(1), registrations: [registration("b")] }));
-  expect(await founding.look()).toEqual({
+  expect(await founding.previewStep()).toEqual({
     type: "wait",
     reason: expect.stringContaining("new --signed") as string,
   });
@@ -203,12 +206,16 @@ test("a founder does not start if the service lists another one under its old an
   const registrations = [registration("b"), registration("renamed")];
   const { founding } = machine(() => ({ descriptor: descriptor(3), registrations }));
   await expect(founding.begin()).rejects.toThrow("still waiting");
-  expect(await founding.look()).toMatchObject({ reason: expect.stringContaining("one machine twice") });
+  expect(await founding.previewStep()).toMatchObject({
+    reason: expect.stringContaining("one machine twice"),
+  });
 });
 
 test("a founder that has moved after the token was completed learns its registered name and address", async () => {
   const registrations = [registration("old", OWN_NONCE)];
   const { founding, seen } = machine(() => ({ descriptor: descriptor(1), registrations }));
   seen.nonce = OWN_NONCE;
-  expect(await founding.look()).toMatchObject({ reason: expect.stringContaining("old=http://old:2380") });
+  expect(await founding.previewStep()).toMatchObject({
+    reason: expect.stringContaining("old=http://old:2380"),
+  });
 });

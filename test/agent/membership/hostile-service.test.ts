@@ -5,16 +5,16 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Founding, type FoundingResult } from "#agent/membership/founding.ts";
 import { reportCluster } from "#agent/token/report-cluster.ts";
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
-import { memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { openReader } from "./open-reader.ts";
 
@@ -23,7 +23,7 @@ const FOUNDER = { name: "a", peerUrls: ["http://a.example:2380"] };
 
 async function serve(): Promise<string> {
   const args = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", "--dns-threads=0"];
-  const options = readServeOptions([...args, `--data-dir=${temporaryFolder()}`], {});
+  const options = readServeOptions([...args, `--data-dir=${createTemporaryFolder()}`], {});
   const service = await startServing(
     must(options, () => "no options"),
     silentLogger,
@@ -32,7 +32,7 @@ async function serve(): Promise<string> {
   return service.httpAddresses[0] ?? "";
 }
 
-function tokenAt(server: string, key: TokenKey, timeoutMs = 120_000): SignedToken {
+function openToken(server: string, key: TokenKey, timeoutMs = 120_000): SignedToken {
   return new SignedToken(
     { url: new URL(`${server}/${key.token}`), http: new HttpClient({}), timeoutMs },
     key,
@@ -47,12 +47,12 @@ function create(token: SignedToken, size: number): Promise<unknown> {
  * Starts FOUNDER without data. No peer answers it.
  * @param date The time on the machine's clock.
  */
-function beginAt(token: SignedToken, nonce: string, date: number): Promise<FoundingResult> {
+function startFounder(token: SignedToken, nonce: string, date: number): Promise<FoundingResult> {
   const mark = { read: () => nonce, create: () => nonce, remove() {} };
   const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
   const ports = {
     token: openReader(token),
-    probe: { views: () => Promise.resolve([]) },
+    probe: { readViews: () => Promise.resolve([]) },
     checks: { beforeRegistration: () => Promise.resolve(), beforeStart: () => Promise.resolve() },
     mark,
     clock,
@@ -75,7 +75,7 @@ test.for([
     const hostile = await HostileServer.start("");
     onTestFinished(() => hostile.close());
     hostile.lie = () => lie;
-    const token = tokenAt(hostile.url, new TokenKey(), timeoutMs);
+    const token = openToken(hostile.url, new TokenKey(), timeoutMs);
     await expect(token.read()).rejects.toThrow(error);
     await expect(create(token, 3)).rejects.toThrow(error);
     expect(hostile.trapped).toBe(0);
@@ -85,8 +85,8 @@ test.for([
 test("someone who only has the token's URL cannot replace a founder's registration, send the first report, resize or delete", async () => {
   const server = await serve();
   const key = new TokenKey();
-  const stranger = new TokenKey();
-  const token = tokenAt(server, key);
+  const attackerKey = new TokenKey();
+  const token = openToken(server, key);
   await create(token, 2);
   const registration = {
     purpose: "registration",
@@ -115,7 +115,7 @@ test("someone who only has the token's URL cannot replace a founder's registrati
     { purpose: "deletion", time: Date.now() },
   ] as const;
   const envelopes = forgeries.flatMap((message) => [
-    stranger.sign(message),
+    attackerKey.sign(message),
     { ...key.sign(registration), message: JSON.stringify({ ...message, token: key.token }) },
   ]);
   const responses = await Promise.all([
@@ -136,15 +136,16 @@ test("after the founding window, a restored registry lets no machine found a clu
   const members = [{ ...FOUNDER, id: "1", clientUrls: [], isLearner: false }];
   const reporter = {
     readCluster: () => Promise.resolve({ clusterId: "c1", members, isLeader: true }),
-    memory: reportMemory(key.token),
+    memory: openReportMemory(key.token),
     date: Date.now,
   };
-  await create(tokenAt(current, key), 1);
-  await reportCluster({ ...reporter, token: tokenAt(current, key) });
+  await create(openToken(current, key), 1);
+  await reportCluster({ ...reporter, token: openToken(current, key) });
   // This registry is as old as the token, so it waits for one founder.
-  const token = tokenAt(restored, key);
+  const token = openToken(restored, key);
   await create(token, 1);
-  const begin = (): Promise<FoundingResult> => beginAt(token, "b".repeat(32), Date.now() + WINDOW_MS + 1);
+  const begin = (): Promise<FoundingResult> =>
+    startFounder(token, "b".repeat(32), Date.now() + WINDOW_MS + 1);
   await expect(begin()).rejects.toMatchObject({ code: "founding_ended" });
   await reportCluster({ ...reporter, token });
   expect(await begin()).toMatchObject({ type: "join", report: { clusterId: "c1", sequence: 2 } });
@@ -153,14 +154,14 @@ test("after the founding window, a restored registry lets no machine found a clu
 test("a founder that has lost its disk gets another member ID, even if the service shows it its old partner", async () => {
   const key = new TokenKey();
   const partner = { name: "b", peerUrls: ["http://b.example:2380"], nonce: "b".repeat(32), time: Date.now() };
-  const idWith = async (nonce: string): Promise<bigint> => {
-    const token = tokenAt(await serve(), key);
+  const computeIdForNonce = async (nonce: string): Promise<bigint> => {
+    const token = openToken(await serve(), key);
     await create(token, 2);
     await token.post({ purpose: "registration", ...partner });
-    const beginning = await beginAt(token, nonce, Date.now());
-    return beginning.type === "found" ? memberId(FOUNDER.peerUrls, beginning.cluster.token) : 0n;
+    const beginning = await startFounder(token, nonce, Date.now());
+    return beginning.type === "found" ? computeMemberId(FOUNDER.peerUrls, beginning.cluster.token) : 0n;
   };
-  const first = await idWith("1".repeat(32));
-  expect(await idWith("1".repeat(32))).toBe(first);
-  expect([0n, first]).not.toContain(await idWith("2".repeat(32)));
+  const first = await computeIdForNonce("1".repeat(32));
+  expect(await computeIdForNonce("1".repeat(32))).toBe(first);
+  expect([0n, first]).not.toContain(await computeIdForNonce("2".repeat(32)));
 });

@@ -1,4 +1,4 @@
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 
@@ -8,7 +8,7 @@ export function openReader(token: SignedToken): TokenReader {
   return new TokenReader(
     name,
     () => token,
-    reportMemory(name),
+    openReportMemory(name),
     () => 0,
   );
 }

@@ -49,7 +49,7 @@ function createCluster() {
     },
     add: () => Promise.resolve({ memberId: 4n, members }),
     promote: done,
-    differs: () => Promise.resolve(false),
+    hasDifferentKeys: () => Promise.resolve(false),
   };
   return { state, replacement: new Replacement(cluster, { now: () => state.nowMs, sleep }, silentLogger) };
 }
@@ -66,7 +66,7 @@ test.for([10_000, 11_000, 12_000])(
   "a removal takes the whole wait of %i ms, and one survey at each end",
   async (replaceAfterMs) => {
     const { state, replacement } = createCluster();
-    await replacement.enter({ ...NEWCOMER, replaceAfterMs });
+    await replacement.join({ ...NEWCOMER, replaceAfterMs });
     expect(state.removedAtMs).toBe(replaceAfterMs + 2 * SURVEY_MS);
   },
 );
@@ -74,6 +74,6 @@ test.for([10_000, 11_000, 12_000])(
 test("a member that is heard at the very end of the wait gets the whole wait again", async () => {
   const { state, replacement } = createCluster();
   state.onLock = () => (state.heardBytes = 2);
-  await replacement.enter({ ...NEWCOMER, replaceAfterMs: 10_000 });
+  await replacement.join({ ...NEWCOMER, replaceAfterMs: 10_000 });
   expect(state.removedAtMs).toBe(2 * 10_000 + 3 * SURVEY_MS);
 });

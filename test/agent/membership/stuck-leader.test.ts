@@ -5,7 +5,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 const VOTERS = [1n, 2n, 3n];
 
 /** Rejects one membership change a second for a minute, and returns the leadership transfers as `SECOND:ID`. */
-async function movesWith(
+async function recordMoves(
   changes: (second: number) => Partial<Leadership>,
   code: "unhealthy" | "unavailable" = "unhealthy",
 ): Promise<string[]> {
@@ -28,29 +28,29 @@ async function movesWith(
 }
 
 test("each voter leads for 8 seconds of rejections, and a leader that was stuck is not chosen again", async () => {
-  expect(await movesWith(() => ({}))).toEqual(["8:2", "17:3"]);
+  expect(await recordMoves(() => ({}))).toEqual(["8:2", "17:3"]);
 });
 
 test("a leaving member does not replace a stuck leader", async () => {
-  expect(await movesWith(() => ({ leavingId: 2n }))).toEqual(["8:3"]);
+  expect(await recordMoves(() => ({ leavingId: 2n }))).toEqual(["8:3"]);
 });
 
 test("a new voter restarts the wait for a stuck leader, because etcd rejects changes just after one has connected", async () => {
-  const moves = await movesWith((second) => (second < 6 ? {} : { voters: [...VOTERS, 4n] }));
+  const moves = await recordMoves((second) => (second < 6 ? {} : { voters: [...VOTERS, 4n] }));
   expect(moves).toEqual(["14:2", "23:3", "32:4"]);
 });
 
 test("a leader that another machine has just chosen gets its own 8 seconds", async () => {
-  const moves = await movesWith((second) => (second >= 6 && second <= 14 ? { leaderId: 2n } : {}));
+  const moves = await recordMoves((second) => (second >= 6 && second <= 14 ? { leaderId: 2n } : {}));
   expect(moves[0]).toBe("14:1");
 });
 
 test("a failed move of the leadership is repeated", async () => {
   const failing = { moveTo: () => Promise.reject(new Error("timeout")) };
-  expect(await movesWith((second) => (second < 20 ? failing : {}))).toEqual(["20:2", "29:3"]);
+  expect(await recordMoves((second) => (second < 20 ? failing : {}))).toEqual(["20:2", "29:3"]);
 });
 
 test("a rejecting leader stays while a voter keeps missing surveys, and after any other failure", async () => {
-  expect(await movesWith((second) => (second % 5 > 0 ? {} : { answering: new Set([1n, 2n]) }))).toEqual([]);
-  expect(await movesWith(() => ({}), "unavailable")).toEqual([]);
+  expect(await recordMoves((second) => (second % 5 > 0 ? {} : { answering: new Set([1n, 2n]) }))).toEqual([]);
+  expect(await recordMoves(() => ({}), "unavailable")).toEqual([]);
 });

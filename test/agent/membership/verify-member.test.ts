@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Search, verifyMember } from "#agent/membership/verify-member.ts";
+import { type MemberSearch, verifyMember } from "#agent/membership/verify-member.ts";
 import type { Member } from "#etcd/members/member.ts";
 
 const member = (n: number): Member => ({
@@ -16,6 +16,6 @@ test("a member list is not trusted if only half of the responding members have i
     members: (url: string) => Promise.resolve({ clusterId: 1n, members: lists[url] }),
     traffic: () => Promise.resolve(new Map()),
   };
-  const search = { clusterId: 1n, peerUrls: Object.keys(lists), probe } as unknown as Search;
+  const search = { clusterId: 1n, peerUrls: Object.keys(lists), probe } as unknown as MemberSearch;
   await expect(verifyMember(search)).rejects.toThrow("url1 and url2 disagree");
 });

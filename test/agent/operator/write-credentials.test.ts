@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { writeCredentials } from "#agent/operator/write-credentials.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const KEY = new TokenKey();
@@ -22,7 +22,7 @@ async function write(dir: string, name?: string, tokenKey = KEY) {
 }
 
 test("an application's certificate is only for a client, is backdated, expires, and has a private key file", async () => {
-  const { certificate, keyFile } = await write(temporaryFolder(), "app");
+  const { certificate, keyFile } = await write(createTemporaryFolder(), "app");
   expect(certificate).toMatchObject({
     ca: false,
     keyUsage: ["1.3.6.1.5.5.7.3.2"],
@@ -34,7 +34,7 @@ test("an application's certificate is only for a client, is backdated, expires, 
 });
 
 test("a renewal keeps the name and the key, unless the key was deleted", async () => {
-  const dir = temporaryFolder();
+  const dir = createTemporaryFolder();
   const first = await write(dir, "app");
   const second = await write(dir);
   expect(second.certificate.subject).toContain("CN=app");
@@ -45,7 +45,7 @@ test("a renewal keeps the name and the key, unless the key was deleted", async (
 });
 
 test("while the secret is replaced, an application gets only the new CA, and a new key with the old mode", async () => {
-  const dir = temporaryFolder();
+  const dir = createTemporaryFolder();
   const old = await write(dir, "app");
   chmodSync(old.keyFile, 0o640);
   const next = new TokenKey(undefined, KEY);
@@ -57,7 +57,7 @@ test("while the secret is replaced, an application gets only the new CA, and a n
 });
 
 test("another cluster's credentials are not replaced", async () => {
-  const dir = temporaryFolder();
+  const dir = createTemporaryFolder();
   const { ca, caFile } = await write(dir);
   await expect(write(dir, undefined, new TokenKey())).rejects.toMatchObject({ code: "other_cluster" });
   expect(readFileSync(caFile, "utf8")).toBe(ca);
@@ -72,7 +72,7 @@ test.for(["ca", "cert", "key"] as const)(
       usages: ["client"],
     });
     for (const text of [foreign[part], "notes", undefined]) {
-      const dir = temporaryFolder();
+      const dir = createTemporaryFolder();
       const path = join(dir, `${part}.pem`);
       if (text === undefined) symlinkSync("elsewhere", path);
       else writeFileSync(path, text);

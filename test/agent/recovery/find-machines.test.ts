@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type AgentApi, NoAnswerError } from "#agent/ports/agent-api.ts";
-import { findMachines, readHints, type Search } from "#agent/recovery/find-machines.ts";
+import { findMachines, type MachineSearch, readHints } from "#agent/recovery/find-machines.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import {
   makeAttempt,
@@ -18,7 +18,7 @@ import { type Machines } from "../rules/plan.ts";
 import { FOUNDING, makeAnnouncement, makeVerifiedReport, stubToken } from "../token/stub-token.ts";
 
 /** Starts at machine 1. An address without a machine fails with `error`, or else refuses the connection. */
-async function search(machines: Machines, more: Partial<Search> = {}, error?: Error) {
+async function search(machines: Machines, more: Partial<MachineSearch> = {}, error?: Error) {
   const calls: string[] = [];
   const connect = (address: string): AgentApi => {
     const answer = (call: string) => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { formatPlan, formatSources, listWarnings } from "#agent/recovery/format-plan.ts";
-import { SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { formatPlan, formatSources, listPlanWarnings } from "#agent/recovery/format-plan.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import {
   DAMAGED,
@@ -39,7 +39,13 @@ function showPlan(machines: Machines, options: PlanOptions = {}) {
 
 function warn(machines: Machines, more: Partial<Report> = {}, options: PlanOptions = {}) {
   const report: Report = { ...makeReport(), purpose: "report", token: "", time: NOW, sequence: 1, ...more };
-  return listWarnings(decide(machines, options), makeSurvey(machines), { gone: [], ...options }, report, NOW);
+  return listPlanWarnings(
+    decide(machines, options),
+    makeSurvey(machines),
+    { gone: [], ...options },
+    report,
+    NOW,
+  );
 }
 
 describe("the table of sources", () => {
@@ -169,7 +175,7 @@ describe("a plan warns", () => {
 
 it("warns that damaged data may be newer than the backup that a recovery falls back to", () => {
   const machines = [1, 2, 3].map((number) => makeSurvivor(number, DAMAGED, BACKUP));
-  expect(listWarnings(decide(machines), makeSurvey(machines), { gone: [] }, undefined, NOW)).toEqual([
+  expect(listPlanWarnings(decide(machines), makeSurvey(machines), { gone: [] }, undefined, NOW)).toEqual([
     expect.stringContaining("The damaged data of m1, m2 and m3 may hold newer writes"),
   ]);
 });

@@ -16,6 +16,10 @@ test.for([
     generation: () => generation,
   };
   const greeter = new Greeter(local as unknown as LocalMachine, AbortSignal.abort());
-  greeter.answer({ from: member(9), serving: { clusterId: "c2", members: [member(9)] }, abortedIds: [] });
+  greeter.handleGreeting({
+    from: member(9),
+    serving: { clusterId: "c2", members: [member(9)] },
+    abortedIds: [],
+  });
   expect(greeter.introduction?.clusterId).toBe(introducedId);
 });

@@ -4,10 +4,10 @@ import {
   abortAfterRestart,
   abortAttempt,
   applyGreeting,
-  type Channel,
   commitAttempt,
   EMPTY_STATE,
   type Greeting,
+  type GreetingChannel,
   recordAttempt,
   rememberMember,
 } from "#agent/rules/agent-state.ts";
@@ -170,7 +170,7 @@ function greet(
   state: Partial<AgentState>,
   greeting: Partial<Greeting>,
   clusterId?: string,
-  channel: Channel = "request",
+  channel: GreetingChannel = "request",
 ): AgentState {
   return applyGreeting(
     makeState(state),

@@ -11,7 +11,7 @@ import type {
   AnsweringMachine,
   ConnectionFailure,
   MachineSurvey,
-  PeerAnswer,
+  PeerProbeResult,
 } from "#agent/rules/machine-survey.ts";
 import type { ReportHint } from "#agent/rules/recovery-request.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
@@ -20,7 +20,7 @@ export const NOW = Date.parse("2026-01-31T12:00:00Z");
 export const HOUR_MS = 3_600_000;
 export const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };
 export const EXPIRED: ConnectionFailure = { type: "certificate", text: "its certificate has expired" };
-export const RUNS: PeerAnswer = { type: "member", clusterId: "c1" };
+export const RUNS: PeerProbeResult = { type: "member", clusterId: "c1" };
 export const DAMAGED = { state: "damaged", damage: "bad checksum", contents: undefined } as const;
 
 export function makeContact(n: number): Contact {
@@ -185,7 +185,7 @@ export function makeState(more: Partial<AgentState> = {}): AgentState {
 }
 
 /** The behaviour of silent machines' ports, by the machine's number. */
-export type Silence = Readonly<Record<number, { agent?: ConnectionFailure; peer?: PeerAnswer }>>;
+export type Silence = Readonly<Record<number, { agent?: ConnectionFailure; peer?: PeerProbeResult }>>;
 
 /** The other machines from 1 to 5 refuse connections, unless `silence` says otherwise. */
 export function makeSurvey(machines: readonly AnsweringMachine[], silence: Silence = {}): MachineSurvey {

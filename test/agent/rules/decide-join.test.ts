@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { alarmAdvice } from "#agent/rules/alarm-advice.ts";
-import { decideJoin, type Newcomer, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
-import { type Liveness, type Observation, observe, type TimedSurvey } from "#agent/rules/liveness.ts";
+import { getAlarmAdvice } from "#agent/rules/alarm-advice.ts";
+import { decideJoin, listVoters, type Newcomer, sharesUrl } from "#agent/rules/decide-join.ts";
+import { type Liveness, type Observation, type TimedSurvey, toObservation } from "#agent/rules/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/peer-traffic.ts";
 import type { Member } from "#etcd/members/member.ts";
 
@@ -43,8 +43,8 @@ function observation(states: readonly Liveness[], learner = -1): Observation {
   };
 }
 
-function outcome(self: Newcomer, seen: Observation, isAddRefused = false): string {
-  const decision = decideJoin(self, seen, isAddRefused);
+function describeDecision(self: Newcomer, seen: Observation, isAddRejected = false): string {
+  const decision = decideJoin(self, seen, isAddRejected);
   return "member" in decision ? `${decision.type} ${decision.member.name}` : decision.type;
 }
 
@@ -82,29 +82,29 @@ test.for<[string, Partial<Newcomer>, Liveness[], string]>([
   ["reports a full cluster when a live member has its name", { name: "m0", size: 5 }, [ALIVE], "full"],
   ["adds itself when the token's size was raised", { size: 5 }, [ALIVE], "add"],
 ])("a newcomer %s", ([, self, states, expected]) => {
-  expect(outcome(newcomer(self), observation([...states, ALIVE, ALIVE]))).toBe(expected);
+  expect(describeDecision(newcomer(self), observation([...states, ALIVE, ALIVE]))).toBe(expected);
 });
 
 test("a vacancy is filled first, unless the cluster rejects that or has no learners", () => {
   const self = newcomer({ size: 5 });
   const seen = observation([DEAD, ALIVE, ALIVE, ALIVE]);
-  expect(outcome(self, seen)).toBe("add");
-  expect(outcome(self, seen, true)).toBe("remove m0");
-  expect(outcome(self, { ...seen, hasLearners: false })).toBe("remove m0");
+  expect(describeDecision(self, seen)).toBe("add");
+  expect(describeDecision(self, seen, true)).toBe("remove m0");
+  expect(describeDecision(self, { ...seen, hasLearners: false })).toBe("remove m0");
 });
 
 test("an operator's learner is not promoted", () => {
   const seen = observation([ALIVE, ALIVE, ALIVE], 0);
-  expect(outcome(newcomer(), seen)).toBe("wait");
-  expect(outcome(newcomer(), { ...seen, record: { ...member(0), step: "promote", voters: 0 } })).toBe(
-    "promote m0",
-  );
+  expect(describeDecision(newcomer(), seen)).toBe("wait");
+  expect(
+    describeDecision(newcomer(), { ...seen, record: { ...member(0), step: "promote", voters: 0 } }),
+  ).toBe("promote m0");
 });
 
 test("of members that died before the observation, the one with most failed sends is removed", () => {
   const leader = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map([[1n, 70]]) };
   const seen = { ...observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]), traffic: new Map([[2n, leader]]) };
-  expect(outcome(newcomer(), seen)).toBe("remove m1");
+  expect(describeDecision(newcomer(), seen)).toBe("remove m1");
 });
 
 const situations = fc.record({
@@ -121,9 +121,9 @@ const situations = fc.record({
 });
 
 test("a machine is added only to a vacancy, with no learner and no member of its name or address", () => {
-  const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
-    fc.pre(outcome(self, seen, isAddRefused) === "add");
-    expect(votersOf(seen).length).toBeLessThan(self.size);
+  const property = fc.property(situations, ({ self, seen, isAddRefused: isAddRejected }) => {
+    fc.pre(describeDecision(self, seen, isAddRejected) === "add");
+    expect(listVoters(seen).length).toBeLessThan(self.size);
     expect(
       seen.members.filter((each) => each.isLearner || each.name === self.name || sharesUrl(each, self)),
     ).toEqual([]);
@@ -132,11 +132,11 @@ test("a machine is added only to a vacancy, with no learner and no member of its
 });
 
 test("a voter is removed only after the full silence, and while no learner is joining", () => {
-  const property = fc.property(situations, ({ self, seen, isAddRefused }) => {
-    const decision = decideJoin(self, seen, isAddRefused);
+  const property = fc.property(situations, ({ self, seen, isAddRefused: isAddRejected }) => {
+    const decision = decideJoin(self, seen, isAddRejected);
     fc.pre(decision.type === "remove" && !decision.member.isLearner);
     expect([DEAD, silent(9000)]).toContainEqual(seen.liveness.get(decision.member.id));
-    expect(votersOf(seen)).toEqual(seen.members);
+    expect(listVoters(seen)).toEqual(seen.members);
   });
   fc.assert(property, { numRuns: 300 });
 });
@@ -155,11 +155,14 @@ const DOUBTS = [
  * Surveys a cluster once a second. Member 1 leads and member 0 is silent. Each entry of `doubts` adds a reason to doubt
  * that silence in its second.
  */
-function surveys(doubts: readonly ((typeof DOUBTS)[number] | undefined)[], clockMs: number): TimedSurvey[] {
+function runSurveys(
+  doubts: readonly ((typeof DOUBTS)[number] | undefined)[],
+  clockMs: number,
+): TimedSurvey[] {
   return doubts.map((doubt, at) => {
     const count = (wanted: typeof doubt): number =>
       doubts.slice(0, at + 1).filter((each) => each === wanted).length;
-    const witness = (isLeader: boolean, bytes: number): PeerTraffic => ({
+    const makeTraffic = (isLeader: boolean, bytes: number): PeerTraffic => ({
       isLeader,
       receivedBytes: new Map(
         doubt === "noCounters"
@@ -171,8 +174,8 @@ function surveys(doubts: readonly ((typeof DOUBTS)[number] | undefined)[], clock
       ),
       sendFailures: new Map(),
     });
-    const traffic = new Map([[2n, witness(false, count("followerHears"))]]);
-    if (doubt !== "noMetrics") traffic.set(1n, witness(true, count("leaderHears")));
+    const traffic = new Map([[2n, makeTraffic(false, count("followerHears"))]]);
+    if (doubt !== "noMetrics") traffic.set(1n, makeTraffic(true, count("leaderHears")));
     const startMs = clockMs + at * 1000 + count("gap") * 60_000;
     const listening = new Set(doubt === "listens" ? [0n] : []);
     return {
@@ -193,9 +196,12 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
     fc.integer(),
     (history, last, clockMs) => {
       const after = (seconds: number): string | undefined => {
-        const all = surveys([...history, last, ...Array.from({ length: seconds }, () => undefined)], clockMs);
-        const seen = all.reduce<Observation | undefined>(observe, undefined);
-        return seen && outcome(newcomer(), seen);
+        const all = runSurveys(
+          [...history, last, ...Array.from({ length: seconds }, () => undefined)],
+          clockMs,
+        );
+        const seen = all.reduce<Observation | undefined>(toObservation, undefined);
+        return seen && describeDecision(newcomer(), seen);
       };
       expect([after(0), after(1)]).not.toContain("remove m0");
       expect(after(3)).toBe("remove m0");
@@ -207,10 +213,10 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
 test.for(["answers", "listens"] as const)(
   "the time since a member last %s does not count as silence, because it may have been paused until now",
   (sign) => {
-    const twentySeconds = surveys([sign, ...Array.from({ length: 20 }, () => undefined)], 0);
+    const twentySeconds = runSurveys([sign, ...Array.from({ length: 20 }, () => undefined)], 0);
     const firstAndLast = twentySeconds.filter((_, at) => at % 20 === 0);
-    const seen = firstAndLast.reduce<Observation | undefined>(observe, undefined);
-    expect(seen && outcome(newcomer(), seen)).toBe("wait");
+    const seen = firstAndLast.reduce<Observation | undefined>(toObservation, undefined);
+    expect(seen && describeDecision(newcomer(), seen)).toBe("wait");
   },
 );
 
@@ -218,12 +224,12 @@ test.for([
   ["NOSPACE", "quorate status"],
   ["CORRUPT", "etcdctl alarm disarm"],
 ])("a newcomer names the alarm %s and how to clear it, unless that is not needed", ([name, command]) => {
-  const alarm = alarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
+  const alarm = getAlarmAdvice(["etcdserver: no leader", `memberID:7 alarm:${name} `]);
   expect(decideJoin(newcomer(), { ...observation([ALIVE, ALIVE, DEAD]), alarm }, false)).toEqual({
     type: "wait",
     reason: expect.stringMatching(`alarm ${name} blocks.*${command}`) as string,
   });
-  expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
+  expect(describeDecision(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), alarm })).toBe("full");
 });
 
 test.for([
@@ -236,43 +242,45 @@ test.for([
     sendFailures: new Map(),
   };
   const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([[0n, leader]]) };
-  expect(observe(observe(undefined, survey), survey).liveness.get(3n)?.type).toBe(expected);
+  expect(toObservation(toObservation(undefined, survey), survey).liveness.get(3n)?.type).toBe(expected);
 });
 
 test("an error that is no alarm blocks nothing", () => {
-  expect(alarmAdvice(["etcdserver: no leader"])).toBeUndefined();
+  expect(getAlarmAdvice(["etcdserver: no leader"])).toBeUndefined();
 });
 
 test("an alarm of another kind is not mistaken for a full database", () => {
-  expect(alarmAdvice(["memberID:7 alarm:NONE "])).toBeUndefined();
+  expect(getAlarmAdvice(["memberID:7 alarm:NONE "])).toBeUndefined();
 });
 
 test("a spare waits while the cluster is full", () => {
-  expect(outcome(newcomer({ isSpare: true }), observation([ALIVE, ALIVE, ALIVE]))).toBe("wait");
+  expect(describeDecision(newcomer({ isSpare: true }), observation([ALIVE, ALIVE, ALIVE]))).toBe("wait");
 });
 
 test("an interrupted replacement is finished although the cluster was larger than its token", () => {
   const record = { ...member(8), step: "add", voters: 4 } as const;
-  expect(outcome(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), record })).toBe("add");
+  expect(describeDecision(newcomer(), { ...observation([ALIVE, ALIVE, ALIVE]), record })).toBe("add");
 });
 
 test("a silent learner is removed at once only by the machine that has one of its addresses", () => {
   const seen = observation([silent(0), ALIVE, ALIVE], 0);
-  expect(outcome(newcomer({ peerUrls: ["url0"] }), seen)).toBe("remove m0");
+  expect(describeDecision(newcomer({ peerUrls: ["url0"] }), seen)).toBe("remove m0");
   expect(decideJoin(newcomer(), seen, false)).toEqual({
     type: "wait",
     reason: "learner m0 (0) does not answer, and no member hears from it; it is replaced after 2s of silence",
     leftMs: AFTER_MS,
   });
-  expect(outcome(newcomer({ peerUrls: ["url0"] }), observation([silent(0), ALIVE, ALIVE]))).toBe("wait");
+  expect(describeDecision(newcomer({ peerUrls: ["url0"] }), observation([silent(0), ALIVE, ALIVE]))).toBe(
+    "wait",
+  );
   expect(sharesUrl({ peerUrls: ["a", "b"] }, { peerUrls: ["b", "c"] })).toBe(true);
 });
 
 test("a learner is promoted only if the record names it, and it has started and answers", () => {
   const record = { ...member(0), step: "promote", voters: 0 } as const;
   const seen = { ...observation([ALIVE, ALIVE, ALIVE], 0), record };
-  expect(outcome(newcomer(), { ...seen, record: { ...record, peerUrls: ["other"] } })).toBe("wait");
-  expect(outcome(newcomer(), { ...seen, answering: new Set() })).toBe("wait");
+  expect(describeDecision(newcomer(), { ...seen, record: { ...record, peerUrls: ["other"] } })).toBe("wait");
+  expect(describeDecision(newcomer(), { ...seen, answering: new Set() })).toBe("wait");
   const members = seen.members.with(0, { ...member(0, true), name: "", peerUrls: ["url0", "url7"] });
   expect(decideJoin(newcomer(), { ...seen, members }, false)).toEqual({
     type: "wait",
@@ -285,18 +293,18 @@ test("a learner that the voters do not reach is not promoted, and is removed in 
   const seen = { ...observation([ALIVE, ALIVE, ALIVE], 0), record };
   const learner = { ...REACHED, unreached: "m1 cannot reach url0", stalledMs: 29_999 };
   const stalled = { ...seen, learner: { ...learner, stalledMs: 30_000 } };
-  expect(outcome(newcomer(), { ...seen, learner: undefined })).toBe("wait");
-  expect(outcome(newcomer(), { ...seen, learner })).toBe("wait");
-  expect(outcome(newcomer(), stalled)).toBe("remove m0");
-  expect(outcome(newcomer({ replaceAfterMs: 30_001 }), stalled)).toBe("wait");
-  expect(outcome(newcomer(), { ...stalled, record: undefined })).toBe("wait");
-  expect(outcome(newcomer(), { ...stalled, record: { ...record, step: "done" } })).toBe("wait");
+  expect(describeDecision(newcomer(), { ...seen, learner: undefined })).toBe("wait");
+  expect(describeDecision(newcomer(), { ...seen, learner })).toBe("wait");
+  expect(describeDecision(newcomer(), stalled)).toBe("remove m0");
+  expect(describeDecision(newcomer({ replaceAfterMs: 30_001 }), stalled)).toBe("wait");
+  expect(describeDecision(newcomer(), { ...stalled, record: undefined })).toBe("wait");
+  expect(describeDecision(newcomer(), { ...stalled, record: { ...record, step: "done" } })).toBe("wait");
 });
 
 test("all machines remove the lowest ID among members that are equally dead", () => {
   const seen = observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]);
-  expect(outcome(newcomer(), seen)).toBe("remove m0");
-  expect(outcome(newcomer(), { ...seen, members: seen.members.toReversed() })).toBe("remove m0");
+  expect(describeDecision(newcomer(), seen)).toBe("remove m0");
+  expect(describeDecision(newcomer(), { ...seen, members: seen.members.toReversed() })).toBe("remove m0");
 });
 
 test("a newcomer says why a member's liveness keeps it out", () => {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { Departure, type ShrinkingCluster } from "#agent/membership/departure.ts";
-import { decideLeave, type Goal, type Roster } from "#agent/rules/decide-leave.ts";
+import { decideLeave, type LeaveGoal, type Roster } from "#agent/rules/decide-leave.ts";
 import { withLeft } from "#agent/rules/join-record.ts";
 
 /** Each word is a member's name. The marks are `*` leader, `-` unhealthy, `+` joining learner, `!` unhealthy joining learner and `?` other learner. */
-function rosterOf(text: string): Roster {
+function parseRoster(text: string): Roster {
   const words = text.split(" ");
   const members = words.map((word, at) => ({
     id: BigInt(at + 1),
@@ -22,8 +22,8 @@ function rosterOf(text: string): Roster {
   };
 }
 
-function decide(goal: Goal, members: string, isUrgent = false): string {
-  const decision = decideLeave(goal, rosterOf(members), isUrgent);
+function decide(goal: LeaveGoal, members: string, isUrgent = false): string {
+  const decision = decideLeave(goal, parseRoster(members), isUrgent);
   return `${decision.type} ${"member" in decision ? decision.member.name : "reason" in decision ? decision.reason : ""}`;
 }
 
@@ -64,20 +64,20 @@ test.for([
 );
 
 test("a member still leaves after the learner that was in its way, and only the member is recorded as having left", async () => {
-  let roster = rosterOf("a b* c!");
+  let roster = parseRoster("a b* c!");
   const marked: bigint[] = [];
   const cluster: ShrinkingCluster = {
-    roster: () => Promise.resolve(roster),
+    readRoster: () => Promise.resolve(roster),
     tryLock: () => Promise.resolve({ write: () => Promise.resolve(), release: () => Promise.resolve() }),
     moveLeader: () => Promise.resolve(),
     markLeft: ({ id }) => Promise.resolve(void marked.push(id)),
-    remembersLeft: () => Promise.resolve(false),
+    isMarkedLeft: () => Promise.resolve(false),
     remove: (id) => {
       roster = { ...roster, members: roster.members.filter((member) => member.id !== id) };
       return Promise.resolve();
     },
   };
-  const events = { waits: () => {}, elected: () => {}, removed: () => {} };
+  const events = { onWait: () => {}, onLeaderMoved: () => {}, onRemoved: () => {} };
   await new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0).leave({
     name: "a",
     readSize: undefined,
@@ -98,14 +98,14 @@ test.for([
 });
 
 test("an alarm delays a removal, but not the repetition of a finished one", () => {
-  const seen = { ...rosterOf("a b* c"), alarm: "NOSPACE" };
+  const seen = { ...parseRoster("a b* c"), alarm: "NOSPACE" };
   expect(decideLeave({ id: 1n }, seen, true)).toEqual({ type: "wait", reason: "NOSPACE" });
   expect(decideLeave({ id: 9n }, seen, true)).toEqual({ type: "done" });
 });
 
 test("a name that two members have removes neither", async () => {
-  const cluster = { roster: () => Promise.resolve(rosterOf("a a b*")) } as ShrinkingCluster;
-  const events = { waits: () => {}, elected: () => {}, removed: () => {} };
+  const cluster = { readRoster: () => Promise.resolve(parseRoster("a a b*")) } as ShrinkingCluster;
+  const events = { onWait: () => {}, onLeaderMoved: () => {}, onRemoved: () => {} };
   const departure = new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0);
   await expect(departure.leave({ name: "a", readSize: undefined })).rejects.toThrow(
     "a (1) and a (2) have the same name",
@@ -123,7 +123,9 @@ test("the leadership goes to the first healthy member by name", () => {
 });
 
 test("a learner without a join record does not delay a removal", () => {
-  expect(decideLeave({ id: 1n }, { ...rosterOf("a b* c+"), record: undefined }, false).type).toBe("remove");
+  expect(decideLeave({ id: 1n }, { ...parseRoster("a b* c+"), record: undefined }, false).type).toBe(
+    "remove",
+  );
 });
 
 test("an urgent removal ignores a learner that has never started, because nobody promotes it", () => {
@@ -149,7 +151,7 @@ test.for([
 
 test("a cluster that was grown by hand keeps the size in its record", () => {
   const record = { step: "done", name: "", peerUrls: [], voters: 5 } as const;
-  expect(decideLeave({ id: 1n, wantedSize: 3 }, { ...rosterOf("a b* c d"), record }, false).type).toBe(
+  expect(decideLeave({ id: 1n, wantedSize: 3 }, { ...parseRoster("a b* c d"), record }, false).type).toBe(
     "hold",
   );
 });
@@ -159,7 +161,7 @@ test.for([
   ["a b* c-", false],
   ["a*", false],
 ] as const)("a removal from %s advises --force only if that would work", ([members, works]) => {
-  const decision = decideLeave({ id: 1n, wantedSize: 3 }, rosterOf(members), false);
+  const decision = decideLeave({ id: 1n, wantedSize: 3 }, parseRoster(members), false);
   expect("advice" in decision && decision.advice.includes("--force")).toBe(works);
   expect(decide({ id: 1n }, members).startsWith("reject")).toBe(!works);
 });

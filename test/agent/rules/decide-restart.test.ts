@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { TokenState } from "#agent/membership/founding.ts";
+import type { FoundingTokenState } from "#agent/membership/founding.ts";
 import { Restart } from "#agent/membership/restart.ts";
 import { decideMove } from "#agent/rules/decide-move.ts";
 import {
@@ -8,7 +8,7 @@ import {
   type ReturningMachine,
   rejectIfUnused,
 } from "#agent/rules/decide-restart.ts";
-import { observe } from "#agent/rules/liveness.ts";
+import { toObservation } from "#agent/rules/liveness.ts";
 import type { Member } from "#etcd/members/member.ts";
 
 const member = (id: number, url = `http://m${id}:2380`): Member => ({
@@ -30,7 +30,7 @@ function seen(members: readonly Member[], answering: readonly bigint[] = [1n, 2n
     traffic: new Map(),
     hasLearners: true,
   };
-  return observe(undefined, { ...survey, answering: new Set(answering), startMs: 0, endMs: 0 });
+  return toObservation(undefined, { ...survey, answering: new Set(answering), startMs: 0, endMs: 0 });
 }
 
 test.for<
@@ -112,7 +112,7 @@ test.for([
 
 test("data that a signed token did not found is rejected only while other machines could found a cluster", () => {
   const state = (...registrations: Member[]) =>
-    ({ descriptor: { foundUntil: 100 }, registrations }) as unknown as TokenState;
+    ({ descriptor: { foundUntil: 100 }, registrations }) as unknown as FoundingTokenState;
   expect(rejectIfUnused(member(3), state(member(1)), 100)).toHaveProperty(
     "advice",
     expect.stringContaining("quorate adopt"),

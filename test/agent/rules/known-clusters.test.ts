@@ -23,30 +23,30 @@ const LEARNER = { isLearner: true };
 const REPORT_OF_FIVE = { report: makeReport({ members: makeMembers(5) }) };
 
 /** Builds the first `count` machines as survivors that have this member list. */
-const survive = (count: number, members = makeMembers(3)): Machines =>
+const makeSurvivors = (count: number, members = makeMembers(3)): Machines =>
   makeMembers(count).map((_, at) => makeSurvivor(at + 1, { members }));
 
 describe("the operator must declare gone", () => {
   it.for<[string, Machines, string, PlanOptions?]>([
-    ["nobody if two of three answer", survive(2), ""],
-    ["nobody if three of five answer", survive(3, makeMembers(5)), ""],
-    ["every silent voter if a minority answers", survive(2, makeMembers(5)), "m3 m4 m5"],
-    ["the other half, which a second operator could recover", survive(2, makeMembers(4)), "m3 m4"],
-    ["no half that has never started", survive(1, [makeMember(1), makeMember(2, UNSTARTED)]), ""],
+    ["nobody if two of three answer", makeSurvivors(2), ""],
+    ["nobody if three of five answer", makeSurvivors(3, makeMembers(5)), ""],
+    ["every silent voter if a minority answers", makeSurvivors(2, makeMembers(5)), "m3 m4 m5"],
+    ["the other half, which a second operator could recover", makeSurvivors(2, makeMembers(4)), "m3 m4"],
+    ["no half that has never started", makeSurvivors(1, [makeMember(1), makeMember(2, UNSTARTED)]), ""],
     [
       "a half of which one voter has started",
-      survive(2, [...makeMembers(3), makeMember(4, UNSTARTED)]),
+      makeSurvivors(2, [...makeMembers(3), makeMember(4, UNSTARTED)]),
       "m3 a4",
     ],
     [
       "a majority that has never started",
-      survive(1, [makeMember(1), makeMember(2, UNSTARTED), makeMember(3, UNSTARTED)]),
+      makeSurvivors(1, [makeMember(1), makeMember(2, UNSTARTED), makeMember(3, UNSTARTED)]),
       "a2 a3",
     ],
-    ["no learner", survive(1, [...makeMembers(2), makeMember(3, LEARNER)]), "m2"],
+    ["no learner", makeSurvivors(1, [...makeMembers(2), makeMember(3, LEARNER)]), "m2"],
     [
       "a voter although a learner answers",
-      survive(2, [makeMember(1), makeMember(2, LEARNER), makeMember(3)]),
+      makeSurvivors(2, [makeMember(1), makeMember(2, LEARNER), makeMember(3)]),
       "m3",
     ],
     ["the third voter if the second has lost its disk", [makeSurvivor(1), makeMachine(2)], "m3"],
@@ -66,11 +66,11 @@ describe("the operator must declare gone", () => {
       [makeSurvivor(1, {}, listBackups(makeBackup(101)))],
       "m2 m3",
     ],
-    ["the voters that only the report lists", survive(1), "m2 m3 m4 m5", REPORT_OF_FIVE],
-    ["nobody from a report that a majority's logs contradict", survive(2), "", REPORT_OF_FIVE],
+    ["the voters that only the report lists", makeSurvivors(1), "m2 m3 m4 m5", REPORT_OF_FIVE],
+    ["nobody from a report that a majority's logs contradict", makeSurvivors(2), "", REPORT_OF_FIVE],
     [
       "the voters of another cluster that is reported",
-      survive(3),
+      makeSurvivors(3),
       "m5",
       { report: makeReport({ clusterId: "c9", members: [makeMember(5)] }) },
     ],
@@ -90,11 +90,11 @@ describe("the operator must declare gone", () => {
       [makeMachine(9, { ...FROZEN, name: "m1", data: makeData(1) }), makeSurvivor(2)],
       "m1",
     ],
-    ["only those who are not yet named", survive(1), "m3", { gone: ["m2"] }],
-    ["nobody whose ID is named", survive(1), "", { gone: ["a2", "a3"] }],
+    ["only those who are not yet named", makeSurvivors(1), "m3", { gone: ["m2"] }],
+    ["nobody whose ID is named", makeSurvivors(1), "", { gone: ["a2", "a3"] }],
     [
       "both members of one name, if it names them by ID",
-      survive(1, [...makeMembers(2), makeMember(3, { name: "m2" })]),
+      makeSurvivors(1, [...makeMembers(2), makeMember(3, { name: "m2" })]),
       "m2",
       { gone: ["a3"] },
     ],
@@ -127,7 +127,7 @@ describe("a plan", () => {
     ["the clusters that earlier recoveries have replaced", [makeRecovered(1)], "c2 live, c1 replaced"],
     [
       "that a report cannot replace a cluster whose data is in use",
-      survive(1),
+      makeSurvivors(1),
       "c1 live, c9 live, c0 replaced",
       { report: makeReport({ clusterId: "c9", replaces: ["c0", "c1"] }) },
     ],
@@ -184,7 +184,7 @@ describe("a plan", () => {
 
   it("counts a report's members only towards the cluster that it names", () => {
     const report = makeReport({ clusterId: "c9", members: [makeMember(5)] });
-    expect(decide(survive(1), { report }).clusters).toMatchObject([
+    expect(decide(makeSurvivors(1), { report }).clusters).toMatchObject([
       { clusterId: "c1", contacts: [1, 2, 3].map(makeContact) },
       { clusterId: "c9", contacts: [makeContact(5)] },
     ]);
@@ -234,6 +234,11 @@ describe("a plan", () => {
     const report = makeReport({
       members: [...makeMembers(2), makeMember(4, { name: "m3" }), makeMember(5, LEARNER)],
     });
-    expect(decide(survive(1), { report }).silent.map(({ label }) => label)).toEqual(["m2", "m3", "m3", "m5"]);
+    expect(decide(makeSurvivors(1), { report }).silent.map(({ label }) => label)).toEqual([
+      "m2",
+      "m3",
+      "m3",
+      "m5",
+    ]);
   });
 });

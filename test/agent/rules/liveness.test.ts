@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { type Observation, observe, type TimedSurvey } from "#agent/rules/liveness.ts";
+import { type Observation, type TimedSurvey, toObservation } from "#agent/rules/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/peer-traffic.ts";
 
 const MEMBERS = [1n, 2n, 3n, 4n].map((id) => ({
@@ -39,7 +39,7 @@ function count(
 /**
  * Assesses member 3 after a series of surveys, one a second. By default, member 3 does not answer and member 1 leads.
  */
-function judge(changes: readonly Changes[]) {
+function assess(changes: readonly Changes[]) {
   const surveys = changes.map((more, at) => ({
     members: MEMBERS,
     record: undefined,
@@ -51,7 +51,7 @@ function judge(changes: readonly Changes[]) {
     ...count([1n]),
     ...more,
   }));
-  return surveys.reduce<Observation | undefined>(observe, undefined)?.liveness.get(3n);
+  return surveys.reduce<Observation | undefined>(toObservation, undefined)?.liveness.get(3n);
 }
 
 it.for<[string, Changes[], object]>([
@@ -73,5 +73,5 @@ it.for<[string, Changes[], object]>([
   ["is not silent without a leader", [{}, count([])], UNCONFIRMED],
   ["is not silent while two members claim to lead", [{}, count([1n, 2n])], UNCONFIRMED],
 ])("a member %s", ([, changes, expected]) => {
-  expect(judge(changes)).toMatchObject(expected);
+  expect(assess(changes)).toMatchObject(expected);
 });

@@ -4,9 +4,9 @@ import {
   chooseNextStep,
   chooseTarget,
   isSameStep,
+  type MachineSituation,
   type PeersVerdict,
-  type Situation,
-  type Step,
+  type SupervisorStep,
 } from "#agent/rules/next-step.ts";
 import {
   DAMAGED,
@@ -43,7 +43,7 @@ const STATES: Record<string, Partial<AgentState>> = {
   frozen: { lineage, founding: "start", attempts: [makeAttempt()] },
   committed: { lineage, founding: "install", attempts: [makeAttempt()] },
 };
-const DISKS: Record<string, Situation["data"]> = {
+const DISKS: Record<string, MachineSituation["data"]> = {
   empty: undefined,
   c1: makeData(1),
   "c1-removed": makeData(1, { state: "removed" }),
@@ -74,7 +74,7 @@ const [HEADER = [], ...ROWS] = TABLE.trim()
   .split("\n")
   .map((line) => line.trim().split(/ +/));
 
-function choose(state: string, disk: string, more: Partial<Situation> = {}): Step {
+function choose(state: string, disk: string, more: Partial<MachineSituation> = {}): SupervisorStep {
   return chooseNextStep({
     state: makeState(STATES[state]),
     data: DISKS[disk],
@@ -84,7 +84,7 @@ function choose(state: string, disk: string, more: Partial<Situation> = {}): Ste
   });
 }
 
-function nameStep(step: Step): string {
+function nameStep(step: SupervisorStep): string {
   if (step.type === "join") return `join-${step.target.clusterId}`;
   return step.type === "run" && step.initial !== undefined ? "anew" : step.type;
 }
@@ -178,7 +178,7 @@ it("a report of the recovered cluster adds its size and its members to those of 
 });
 
 it("a step is interrupted only by another kind of step, or by another cluster to join", () => {
-  const join: Step = { type: "join", target: makeReport() };
+  const join: SupervisorStep = { type: "join", target: makeReport() };
   expect(isSameStep(join, { type: "join", target: makeReport({ size: 5 }) })).toBe(true);
   expect(isSameStep(join, { type: "join", target: lineage })).toBe(false);
   expect(isSameStep(join, { type: "run" })).toBe(false);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { MachineStatus, MemberStatus } from "#agent/rules/machine-status.ts";
-import { judgeServing } from "#agent/rules/readiness/judge-serving.ts";
-import { judgeStop, type StopEvidence } from "#agent/rules/readiness/judge-stop.ts";
+import { assessServing } from "#agent/rules/readiness/assess-serving.ts";
+import { assessStop, type StopEvidence } from "#agent/rules/readiness/assess-stop.ts";
 import { DAMAGED, makeAttempt, makeData, makeMachine, makeMember, makeMembers } from "./builders.ts";
 
 type Change = Partial<Omit<MachineStatus, "member">> & { member?: Partial<MemberStatus> | undefined };
@@ -22,7 +22,11 @@ function makeVoter(n: number, change: Change = {}, members = makeMembers(3)): Ma
 }
 
 /** Builds the evidence from all machines. Pass `null` as a machine's change if its agent is silent. */
-function ask(changes: Record<number, Change | null> = {}, members = makeMembers(3), size = 3): StopEvidence {
+function makeEvidence(
+  changes: Record<number, Change | null> = {},
+  members = makeMembers(3),
+  size = 3,
+): StopEvidence {
   const answers = members.map((member, at) => {
     const change = changes[at + 1];
     return { member, machine: change === null ? undefined : makeVoter(at + 1, { size, ...change }, members) };
@@ -55,82 +59,89 @@ const OBSTACLES: readonly [string, Change][] = [
 describe("a machine", () => {
   it("serves as a voter with a leader, even if its backups and reports fail", () => {
     const faults = (["backup", "report"] as const).map((kind) => ({ kind, problem: SECRET_REASON }));
-    expect(judgeServing(makeVoter(2, { faults }))).toEqual({ isReady: true, reason: "m2 serves clients" });
+    expect(assessServing(makeVoter(2, { faults }))).toEqual({ isReady: true, reason: "m2 serves clients" });
   });
 
   it("serves during a NOSPACE alarm, so that deletes still reach the cluster", () => {
-    const { isReady, reason } = judgeServing(makeVoter(2, { alarms: [{ member: "a2", type: "NOSPACE" }] }));
+    const { isReady, reason } = assessServing(makeVoter(2, { alarms: [{ member: "a2", type: "NOSPACE" }] }));
     expect(isReady).toBe(true);
     expect(reason).toContain("only reads and deletes");
   });
 
   it("does not serve as a learner", () => {
-    expect(judgeServing(makeVoter(4, {}, WITH_LEARNER))).toEqual({
+    expect(assessServing(makeVoter(4, {}, WITH_LEARNER))).toEqual({
       isReady: false,
       reason: "m4 is a learner",
     });
   });
 
   it.for(OBSTACLES)("does not serve if %s", ([reason, change]) => {
-    expect(judgeServing(makeVoter(2, change))).toEqual({ isReady: false, reason });
+    expect(assessServing(makeVoter(2, change))).toEqual({ isReady: false, reason });
   });
 });
 
 describe("stopping one more machine", () => {
   it.for([3, 4, 5])("is safe with %i healthy voters", (size) => {
-    expect(judgeStop(ask({}, makeMembers(size), size)).isReady).toBe(true);
+    expect(assessStop(makeEvidence({}, makeMembers(size), size)).isReady).toBe(true);
   });
 
   it("is safe during a NOSPACE alarm, because a larger quota needs a rolling restart", () => {
-    expect(judgeStop(ask({ 1: { alarms: [{ member: "a2", type: "NOSPACE" }] } })).isReady).toBe(true);
+    expect(assessStop(makeEvidence({ 1: { alarms: [{ member: "a2", type: "NOSPACE" }] } })).isReady).toBe(
+      true,
+    );
   });
 
   it("gets the same answer from a spare as from a voter", () => {
     const own = makeMachine(9, { activity: { type: "waiting" } });
-    expect(judgeStop({ ...ask(), own }).isReady).toBe(true);
-    expect(judgeStop({ ...ask({ 3: null }), own }).isReady).toBe(false);
+    expect(assessStop({ ...makeEvidence(), own }).isReady).toBe(true);
+    expect(assessStop({ ...makeEvidence({ 3: null }), own }).isReady).toBe(false);
   });
 
   it.for(OBSTACLES)("is not safe if %s", ([reason, change]) => {
-    expect(judgeStop(ask({ 2: change }))).toEqual({ isReady: false, reason });
+    expect(assessStop(makeEvidence({ 2: change }))).toEqual({ isReady: false, reason });
   });
 
   const otherCluster = { cluster: { clusterId: "c2", members: makeMembers(3) } };
   const unknownSize = { size: undefined };
   it.for<[string, StopEvidence]>([
-    ["m1 has no leader", ask({ 1: { member: { role: "no-leader" } } })],
-    ["the agent of m5 does not answer", ask({ 5: null }, makeMembers(5), 5)],
-    ["m4 is a learner", ask({}, WITH_LEARNER)],
+    ["m1 has no leader", makeEvidence({ 1: { member: { role: "no-leader" } } })],
+    ["the agent of m5 does not answer", makeEvidence({ 5: null }, makeMembers(5), 5)],
+    ["m4 is a learner", makeEvidence({}, WITH_LEARNER)],
     [
       "m2 has a new address that its cluster does not list yet",
-      ask({ 2: { peerUrls: ["http://10.0.0.9:2380"] } }),
+      makeEvidence({ 2: { peerUrls: ["http://10.0.0.9:2380"] } }),
     ],
-    ["the leader is changing", ask({ 2: { member: { role: "leader" } } })],
-    ["the leader is changing", ask({ 1: { member: { role: "follower" } } })],
-    ["m3 cannot read its member list", ask({ 3: { member: { cluster: undefined } } })],
-    ["m3 is in another cluster than the leader", ask({ 3: { member: otherCluster } })],
+    ["the leader is changing", makeEvidence({ 2: { member: { role: "leader" } } })],
+    ["the leader is changing", makeEvidence({ 1: { member: { role: "follower" } } })],
+    ["m3 cannot read its member list", makeEvidence({ 3: { member: { cluster: undefined } } })],
+    ["m3 is in another cluster than the leader", makeEvidence({ 3: { member: otherCluster } })],
     [
       "the member list is changing",
-      ask({ 3: { member: { cluster: { clusterId: "c1", members: WITH_LEARNER } } } }),
+      makeEvidence({ 3: { member: { cluster: { clusterId: "c1", members: WITH_LEARNER } } } }),
     ],
-    ["the cluster has 4 of its 5 voters", ask({ 4: { size: 5 } }, makeMembers(4), 4)],
-    ["a cluster of 1 voter has no quorum if one stops", ask({}, makeMembers(1), 1)],
-    ["a cluster of 2 voters has no quorum if one stops", ask({}, makeMembers(2), 2)],
-    ["a cluster of 2 voters has no quorum if one stops", ask({ 3: { size: 2 } })],
-    ["no machine knows the cluster's size", ask({ 1: unknownSize, 2: unknownSize, 3: unknownSize })],
+    ["the cluster has 4 of its 5 voters", makeEvidence({ 4: { size: 5 } }, makeMembers(4), 4)],
+    ["a cluster of 1 voter has no quorum if one stops", makeEvidence({}, makeMembers(1), 1)],
+    ["a cluster of 2 voters has no quorum if one stops", makeEvidence({}, makeMembers(2), 2)],
+    ["a cluster of 2 voters has no quorum if one stops", makeEvidence({ 3: { size: 2 } })],
+    ["no machine knows the cluster's size", makeEvidence({ 1: unknownSize, 2: unknownSize, 3: unknownSize })],
     ["m9 does not know its cluster's members yet", { own: makeMachine(9), answers: [] }],
-    ["m9 takes part in a recovery", { ...ask(), own: makeMachine(9, { attempts: [makeAttempt()] }) }],
+    [
+      "m9 takes part in a recovery",
+      { ...makeEvidence(), own: makeMachine(9, { attempts: [makeAttempt()] }) },
+    ],
   ])("is not safe if %s", ([reason, evidence]) => {
-    expect(judgeStop(evidence)).toEqual({ isReady: false, reason });
+    expect(assessStop(evidence)).toEqual({ isReady: false, reason });
   });
 
   it("waits until every voter has applied what one of them had applied before", () => {
     const applied = (...indexes: (number | undefined)[]): StopEvidence =>
-      ask(Object.fromEntries(indexes.map((appliedIndex, at) => [at + 1, { member: { appliedIndex } }])));
-    const { isReady, awaitedIndex } = judgeStop(applied(500, 499, 400));
+      makeEvidence(
+        Object.fromEntries(indexes.map((appliedIndex, at) => [at + 1, { member: { appliedIndex } }])),
+      );
+    const { isReady, awaitedIndex } = assessStop(applied(500, 499, 400));
     expect([isReady, awaitedIndex]).toEqual([false, 500]);
-    expect(judgeStop(applied(900, 800, 500), awaitedIndex).isReady).toBe(true);
-    expect(judgeStop(applied(900, 800, 499), awaitedIndex).reason).toBe("m3 has not caught up");
-    expect(judgeStop(applied(0, 0, undefined)).isReady).toBe(false);
+    expect(assessStop(applied(900, 800, 500), awaitedIndex).isReady).toBe(true);
+    expect(assessStop(applied(900, 800, 499), awaitedIndex).reason).toBe("m3 has not caught up");
+    expect(assessStop(applied(0, 0, undefined)).isReady).toBe(false);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
-import type { AnsweringMachine, PeerAnswer } from "#agent/rules/machine-survey.ts";
+import type { AnsweringMachine, PeerProbeResult } from "#agent/rules/machine-survey.ts";
 import { describeSilence, findSilentMembers } from "#agent/rules/silent-members.ts";
 import {
   EXPIRED,
@@ -25,7 +25,7 @@ function findSilent(machines: readonly AnsweringMachine[], silence: Silence = {}
   });
 }
 
-it.for<[string, boolean, PeerAnswer]>([
+it.for<[string, boolean, PeerProbeResult]>([
   ["connection refused", false, REFUSED],
   ["timed out", false, { type: "timeout", text: "timed out" }],
   ["belongs to cluster c9", false, { type: "member", clusterId: "c9" }],
@@ -38,7 +38,7 @@ it.for<[string, boolean, PeerAnswer]>([
   expect(silent.map(describeSilence)).toEqual([`agent: connection refused; peer port: ${text}`]);
 });
 
-it.for<[string, AnsweringMachine, PeerAnswer]>([
+it.for<[string, AnsweringMachine, PeerProbeResult]>([
   ["answers with its data", makeSurvivor(1), RUNS],
   ["answers without its data", makeMachine(1), REFUSED],
   ["has a new address", MOVED, REFUSED],

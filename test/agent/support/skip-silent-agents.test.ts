@@ -3,12 +3,12 @@ import { skipSilentAgents } from "#agent/support/skip-silent-agents.ts";
 
 test("an agent that was silent is not waited for, until one of its late answers arrives", async () => {
   let answer: Promise<string | undefined> = Promise.resolve(undefined);
-  const ask = skipSilentAgents(() => answer, { now: () => 0, sleep: () => Promise.resolve() });
+  const query = skipSilentAgents(() => answer, { now: () => 0, sleep: () => Promise.resolve() });
   const answerLate = () => new Promise<string>((resolve) => setImmediate(resolve, "status"));
-  await ask({ id: 1n });
+  await query({ id: 1n });
   answer = answerLate();
-  expect(await ask({ id: 1n })).toBeUndefined();
+  expect(await query({ id: 1n })).toBeUndefined();
   await answer;
   answer = answerLate();
-  expect(await ask({ id: 1n })).toBe("status");
+  expect(await query({ id: 1n })).toBe("status");
 });

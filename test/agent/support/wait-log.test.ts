@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { type WaitLog, waitLog } from "#agent/support/wait-log.ts";
+import { createWaitLog, type WaitLog } from "#agent/support/wait-log.ts";
 
 /** Polls once a second, and returns one field of each line. */
 function poll(seconds: number, field: string, step: (wait: WaitLog, nowMs: number) => void): unknown[] {
   const lines: unknown[] = [];
   let nowMs = 0;
-  const wait = waitLog({ info: (_msg, fields) => void lines.push(fields[field]) }, () => nowMs);
+  const wait = createWaitLog({ info: (_msg, fields) => void lines.push(fields[field]) }, () => nowMs);
   for (; nowMs < seconds * 1000; nowMs += 1000) step(wait, nowMs);
   return lines;
 }

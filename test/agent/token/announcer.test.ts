@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import type { News } from "#agent/rules/choose-announcement.ts";
+import type { AnnouncementContent } from "#agent/rules/choose-announcement.ts";
 import { Announcer } from "#agent/token/announcer.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import { makeContact, makeSurvivor, NOW } from "../rules/builders.ts";
 import { makeAnnouncement, stubToken } from "./stub-token.ts";
 
-const WAITING: News = { kind: "waiting", reason: "it is a spare" };
+const WAITING: AnnouncementContent = { kind: "waiting", reason: "it is a spare" };
 
 /** The announcer of machine 1, whose service always shows these announcements. */
 async function openAnnouncer(announcements: readonly Announcement[] = []) {
@@ -18,7 +18,7 @@ async function openAnnouncer(announcements: readonly Announcement[] = []) {
     sleep: () => Promise.resolve(),
   });
   /** Updates the announcer at this time, and returns the message that it sent. */
-  const update = async (nowMs: number, news: News | undefined) => {
+  const update = async (nowMs: number, news: AnnouncementContent | undefined) => {
     time.nowMs = nowMs;
     service.post.mockClear();
     await announcer.update(makeSurvivor(1), news);
@@ -48,7 +48,7 @@ describe("the announcer", () => {
     expect(await others.update(0, undefined)).toBeUndefined();
   });
 
-  it.for<[string, number, Announcement[], News]>([
+  it.for<[string, number, Announcement[], AnnouncementContent]>([
     ["renews an announcement", 120_000, [makeAnnouncement(1)], WAITING],
     ["repeats one that the service has lost", 10_000, [], WAITING],
     ["corrects the port", 10_000, [makeAnnouncement(1, { agentPort: 9 })], WAITING],

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { createSuccessor } from "#agent/token/create-successor.ts";
 import { deletePredecessor } from "#agent/token/delete-predecessor.ts";
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { makeReport } from "../rules/builders.ts";
 import { FakeService } from "../upkeep/fake-service.ts";
 
@@ -45,15 +45,15 @@ test("the old token keeps its domain if the new one lacks the key to claim it", 
 });
 
 test("a token's remembered report follows it when it becomes the previous token, and back", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const old = await createToken();
   const fresh = await createToken();
-  reportMemory(old.key.token, folder).keep(old.report);
-  const previous = reportMemory(old.key.token, folder, { isPrevious: true });
+  openReportMemory(old.key.token, folder).keep(old.report);
+  const previous = openReportMemory(old.key.token, folder, { isPrevious: true });
   expect(previous.report?.sequence).toBe(1);
   await resizeToken(old, 7);
   previous.keep(old.report);
-  expect(reportMemory(old.key.token, folder).report?.sequence).toBe(2);
-  reportMemory(fresh.key.token, folder).keep(fresh.report);
-  expect(reportMemory(old.key.token, folder).report?.sequence).toBe(2);
+  expect(openReportMemory(old.key.token, folder).report?.sequence).toBe(2);
+  openReportMemory(fresh.key.token, folder).keep(fresh.report);
+  expect(openReportMemory(old.key.token, folder).report?.sequence).toBe(2);
 });

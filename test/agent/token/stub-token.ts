@@ -1,6 +1,6 @@
 /** A real token reader in front of a service whose responses and clock the test sets. Nothing is signed. */
 import { vi } from "vitest";
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { type TokenPort, TokenReader } from "#agent/token/token-reader.ts";
 import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
 import type { Announcement, Report } from "#wire/signed/messages.ts";
@@ -41,5 +41,5 @@ export function stubToken(shown: Partial<VerifiedState> = {}) {
   };
   const open = vi.fn<() => TokenPort>(() => service);
   const time = { nowMs: 0 };
-  return { service, open, time, reader: new TokenReader("t", open, reportMemory("t"), () => time.nowMs) };
+  return { service, open, time, reader: new TokenReader("t", open, openReportMemory("t"), () => time.nowMs) };
 }

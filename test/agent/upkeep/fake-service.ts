@@ -1,7 +1,7 @@
 /** A signed token whose service the test controls. */
 import { type Verified, type VerifiedState, verifyAs } from "#client/signed/verify-state.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { type Envelope, isNewer, type Report } from "#wire/signed/messages.ts";
+import { type Envelope, isNewerReport, type Report } from "#wire/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 
 export class FakeService {
@@ -25,7 +25,7 @@ export class FakeService {
 
   post(message: Unsigned | Envelope): Promise<VerifiedState> {
     const report = verifyAs("report", this.key.token, "key" in message ? message : this.key.sign(message));
-    if (this.postFailure !== undefined || !isNewer(report, this.report))
+    if (this.postFailure !== undefined || !isNewerReport(report, this.report))
       return Promise.reject(this.postFailure ?? new RefusedError("report_stale", "stale"));
     this.accepted.push(report);
     this.report = report;

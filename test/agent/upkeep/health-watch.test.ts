@@ -15,5 +15,5 @@ test.for([
   const port = { id: "a1", clusterId: "c1", check: () => Promise.resolve(seen), date: () => 0 };
   const watch = new HealthWatch(port as unknown as HealthPort);
   watch.advance(60_000);
-  expect((await watch.outage({ members }))?.isOutage).toBe(isOutage);
+  expect((await watch.detectOutage({ members }))?.isOutage).toBe(isOutage);
 });

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { Replacement } from "#agent/membership/replacement.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
-import { untilAborted } from "#agent/support/until-aborted.ts";
+import { raceWithAbort } from "#agent/support/race-with-abort.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep } from "#agent/upkeep/run-upkeep.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
@@ -18,7 +18,7 @@ afterEach(() => void vi.useRealTimers());
 const members = [1, 2, 3].map((n) => member(n));
 const pass = (seconds: number) => vi.advanceTimersByTimeAsync(seconds * 1000);
 const sleep = (ms: number, signal: AbortSignal) =>
-  untilAborted(new Promise<void>((resolve) => setTimeout(resolve, ms)), signal);
+  raceWithAbort(new Promise<void>((resolve) => setTimeout(resolve, ms)), signal);
 const readAs = (clusterId: string) => () => Promise.resolve({ clusterId, members, isLeader: true });
 
 /** Runs the upkeep of the leader a1. Each agent's port is its member's ID. */
@@ -38,11 +38,11 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
         sleep: (ms: number) => sleep(ms, signal),
       }),
       openMembers: () => ({
-        views: () => Promise.resolve([{ clusterId: BigInt(`0x${clusterId}`) }]),
+        readViews: () => Promise.resolve([{ clusterId: BigInt(`0x${clusterId}`) }]),
         openCluster: () => cluster,
       }),
     },
-    token: new TokenReader(service.key.token, () => service, reportMemory(service.key.token), Date.now),
+    token: new TokenReader(service.key.token, () => service, openReportMemory(service.key.token), Date.now),
     askAgent: ({ id }: { id: bigint }) => {
       const status = { agentPort: Number(id), member: { role: "follower", cluster: { clusterId, members } } };
       return Promise.resolve(silent.has(id) ? undefined : status);

@@ -1,32 +1,32 @@
 import { expect, test } from "vitest";
-import { pageText } from "#cli/commands/docs.ts";
+import { renderDocsPage } from "#cli/commands/docs.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
-  const text = await pageText("cluster/start", "run-under-systemd");
+  const text = await renderDocsPage("cluster/start", "run-under-systemd");
   expect(text.match(/^#+ .*/gm)).toEqual([
     "## Run under systemd",
     "# node.env",
     "### From the examples to systemd",
   ]);
-  const earlier = await pageText("cluster/start", "start-three-members");
+  const earlier = await renderDocsPage("cluster/start", "start-three-members");
   expect(earlier.match(/^#+ .*/gm)).toEqual(["## Start three members"]);
 });
 
 test("the index has a command for every page", async () => {
-  const index = await pageText("");
+  const index = await renderDocsPage("");
   expect(
     [...DOCUMENTS.keys()].filter((page) => page !== "" && !index.includes(`\`quorate docs ${page}\``)),
   ).toEqual([]);
 });
 
 test("a callout has a plain title instead of GitHub's marker", async () => {
-  expect(await pageText("troubleshoot/doctor", "start-over")).toMatch(/\n\n> WARNING:\n> \S/);
+  expect(await renderDocsPage("troubleshoot/doctor", "start-over")).toMatch(/\n\n> WARNING:\n> \S/);
 });
 
 test("no page is printed with a test's comment, a callout's marker or a relative link", async () => {
   for (const page of DOCUMENTS.keys())
-    expect(await pageText(page)).not.toMatch(/<!--|\]\([\w./-]+\.md|not typed:|\[![A-Z]+\]/);
+    expect(await renderDocsPage(page)).not.toMatch(/<!--|\]\([\w./-]+\.md|not typed:|\[![A-Z]+\]/);
 });
 
 test.each([
@@ -34,5 +34,5 @@ test.each([
   ["../package", undefined, "`quorate docs` lists the pages"],
   ["cluster/members", "add", ", add-a-member"],
 ])("the unknown page or section %s %s is rejected with a hint", async (page, section, hint) => {
-  await expect(pageText(page, section)).rejects.toThrow(hint);
+  await expect(renderDocsPage(page, section)).rejects.toThrow(hint);
 });

@@ -9,8 +9,8 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { openWire, registration } from "#test/discovery/http/socket.ts";
-import { STORE, storeFlags } from "#test/support/test-store.ts";
+import { formatRegistration, openWire } from "#test/discovery/http/socket.ts";
+import { getStoreFlags, STORE } from "#test/support/test-store.ts";
 import { QUORATE, quorate } from "../support/command.ts";
 
 function folder(): string {
@@ -35,7 +35,7 @@ async function start(data: string, args: readonly string[] = []): Promise<Runnin
     QUORATE,
     [
       "serve",
-      ...storeFlags(data),
+      ...getStoreFlags(data),
       "--listen-http",
       "http://127.0.0.1:0",
       "--listen-dns",
@@ -93,11 +93,11 @@ test("serve ends its long polls cleanly on shutdown, and keeps its registrations
   const first = await start(data);
   const token = new URL(await (await fetch(`${first.url}/new?size=2`)).text()).pathname;
   const put = await openWire(first.port);
-  put.write(registration(`${token}/a1`, "m1=http://10.0.0.1:2380"));
-  await put.until(/\}$/);
+  put.write(formatRegistration(`${token}/a1`, "m1=http://10.0.0.1:2380"));
+  await put.waitFor(/\}$/);
   const poll = await openWire(first.port);
   poll.write(`GET ${token}?recursive=true&wait=true&waitIndex=4 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  await poll.until(/\r\n\r\n/);
+  await poll.waitFor(/\r\n\r\n/);
   first.child.kill("SIGINT");
   expect(await poll.closed).toMatch(/\r\n\r\n0\r\n\r\n$/);
   expect(await first.exited).toBe(0);
@@ -105,7 +105,7 @@ test("serve ends its long polls cleanly on shutdown, and keeps its registrations
   const second = await start(data);
   const again = await openWire(second.port);
   again.write(`GET ${token}?recursive=true&wait=true&waitIndex=3 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  expect(await again.until(/\}$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
+  expect(await again.waitFor(/\}$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
 });
 
 test("a second signal stops serve at once", async () => {
@@ -113,7 +113,7 @@ test("a second signal stops serve at once", async () => {
   const token = new URL(await (await fetch(`${url}/new`)).text()).pathname;
   const stuck = await openWire(port);
   stuck.write(`PUT ${token}/a1 HTTP/1.1\r\nHost: q\r\nContent-Length: 99\r\nExpect: 100-continue\r\n\r\n`);
-  await stuck.until(/100 Continue/);
+  await stuck.waitFor(/100 Continue/);
   child.kill("SIGTERM");
   await expect.poll(stderr, { interval: 5 }).toContain("stopping: finishing requests in flight");
   // Keep sending the signal, because a repeat within half a second still counts as the first one.
@@ -156,11 +156,11 @@ test.each([
     "cannot read a certificate file",
   ],
   [["--data", "/dev/null/x"], 1, "/dev/null/x"],
-])("serve %j exits with %d and one line", async (args, code, sentence) => {
+])("serve %j exits with %d and one line", async (args, code, message) => {
   const outcome = await quorate(["serve", "--listen-dns=", ...args]);
   expect([outcome.code, outcome.stderr.trim().split("\n").length]).toEqual([code, 1]);
   expect(outcome.stderr).toMatch(/^quorate: /);
-  expect(outcome.stderr).toContain(sentence);
+  expect(outcome.stderr).toContain(message);
 });
 
 test("an invalid registry file is rejected in one line", async () => {
@@ -198,8 +198,8 @@ test("serve logs a warning for an unknown QUORATE_ variable", async () => {
 });
 
 test("serve reads environment variables, and --help lists them", async () => {
-  const refused = await quorate(["serve"], { env: { QUORATE_LISTEN_HTTP: "nonsense" } });
-  expect(refused).toMatchObject({
+  const rejected = await quorate(["serve"], { env: { QUORATE_LISTEN_HTTP: "nonsense" } });
+  expect(rejected).toMatchObject({
     code: 2,
     stderr: expect.stringContaining("QUORATE_LISTEN_HTTP") as string,
   });

@@ -4,7 +4,7 @@ import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { STATUS } from "#test/agent/api/samples.ts";
 import { KEY, OTHER_KEY, openTestPort, toPeerFlags } from "#test/agent/api/test-port.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { runHere } from "../support/run-here.ts";
 
 /** Nothing listens here. */
@@ -87,7 +87,7 @@ it("finds the local agent while the service is down, unless it has another join 
   });
   expect((await runStatus([], OTHER_KEY)).stdout).toContain("no machine of this cluster is known");
   expect((await runStatus(["--data-dir", dataDir], OTHER_KEY)).stderr).toContain("another join URL");
-  expect((await runStatus(["--data-dir", temporaryFolder()])).stderr).toContain("no agent runs");
+  expect((await runStatus(["--data-dir", createTemporaryFolder()])).stderr).toContain("no agent runs");
 });
 
 it("asks each --machine, at port 2384 by default", async () => {
@@ -109,16 +109,17 @@ it.skipIf(!HAS_OPENSSL)(
     const { caFile, issue } = makeAuthority();
     const peer = issue("peer");
     const { address, dataDir, api } = await openAgent({}, toPeerFlags(caFile, peer));
-    const ask = (...args: string[]) => runStatus(["--machine", address, ...args]);
-    expect(await ask()).toMatchObject({ code: 1, stdout: expect.stringContaining("--peer-cacert") });
-    await ask("--data-dir", dataDir);
+    const runOnMachine = (...args: string[]) => runStatus(["--machine", address, ...args]);
+    expect(await runOnMachine()).toMatchObject({ code: 1, stdout: expect.stringContaining("--peer-cacert") });
+    await runOnMachine("--data-dir", dataDir);
     expect(api.status, "at the socket and at the port").toHaveBeenCalledTimes(2);
     expect(
-      (await ask("--peer-cacert", caFile, "--peer-cert", peer.certFile, "--peer-key", peer.keyFile)).code,
+      (await runOnMachine("--peer-cacert", caFile, "--peer-cert", peer.certFile, "--peer-key", peer.keyFile))
+        .code,
     ).toBe(0);
     vi.stubEnv("ETCD_PEER_TRUSTED_CA_FILE", caFile);
     vi.stubEnv("ETCD_PEER_CERT_FILE", peer.certFile);
     vi.stubEnv("ETCD_PEER_KEY_FILE", peer.keyFile);
-    expect((await ask()).code).toBe(0);
+    expect((await runOnMachine()).code).toBe(0);
   },
 );

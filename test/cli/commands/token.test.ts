@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
-import { listText } from "#cli/commands/token/text.ts";
+import { formatTokenList } from "#cli/commands/token/text.ts";
 import { openHarness } from "#test/discovery/http/harness.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { quorate, serveHttp } from "../support/command.ts";
 
-const rowOf = (problem: string): string => {
+const formatRowWithProblem = (problem: string): string => {
   const token = {
     hash: "0123456789ab",
     state: "waiting",
@@ -19,13 +19,13 @@ const rowOf = (problem: string): string => {
     problem,
     advice: "give each member a unique --name",
   };
-  return listText([token as TokenSummary], 0).split("\n")[1] ?? "";
+  return formatTokenList([token as TokenSummary], 0).split("\n")[1] ?? "";
 };
 
 test("the token list shows the cause of a rejection without its remedy, and cuts a long cause", () => {
   const cause = 'refused 10.0.1.11: the name "infra1" is taken by http://10.0.1.10:2380';
-  expect(rowOf(cause).endsWith(cause)).toBe(true);
-  expect(rowOf("x".repeat(1000))).toMatch(/ x{100}…$/);
+  expect(formatRowWithProblem(cause).endsWith(cause)).toBe(true);
+  expect(formatRowWithProblem("x".repeat(1000))).toMatch(/ x{100}…$/);
 });
 
 test.for(["extend --by=1h", "delete", "show --json"])(
@@ -63,7 +63,7 @@ test.for(["extend --by=1h", "delete", "show --json"])(
 );
 
 test("token purge cleans up after the large networks that token networks shows, but only with --yes", async () => {
-  const adminKeyFile = join(temporaryFolder(), "key");
+  const adminKeyFile = join(createTemporaryFolder(), "key");
   writeFileSync(adminKeyFile, `ops ${"k".repeat(32)}`);
   const { app, discovery, clock } = await openHarness({ access: { adminKeyFile } });
   const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });

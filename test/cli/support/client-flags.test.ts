@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { TLS_FLAGS } from "#cli/support/client-flags.ts";
 import { UsageError } from "#lib/errors.ts";
-import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
-import { parseFlags, refuseArguments } from "#lib/flags/parse.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
+import { checkNoArguments, parseFlags } from "#lib/flags/parse.ts";
 
 test("--discovery-cert and --discovery-key must be set together", () => {
   const both = { discoveryCacert: "", discoveryCert: "c.pem", discoveryKey: "k.pem" };
-  expect(discoveryTls(both)).toEqual({ caFile: "", certFile: "c.pem", keyFile: "k.pem" });
-  expect(() => discoveryTls({ ...both, discoveryKey: "" })).toThrow(UsageError);
-  expect(() => discoveryTls({ ...both, discoveryCert: "" })).toThrow(UsageError);
+  expect(getDiscoveryTlsFiles(both)).toEqual({ caFile: "", certFile: "c.pem", keyFile: "k.pem" });
+  expect(() => getDiscoveryTlsFiles({ ...both, discoveryKey: "" })).toThrow(UsageError);
+  expect(() => getDiscoveryTlsFiles({ ...both, discoveryCert: "" })).toThrow(UsageError);
 });
 
 test("an unexpected positional argument is rejected by name", () => {
-  refuseArguments([]);
-  expect(() => refuseArguments(["size=3"])).toThrow(
+  checkNoArguments([]);
+  expect(() => checkNoArguments(["size=3"])).toThrow(
     'unexpected argument "size=3"; flags begin with --, and a value with spaces needs quotes',
   );
 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 export const ROOT = join(import.meta.dirname, "../../..");
 export const QUORATE = join(ROOT, "bin/quorate");
 
-export interface Outcome {
+export interface CommandResult {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
   readonly stdout: string;
@@ -21,7 +21,7 @@ export interface RunOptions {
 }
 
 /** Returns the environment without any QUORATE_ variables that are set on this machine. */
-function cleanEnvironment(more: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
+function buildCleanEnvironment(more: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(([name]) => !name.startsWith("QUORATE_"));
   return { ...Object.fromEntries(kept), ...more };
 }
@@ -30,10 +30,10 @@ export async function run(
   command: string,
   args: readonly string[],
   options: RunOptions = {},
-): Promise<Outcome> {
+): Promise<CommandResult> {
   const child = spawn(command, args, {
     stdio: ["ignore", "pipe", "pipe"],
-    env: cleanEnvironment(options.env ?? {}),
+    env: buildCleanEnvironment(options.env ?? {}),
   });
   let stdout = "";
   let stderr = "";
@@ -48,7 +48,7 @@ export async function run(
   return { code, signal, stdout, stderr };
 }
 
-export function quorate(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
+export function quorate(args: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
   return run(QUORATE, args, options);
 }
 

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { QUORATE } from "#cli/run.ts";
 import { complete } from "#cli/support/complete.ts";
-import { flagsOf } from "#lib/flags/flags.ts";
-import { allManuals } from "./all-manuals.ts";
+import { mergeFlagGroups } from "#lib/flags/flags.ts";
+import { loadAllManuals } from "./all-manuals.ts";
 
-async function offered(line: string): Promise<string[] | undefined> {
+async function listCompletions(line: string): Promise<string[] | undefined> {
   return (await complete(QUORATE, line.split(" ")))?.map((each) => each.replace(/\t.*/, ""));
 }
 
@@ -26,22 +26,22 @@ test.each([
   ["docs cluster/lo", ["cluster/lost-quorum"]],
   ["constructor ", []],
 ])("quorate %s is completed with %j", async (line, words) => {
-  expect(await offered(line)).toEqual(words);
+  expect(await listCompletions(line)).toEqual(words);
 });
 
 test.each(["serve --data-dir ", "serve --cert-file=", "backup ", "ctl snapshot save b", "join -- e"])(
   "quorate %s is completed with file names",
   async (line) => {
-    expect(await offered(line)).toBeUndefined();
+    expect(await listCompletions(line)).toBeUndefined();
   },
 );
 
 test("every command and every flag that is not hidden is offered", async () => {
-  for (const [name, { flags, subcommands = {} }] of await allManuals()) {
+  for (const [name, { flags, subcommands = {} }] of await loadAllManuals()) {
     if (name === "quorate help") continue;
     const typed = `${name} `.replace("quorate ", "");
-    const shown = Object.entries(flagsOf(flags)).filter(([, { isHidden }]) => isHidden !== true);
-    expect(await offered(`${typed}-`)).toEqual([...shown.map(([flag]) => `--${flag}`), "--help"]);
-    for (const word of Object.keys(subcommands)) expect(await offered(typed + word)).toContain(word);
+    const shown = Object.entries(mergeFlagGroups(flags)).filter(([, { isHidden }]) => isHidden !== true);
+    expect(await listCompletions(`${typed}-`)).toEqual([...shown.map(([flag]) => `--${flag}`), "--help"]);
+    for (const word of Object.keys(subcommands)) expect(await listCompletions(typed + word)).toContain(word);
   }
 });

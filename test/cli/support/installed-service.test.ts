@@ -3,24 +3,24 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { InstalledService } from "#cli/support/installed-service.ts";
-import { installedUnlessNamed, SERVICE_FLAGS, serviceClient } from "#cli/support/service-flags.ts";
+import { createServiceClient, findInstalledService, SERVICE_FLAGS } from "#cli/support/service-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { freePort } from "#test/support/ports.ts";
-import { folderWith } from "#test/tools/doctor/support.ts";
-import { createAuthority, filesOf, issuePair } from "#wire/pki/authority.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createFolderWith } from "#test/tools/doctor/support.ts";
+import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
 
 const KEY = "0123456789abcdefghij";
 
 function install(settings: string, files: Readonly<Record<string, string>> = {}) {
-  const folder = folderWith({ "discovery.env": settings, "data/empty": "", ...files });
+  const folder = createFolderWith({ "discovery.env": settings, "data/empty": "", ...files });
   const unit = { settings: join(folder, "discovery.env"), dataDir: join(folder, "data") };
   return { folder, installed: InstalledService.find(unit) as InstalledService };
 }
 
 test("a machine on which the service has never run has no installed service", () => {
-  const folder = folderWith({ "discovery.env": "" });
+  const folder = createFolderWith({ "discovery.env": "" });
   expect(
     InstalledService.find({ settings: join(folder, "discovery.env"), dataDir: join(folder, "data") }),
   ).toBeUndefined();
@@ -42,18 +42,20 @@ test.for([
   ["QUORATE_LISTEN_HTTP='http://10.0.0.1:80,http://[::1]:81'", "http://[::1]:81"],
   ["QUORATE_PUBLIC=a.example\nQUORATE_LISTEN_HTTP=http://[::]:80,https://[::]:443", "https://127.0.0.1:443"],
 ] as const)("a service with the settings %j is reached at %s", ([settings, url]) => {
-  expect(install(settings).installed.address().url).toBe(url);
+  expect(install(settings).installed.readAddress().url).toBe(url);
 });
 
 test("the generated admin key is found in the configured data directory", () => {
   const settings = "QUORATE_PUBLIC=a.example\nQUORATE_DATA_DIR=@DIR@/other";
   const { folder, installed } = install(settings, { "other/admin.key": `admin ${KEY}\n` });
-  expect([installed.dataDir(), installed.adminKey()]).toEqual([join(folder, "other"), KEY]);
+  expect([installed.readDataDir(), installed.readAdminKey()]).toEqual([join(folder, "other"), KEY]);
 });
 
 test("errors about the installed service name its settings file", () => {
-  expect(() => install("").installed.adminKey()).toThrow(/set QUORATE_ADMIN_KEY in .*discovery\.env/);
-  expect(() => install("QUORATE_MAX_SIZE=x").installed.address()).toThrow(/discovery\.env: bad value "x"/);
+  expect(() => install("").installed.readAdminKey()).toThrow(/set QUORATE_ADMIN_KEY in .*discovery\.env/);
+  expect(() => install("QUORATE_MAX_SIZE=x").installed.readAddress()).toThrow(
+    /discovery\.env: bad value "x"/,
+  );
 });
 
 test("the installed service and its key are not used with a server that the user named", () => {
@@ -61,27 +63,27 @@ test("the installed service and its key are not used with a server that the user
   const find = vi.spyOn(InstalledService, "find").mockReturnValue(installed);
   onTestFinished(() => find.mockRestore());
   const found = (environment: Record<string, string>, ...argv: string[]) =>
-    installedUnlessNamed(parseFlags(SERVICE_FLAGS, argv, environment).given);
+    findInstalledService(parseFlags(SERVICE_FLAGS, argv, environment).given);
   expect(found({})).toBe(installed);
   expect(found({}, "--server=http://127.0.0.1:8087")).toBeUndefined();
   expect(found({ QUORATE_SERVER: "https://other.example" })).toBeUndefined();
 });
 
 test("tokens are listed over TLS without the service's CA or a DNS name, and a given key wins", async () => {
-  const settings = `QUORATE_LISTEN_HTTP=https://127.0.0.1:${await freePort()}
+  const settings = `QUORATE_LISTEN_HTTP=https://127.0.0.1:${await getFreePort()}
 QUORATE_LISTEN_DNS=127.0.0.1:0
 QUORATE_CERT_FILE=@DIR@/server.pem
 QUORATE_KEY_FILE=@DIR@/server.key
 QUORATE_ADMIN_KEY=@DIR@/admin.keys`;
   const keys = `# operators\nops ${KEY}\nother ${KEY}2\n`;
   const { folder, installed } = install(settings, { "admin.keys": keys, "wrong.key": `${KEY}3` });
-  const authority = createAuthority(folderWith(), "CA", 7_200_000, new Date());
+  const authority = createAuthority(createFolderWith(), "CA", 7_200_000, new Date());
   const request = { commonName: "server", hosts: ["discovery.example.com"], usages: ["server"] } as const;
-  issuePair(authority, filesOf(folder, "server"), request, 3_600_000, new Date());
-  const service = await startServing(installed.options(), silentLogger);
+  issuePair(authority, getKeyPairFiles(folder, "server"), request, 3_600_000, new Date());
+  const service = await startServing(installed.readOptions(), silentLogger);
   onTestFinished(() => service.close());
   const list = (...argv: string[]) =>
-    serviceClient(parseFlags(SERVICE_FLAGS, argv, {}).values, installed, true).list();
+    createServiceClient(parseFlags(SERVICE_FLAGS, argv, {}).values, installed, true).list();
   expect(await list()).toEqual([]);
   await expect(list(`--access-key-file=${folder}/wrong.key`)).rejects.toThrow("401");
 });

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { stopSignal } from "#cli/support/stop-signal.ts";
+import { waitForStopSignal } from "#cli/support/stop-signal.ts";
 
 afterEach(() => {
   process.removeAllListeners("SIGTERM");
@@ -9,7 +9,7 @@ afterEach(() => {
 test("the first signal requests a stop, repeats within 500 ms are ignored, and a later one forces it", async () => {
   const insisted: string[] = [];
   let now = 1000;
-  const first = stopSignal(
+  const first = waitForStopSignal(
     (signal) => insisted.push(signal),
     () => now,
   );

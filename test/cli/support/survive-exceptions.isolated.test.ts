@@ -1,7 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { quorate } from "./command.ts";
 
 const PLANTED = `process.on("SIGUSR2", () => { throw new Error("a planted bug"); });`;
@@ -16,8 +16,8 @@ test("a proxy logs an uncaught exception and runs until it is stopped", async ()
     [
       "node",
       "--proxy=on",
-      `--data-dir=${temporaryFolder()}`,
-      `--listen-client-urls=http://127.0.0.1:${await freePort()}`,
+      `--data-dir=${createTemporaryFolder()}`,
+      `--listen-client-urls=http://127.0.0.1:${await getFreePort()}`,
       "--initial-cluster=m=http://127.0.0.1:1",
     ],
     {

@@ -68,7 +68,7 @@ test("a missing systemd-notify is logged, and does not stop the process", async 
 
 describe("a unit with WatchdogSec=", () => {
   const env = { NOTIFY_SOCKET: "/run/s", PATH: process.env["PATH"], WATCHDOG_USEC: "30000" };
-  const toldTo = (folder: string): string[] =>
+  const readNotifications = (folder: string): string[] =>
     readFileSync(join(folder, "called"), "utf8")
       .split("\n")
       .map((line) => line.replace(/^--pid=\d+ /, ""));
@@ -80,7 +80,7 @@ describe("a unit with WatchdogSec=", () => {
     const { program, lines, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
     await new SystemdNotifier({ ...env, WATCHDOG_PID: String(pid) }, logger, program).notify("READY=1");
     await expect
-      .poll(() => toldTo(folder).slice(0, 4), { timeout: 60_000 })
+      .poll(() => readNotifications(folder).slice(0, 4), { timeout: 60_000 })
       .toEqual(["READY=1", "WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1"]);
     // Pings are not logged.
     expect(lines).toHaveLength(2);
@@ -92,7 +92,7 @@ describe("a unit with WatchdogSec=", () => {
     );
     await new SystemdNotifier({ ...env, WATCHDOG_PID: "1999999999" }, logger, program).notify("READY=1");
     await new SystemdNotifier({ ...env, WATCHDOG_USEC: "0" }, logger, program).notify("READY=1");
-    const before = toldTo(folder);
+    const before = readNotifications(folder);
     await new SystemdNotifier(env, logger, program).notify("READY=1");
     await expect
       .poll(() => lines.find(({ level }) => level === "error"))

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { tokenIn, urlOfToken } from "#client/http/token-url.ts";
+import { buildTokenUrl, extractToken } from "#client/http/token-url.ts";
 
 const MINTED = "0123456789abcdef".repeat(2);
 
@@ -7,11 +7,11 @@ test.for([
   [MINTED, `http://d/base/${MINTED}`],
   ["discovery/team a", "http://d/base/v2/keys/discovery/team%20a"],
 ] as const)("the token %j is served at %s, and is found in that URL again", ([token, url]) => {
-  expect(urlOfToken("http://d/base/", token).href).toBe(url);
-  expect(tokenIn(`${url}/`)).toBe(token);
+  expect(buildTokenUrl("http://d/base/", token).href).toBe(url);
+  expect(extractToken(`${url}/`)).toBe(token);
 });
 
 test("only a custom token is placed in the given folder", () => {
-  expect(urlOfToken("http://d", "/a", "_etcd/registry/").pathname).toBe("/v2/keys/_etcd/registry/a");
-  expect(urlOfToken("http://d", MINTED, "_etcd/registry/").pathname).toBe(`/${MINTED}`);
+  expect(buildTokenUrl("http://d", "/a", "_etcd/registry/").pathname).toBe("/v2/keys/_etcd/registry/a");
+  expect(buildTokenUrl("http://d", MINTED, "_etcd/registry/").pathname).toBe(`/${MINTED}`);
 });

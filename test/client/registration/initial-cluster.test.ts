@@ -1,12 +1,16 @@
 import { describe, expect, test } from "vitest";
-import { initialCluster, memberValue, readMemberValue } from "#client/registration/initial-cluster.ts";
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  readMemberValue,
+} from "#client/registration/initial-cluster.ts";
 
 test("a registration value lists the member's peer URLs in sorted order", () => {
-  expect(memberValue("m", ["http://b:1", "http://a:1"])).toBe("m=http://a:1,m=http://b:1");
+  expect(formatMemberValue("m", ["http://b:1", "http://a:1"])).toBe("m=http://a:1,m=http://b:1");
 });
 
 test("the initial cluster keeps the order of registrations and groups URLs by member name", () => {
-  const cluster = initialCluster(["b=http://b:1,b=http://c:1", "a=https://[::1]:2380"], "http://d/t");
+  const cluster = buildInitialCluster(["b=http://b:1,b=http://c:1", "a=https://[::1]:2380"], "http://d/t");
   expect(cluster.text).toBe("b=http://b:1,b=http://c:1,a=https://[::1]:2380");
   expect(cluster.token).toBe("http://d/t");
   expect([...cluster.members]).toEqual([
@@ -38,7 +42,7 @@ describe("registrations that would stop etcd are rejected with etcd's message", 
     ["value_malformed", ["m=ftp://a:1"], /invalid URL/],
     ["value_malformed", ["m=http://u@a:1"], /invalid URL/],
   ])("%s: %j", (code, values, message) => {
-    expect(() => initialCluster(values, "t")).toThrow(expect.objectContaining({ code }));
-    expect(() => initialCluster(values, "t")).toThrow(message);
+    expect(() => buildInitialCluster(values, "t")).toThrow(expect.objectContaining({ code }));
+    expect(() => buildInitialCluster(values, "t")).toThrow(message);
   });
 });

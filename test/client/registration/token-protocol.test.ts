@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { request as ask, createServer } from "node:http";
 import { connect } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { clusterByToken, type RegistrationMark } from "#client/registration/token-protocol.ts";
-import { v2Protocol } from "#client/v2/protocol.ts";
-import { recordingLogger } from "#test/node/bootstrap/support.ts";
+import { bootstrapWithToken, type RegistrationMark } from "#client/registration/token-protocol.ts";
+import { createV2Protocol } from "#client/v2/protocol.ts";
+import { createRecordingLogger } from "#test/node/bootstrap/support.ts";
 import { startTokenService } from "../token-service.ts";
 
 const NEVER = new AbortController().signal;
@@ -19,10 +19,10 @@ function mark(there = false): RegistrationMark & { readonly calls: string[] } {
 }
 
 async function register(tokenUrl: string, name: string, proxy = "", registration = mark()) {
-  const { logger, lines } = recordingLogger();
+  const { logger, lines } = createRecordingLogger();
   const peerUrls = [`http://${name}:2380`];
-  const cluster = await clusterByToken(
-    v2Protocol(tokenUrl, proxy),
+  const cluster = await bootstrapWithToken(
+    createV2Protocol(tokenUrl, proxy),
     { name, peerUrls },
     { mark: registration, logger, signal: NEVER },
   );
@@ -64,12 +64,12 @@ describe("members that bootstrap with a v2 token", () => {
   });
 
   test("log an unreachable service and the next retry", async () => {
-    const { logger, lines } = recordingLogger();
+    const { logger, lines } = createRecordingLogger();
     const controller = new AbortController();
     const service = await startTokenService(1);
     await service.close();
-    const waiting = clusterByToken(
-      v2Protocol(service.tokenUrl, ""),
+    const waiting = bootstrapWithToken(
+      createV2Protocol(service.tokenUrl, ""),
       { name: "a", peerUrls: ["http://a:2380"] },
       {
         mark: mark(),
@@ -96,10 +96,10 @@ describe("members that bootstrap with a v2 token", () => {
 
 test("a v2 discovery observer gets the cluster from the service without registering", async () => {
   const service = await startTokenService(1);
-  const observed = clusterByToken(
-    v2Protocol(service.tokenUrl, "", "observer"),
+  const observed = bootstrapWithToken(
+    createV2Protocol(service.tokenUrl, "", "observer"),
     { name: "", peerUrls: [] },
-    { mark: mark(), logger: recordingLogger().logger, signal: NEVER },
+    { mark: mark(), logger: createRecordingLogger().logger, signal: NEVER },
   );
   service.register("a");
   expect((await observed).text).toBe("a=http://a:2380");

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const JOIN_URL = formatJoinUrl("https://example.com", new TokenKey());
 const UNIT = '#QUORATE_JOIN_URL=example\nQUORATE_JOIN_URL="unit"\nQUORATE_PREVIOUS_JOIN_URL=old\n';
 
 function writeFile(text: string): string {
-  const file = join(temporaryFolder(), "file");
+  const file = join(createTemporaryFolder(), "file");
   writeFileSync(file, text);
   return file;
 }

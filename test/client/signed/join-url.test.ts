@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatJoinUrl, isJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
-import { orRefusal } from "#lib/errors.ts";
+import { catchRejection } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { revealsSecret } from "#test/support/damage-join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -45,7 +45,7 @@ test("random damage never names another token or an open one, and no result reve
   );
   const property = fc.property(fc.nat(JOIN_URL.length), fc.nat(8), inserted, (at, removed, insert) => {
     const text = JOIN_URL.slice(0, at) + insert + JOIN_URL.slice(at + removed);
-    const result = orRefusal(() => readJoinUrl(text));
+    const result = catchRejection(() => readJoinUrl(text));
     expect(isJoinUrl(text)).toBe(true);
     expect(result).toMatchObject(
       result instanceof Error ? { code: "bad_secret" } : { key: { token: KEY.token } },

@@ -3,13 +3,13 @@ import { assert, describe, expect, test } from "vitest";
 import { ClusterFullError } from "#client/registration/rules.ts";
 import {
   type RegistrationRequest,
-  type Step,
+  type RegistrationStep,
   type TokenRequest,
   V2Registration,
 } from "#client/v2/registration.ts";
-import { listingOf, parseTokenResponse, type TokenResponse } from "#client/v2/response.ts";
+import { parseTokenResponse, type TokenResponse, toV2Listing } from "#client/v2/response.ts";
 import { unreachable } from "#lib/assert.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 
 const tokenUrl = "http://d/t";
 const request = (name: string): RegistrationRequest => ({
@@ -17,7 +17,7 @@ const request = (name: string): RegistrationRequest => ({
   name,
   peerUrls: [`http://${name}:2380`],
 });
-const idOf = (name: string): string => formatId(memberId(request(name).peerUrls, tokenUrl));
+const getMemberId = (name: string): string => formatId(computeMemberId(request(name).peerUrls, tokenUrl));
 const unavailable: TokenResponse = { type: "unavailable", reason: "connection refused" };
 
 interface Entry {
@@ -36,47 +36,54 @@ class Service {
     this.size = String(size);
   }
 
-  put(name: string, value = `${name}=http://${name}:2380`, id = idOf(name)): Entry {
+  put(name: string, value = `${name}=http://${name}:2380`, id = getMemberId(name)): Entry {
     const entry = { id, value, createdIndex: ++this.index };
     this.entries.push(entry);
     return entry;
   }
 
   /** Returns undefined for a long poll that has no event yet. */
-  answer(ask: TokenRequest): TokenResponse | undefined {
-    switch (ask.type) {
+  respond(tokenRequest: TokenRequest): TokenResponse | undefined {
+    switch (tokenRequest.type) {
       case "read": {
-        const size = this.#answer(200, { action: "get", node: { key: "/t/_config/size", value: this.size } });
-        const list = this.#answer(200, {
+        const size = this.#toResponse(200, {
+          action: "get",
+          node: { key: "/t/_config/size", value: this.size },
+        });
+        const list = this.#toResponse(200, {
           action: "get",
           node: { key: "/t", dir: true, nodes: this.entries.map((entry) => this.#node(entry)).toReversed() },
         });
         assert(size.type === "node" && list.type === "node");
-        return listingOf(size, list);
+        return toV2Listing(size, list);
       }
       case "register": {
-        if (this.entries.some(({ id }) => id === ask.id))
-          return this.#answer(412, {
+        if (this.entries.some(({ id }) => id === tokenRequest.id))
+          return this.#toResponse(412, {
             errorCode: 105,
             message: "Key already exists",
-            cause: `/t/${ask.id}`,
+            cause: `/t/${tokenRequest.id}`,
             index: this.index,
           });
-        const [name = ""] = ask.value.split("=");
-        return this.#answer(201, { action: "create", node: this.#node(this.put(name, ask.value, ask.id)) });
+        const [name = ""] = tokenRequest.value.split("=");
+        return this.#toResponse(201, {
+          action: "create",
+          node: this.#node(this.put(name, tokenRequest.value, tokenRequest.id)),
+        });
       }
       case "watchSelf":
       case "watchPeers": {
         const event = this.entries.find(
           ({ id, createdIndex }) =>
-            createdIndex >= ask.waitIndex && (ask.type === "watchPeers" || id === ask.id),
+            createdIndex >= tokenRequest.waitIndex &&
+            (tokenRequest.type === "watchPeers" || id === tokenRequest.id),
         );
         return event === undefined
           ? undefined
-          : this.#answer(200, { action: "create", node: this.#node(event) });
+          : this.#toResponse(200, { action: "create", node: this.#node(event) });
       }
       default:
-        return unreachable(ask);
+        return unreachable(tokenRequest);
     }
   }
 
@@ -84,7 +91,7 @@ class Service {
     return { key: `/t/${id}`, value, createdIndex, modifiedIndex: createdIndex };
   }
 
-  #answer(status: number, body: object): TokenResponse {
+  #toResponse(status: number, body: object): TokenResponse {
     return parseTokenResponse(status, String(this.index), JSON.stringify(body), 0);
   }
 }
@@ -93,20 +100,20 @@ class Service {
 function drive(
   registration: V2Registration,
   service: Service,
-  from: Step = registration.start(),
-): { step: Step; asked: string[] } {
+  from: RegistrationStep = registration.start(),
+): { step: RegistrationStep; asked: string[] } {
   const asked: string[] = [];
   let step = from;
   while (step.type === "request") {
     asked.push(`${step.request.type}${"waitIndex" in step.request ? ` ${step.request.waitIndex}` : ""}`);
-    const answer = service.answer(step.request);
+    const answer = service.respond(step.request);
     if (answer === undefined) break;
-    step = registration.answered(answer, 0);
+    step = registration.onResponse(answer, 0);
   }
   return { step, asked };
 }
 
-const failure = (step: Step): string => {
+const describeFailure = (step: RegistrationStep): string => {
   if (step.type !== "failed") throw new Error(`expected a failure, got ${JSON.stringify(step)}`);
   return `${step.error.code}: ${step.error.message}`;
 };
@@ -150,7 +157,7 @@ describe("a v2 registration detects a full cluster", () => {
     service.put("b");
     const { asked, step } = drive(new V2Registration(request("a")), service);
     expect(asked).toEqual(["read"]);
-    expect(failure(step)).toMatch(
+    expect(describeFailure(step)).toMatch(
       /^cluster_full: discovery: cluster is full: the token is for 1 member, and b=/,
     );
   });
@@ -159,9 +166,10 @@ describe("a v2 registration detects a full cluster", () => {
     const service = new Service(1);
     const registration = new V2Registration(request("a"));
     let step = registration.start();
-    if (step.type === "request") step = registration.answered(service.answer(step.request) ?? unavailable, 0);
+    if (step.type === "request")
+      step = registration.onResponse(service.respond(step.request) ?? unavailable, 0);
     service.put("b");
-    expect(failure(drive(registration, service, step).step)).toMatch(/^cluster_full/);
+    expect(describeFailure(drive(registration, service, step).step)).toMatch(/^cluster_full/);
   });
 });
 
@@ -186,7 +194,7 @@ describe("a member that repeats its v2 registration", () => {
   test("fails with duplicate_id if its name has changed", () => {
     const service = new Service(2);
     service.put("a", "other=http://a:2380");
-    expect(failure(drive(new V2Registration(request("a")), service).step)).toMatch(
+    expect(describeFailure(drive(new V2Registration(request("a")), service).step)).toMatch(
       /^duplicate_id: discovery: found duplicate id: .* other=http:\/\/a:2380 has that ID/,
     );
   });
@@ -199,7 +207,7 @@ describe("a v2 registration that forbids an earlier registration", () => {
     const service = new Service(2);
     service.put("a");
     if (registered > 1) service.put("b");
-    expect(failure(drive(strict("a"), service).step)).toMatch(
+    expect(describeFailure(drive(strict("a"), service).step)).toMatch(
       /^duplicate_id: discovery: found duplicate id: .* a=http:\/\/a:2380 registered before/,
     );
   });
@@ -210,10 +218,10 @@ describe("a v2 registration that forbids an earlier registration", () => {
     const registration = strict("a");
     let step = registration.start();
     while (step.type === "request" && step.request.type !== "register")
-      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
-    if (step.type === "request") service.answer(step.request);
-    registration.answered(unavailable, 1);
-    expect(drive(registration, service, registration.resumed()).step).toMatchObject({
+      step = registration.onResponse(service.respond(step.request) ?? unavailable, 0);
+    if (step.type === "request") service.respond(step.request);
+    registration.onResponse(unavailable, 1);
+    expect(drive(registration, service, registration.resume()).step).toMatchObject({
       type: "complete",
       before: false,
     });
@@ -261,11 +269,11 @@ describe("after a failed request, a v2 registration", () => {
     const registration = new V2Registration(request("a"));
     let step = registration.start();
     while (step.type === "request" && step.request.type !== "register")
-      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
-    if (step.type === "request") service.answer(step.request);
-    step = registration.answered(unavailable, 1);
+      step = registration.onResponse(service.respond(step.request) ?? unavailable, 0);
+    if (step.type === "request") service.respond(step.request);
+    step = registration.onResponse(unavailable, 1);
     expect(step).toEqual({ type: "pause", ms: 1000, reason: "connection refused" });
-    expect(drive(registration, service, registration.resumed()).step).toMatchObject({
+    expect(drive(registration, service, registration.resume()).step).toMatchObject({
       type: "complete",
       before: false,
     });
@@ -276,9 +284,9 @@ describe("after a failed request, a v2 registration", () => {
     const registration = new V2Registration(request("a"));
     let step = registration.start();
     while (step.type === "request" && step.request.type !== "register")
-      step = registration.answered(service.answer(step.request) ?? unavailable, 0);
-    registration.answered(unavailable, 1);
-    const { asked } = drive(registration, service, registration.resumed());
+      step = registration.onResponse(service.respond(step.request) ?? unavailable, 0);
+    registration.onResponse(unavailable, 1);
+    const { asked } = drive(registration, service, registration.resume());
     expect(asked).toEqual(["read", "register", "watchSelf 11", "read"]);
   });
 
@@ -286,22 +294,27 @@ describe("after a failed request, a v2 registration", () => {
     const registration = new V2Registration(request("a"));
     registration.start();
     const pauses = Array.from({ length: 8 }, () => {
-      const step = registration.answered(unavailable, 1);
-      registration.resumed();
+      const step = registration.onResponse(unavailable, 1);
+      registration.resume();
       return step.type === "pause" ? step.ms : 0;
     });
     expect(pauses).toEqual([1000, 2000, 4000, 8000, 16_000, 30_000, 30_000, 30_000]);
-    expect(registration.answered(unavailable, 0)).toMatchObject({ ms: 15_000 });
-    registration.resumed();
-    registration.answered(new Service(1).answer({ type: "read" }) ?? unavailable, 0);
-    expect(registration.answered(unavailable, 1)).toMatchObject({ ms: 1000 });
+    expect(registration.onResponse(unavailable, 0)).toMatchObject({ ms: 15_000 });
+    registration.resume();
+    registration.onResponse(new Service(1).respond({ type: "read" }) ?? unavailable, 0);
+    expect(registration.onResponse(unavailable, 1)).toMatchObject({ ms: 1000 });
   });
 
   test("retries if the service could not store the request (error 300)", () => {
     const registration = new V2Registration(request("a"));
     registration.start();
-    const refused: TokenResponse = { type: "rejected", errorCode: 300, message: "300: disk full", cause: "" };
-    expect(registration.answered(refused, 0)).toMatchObject({ type: "pause", reason: "300: disk full" });
+    const rejected: TokenResponse = {
+      type: "rejected",
+      errorCode: 300,
+      message: "300: disk full",
+      cause: "",
+    };
+    expect(registration.onResponse(rejected, 0)).toMatchObject({ type: "pause", reason: "300: disk full" });
   });
 });
 
@@ -313,7 +326,7 @@ describe("a v2 registration that waits for peers", () => {
   };
 
   test("repeats a timed-out long poll at once, from the same index", () => {
-    expect(waiting().answered({ type: "quiet", afterMs: 50_000 }, 0)).toEqual({
+    expect(waiting().onResponse({ type: "quiet", afterMs: 50_000 }, 0)).toEqual({
       type: "request",
       request: { type: "watchPeers", waitIndex: 12 },
     });
@@ -321,12 +334,12 @@ describe("a v2 registration that waits for peers", () => {
 
   test("pauses after a long poll that ended immediately", () => {
     const registration = waiting();
-    expect(registration.answered({ type: "quiet", afterMs: 3 }, 0)).toEqual({
+    expect(registration.onResponse({ type: "quiet", afterMs: 3 }, 0)).toEqual({
       type: "pause",
       ms: 1000,
       reason: undefined,
     });
-    expect(registration.resumed()).toEqual({
+    expect(registration.resume()).toEqual({
       type: "request",
       request: { type: "watchPeers", waitIndex: 12 },
     });
@@ -334,11 +347,11 @@ describe("a v2 registration that waits for peers", () => {
 
   test.each([
     ["a deletion", { action: "delete", id: "b" }],
-    ["an event for a known member", { action: "set", id: idOf("a") }],
+    ["an event for a known member", { action: "set", id: getMemberId("a") }],
   ])("reads the list again after %s", (_what, { action, id }) => {
     const node = { id, value: "", createdIndex: 11, modifiedIndex: 13 };
     const registration = waiting();
-    expect(registration.answered({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
+    expect(registration.onResponse({ type: "node", action, node, children: [], index: 13 }, 0)).toEqual({
       type: "request",
       request: { type: "read" },
     });
@@ -346,17 +359,17 @@ describe("a v2 registration that waits for peers", () => {
 
   test("reads the list again when the event history was cleared", () => {
     const cleared: TokenResponse = { type: "rejected", errorCode: 401, message: "401: cleared", cause: "" };
-    expect(waiting().answered(cleared, 0)).toEqual({ type: "request", request: { type: "read" } });
+    expect(waiting().onResponse(cleared, 0)).toEqual({ type: "request", request: { type: "read" } });
   });
 
   test("watches from after the newest member when X-Etcd-Index is missing", () => {
     const registration = new V2Registration(request("a"));
     const { step } = drive(registration, new Service(2));
     expect(step.type).toBe("request");
-    registration.answered({ type: "rejected", errorCode: 401, message: "", cause: "" }, 0);
-    const own = { id: idOf("a"), value: "a=http://a:2380", createdIndex: 20, modifiedIndex: 20 };
+    registration.onResponse({ type: "rejected", errorCode: 401, message: "", cause: "" }, 0);
+    const own = { id: getMemberId("a"), value: "a=http://a:2380", createdIndex: 20, modifiedIndex: 20 };
     expect(
-      registration.answered({ type: "listing", size: "2", members: [own], index: undefined }, 0),
+      registration.onResponse({ type: "listing", size: "2", members: [own], index: undefined }, 0),
     ).toEqual({
       type: "request",
       request: { type: "watchPeers", waitIndex: 21 },
@@ -365,10 +378,10 @@ describe("a v2 registration that waits for peers", () => {
 });
 
 describe("a v2 registration fails with an explanation", () => {
-  const refusedAtStart = (answer: TokenResponse): string => {
+  const failAtStart = (answer: TokenResponse): string => {
     const registration = new V2Registration(request("a"));
     registration.start();
-    return failure(registration.answered(answer, 0));
+    return describeFailure(registration.onResponse(answer, 0));
   };
 
   test("for an unknown token, and quotes the service's reason", () => {
@@ -378,19 +391,19 @@ describe("a v2 registration fails with an explanation", () => {
       '{"errorCode":100,"message":"Key not found","cause":"expired at noon","index":3}',
       0,
     );
-    expect(refusedAtStart(answer)).toMatch(
+    expect(failAtStart(answer)).toMatch(
       /^token_unknown: 100: Key not found \(expired at noon\) \[3\]: .* `quorate new`/,
     );
   });
 
   test("when the endpoint is not a discovery service", () => {
-    expect(refusedAtStart(parseTokenResponse(200, undefined, "<html>hello", 0))).toMatch(
+    expect(failAtStart(parseTokenResponse(200, undefined, "<html>hello", 0))).toMatch(
       /^bad_endpoint: discovery: bad discovery endpoint: it answered 200 without .*: <html>hello/,
     );
   });
 
   test.each(["0", "-1", "abc", "", "3.0", " 3"])("for the invalid size %j", (size) => {
-    expect(failure(drive(new V2Registration(request("a")), new Service(size)).step)).toMatch(
+    expect(describeFailure(drive(new V2Registration(request("a")), new Service(size)).step)).toMatch(
       /^size_bad: discovery: size key is bad/,
     );
   });
@@ -402,7 +415,7 @@ describe("a v2 registration fails with an explanation", () => {
     const service = new Service(3);
     service.put("b", value);
     const { step, asked } = drive(new V2Registration(request("a")), service);
-    expect(failure(step)).toMatch(new RegExp(`^${code}: discovery`));
+    expect(describeFailure(step)).toMatch(new RegExp(`^${code}: discovery`));
     expect(asked).not.toContain("register");
   });
 
@@ -412,18 +425,18 @@ describe("a v2 registration fails with an explanation", () => {
     drive(registration, service);
     service.entries.pop();
     service.index++;
-    const step = registration.answered({ type: "rejected", errorCode: 401, message: "", cause: "" }, 0);
-    expect(failure(drive(registration, service, step).step)).toMatch(/^member_removed/);
+    const step = registration.onResponse({ type: "rejected", errorCode: 401, message: "", cause: "" }, 0);
+    expect(describeFailure(drive(registration, service, step).step)).toMatch(/^member_removed/);
   });
 
   test("when the service rejects a request, and quotes the service's message", () => {
-    const refused: TokenResponse = {
+    const rejected: TokenResponse = {
       type: "rejected",
       errorCode: 209,
       message: "209: Invalid field (no port)",
       cause: "",
     };
-    expect(refusedAtStart(refused)).toBe("refused_by_service: 209: Invalid field (no port)");
+    expect(failAtStart(rejected)).toBe("refused_by_service: 209: Invalid field (no port)");
   });
 });
 
@@ -445,19 +458,19 @@ test("in any order and with lost responses, members agree on the cluster and ext
           const open = running.filter(({ step }) => step.type === "request" || step.type === "pause");
           const one = open[choose(Math.max(1, open.length))];
           if (one === undefined) break;
-          if (one.step.type === "pause") one.step = one.registration.resumed();
+          if (one.step.type === "pause") one.step = one.registration.resume();
           if (one.step.type !== "request") continue;
           const fault = faults > 0 ? choose(6) : 5;
           if (fault < 2) faults--;
-          const answer = fault === 0 ? unavailable : service.answer(one.step.request);
-          if (fault === 1) one.step = one.registration.answered(unavailable, 0.5);
-          else if (answer !== undefined) one.step = one.registration.answered(answer, 0.5);
+          const answer = fault === 0 ? unavailable : service.respond(one.step.request);
+          if (fault === 1) one.step = one.registration.onResponse(unavailable, 0.5);
+          else if (answer !== undefined) one.step = one.registration.onResponse(answer, 0.5);
         }
         const complete = running.flatMap(({ step }) => (step.type === "complete" ? [step.cluster.text] : []));
-        const refused = running.flatMap(({ step }) => (step.type === "failed" ? [step.error.code] : []));
+        const rejected = running.flatMap(({ step }) => (step.type === "failed" ? [step.error.code] : []));
         expect(complete).toHaveLength(size);
         expect(new Set(complete).size).toBe(1);
-        expect(refused).toEqual(Array.from({ length: extras }, () => "cluster_full"));
+        expect(rejected).toEqual(Array.from({ length: extras }, () => "cluster_full"));
       },
     ),
     { numRuns: 300 },

@@ -7,16 +7,17 @@ import { ClusterFullError } from "#client/registration/rules.ts";
 import { registerV3 } from "#client/v3/protocol.ts";
 import { type DiscoveryRpc, type RegistryEvent, type RegistryPair } from "#client/v3/rpc.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { type Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 const TOKEN = "UPPER/TOKEN";
 const FOLDER = "/_etcd/registry/UPPER/TOKEN";
 const UNAVAILABLE = 14;
 
-const urlOf = (n: number): string => `http://10.0.0.${n}:2380`;
-const keyOf = (n: number): string => `${FOLDER}/members/${formatId(memberId([urlOf(n)], TOKEN))}`;
-const valueOf = (n: number): string => `m${n}=${urlOf(n)}`;
+const getPeerUrl = (n: number): string => `http://10.0.0.${n}:2380`;
+const getMemberKey = (n: number): string =>
+  `${FOLDER}/members/${formatId(computeMemberId([getPeerUrl(n)], TOKEN))}`;
+const getMemberValue = (n: number): string => `m${n}=${getPeerUrl(n)}`;
 
 /** A fake registry that records calls and injects failures. */
 class Registry implements DiscoveryRpc {
@@ -41,7 +42,7 @@ class Registry implements DiscoveryRpc {
   }
 
   async range(key: string, rangeEnd = ""): ReturnType<DiscoveryRpc["range"]> {
-    await this.#came(rangeEnd === "" ? "size" : "members");
+    await this.#recordCall(rangeEnd === "" ? "size" : "members");
     const found = this.pairs.filter((pair) =>
       rangeEnd === "" ? pair.key === key : pair.key >= key && pair.key < rangeEnd,
     );
@@ -49,7 +50,7 @@ class Registry implements DiscoveryRpc {
   }
 
   async put(key: string, value: string): Promise<void> {
-    await this.#came("put");
+    await this.#recordCall("put");
     this.store(key, value);
   }
 
@@ -58,14 +59,14 @@ class Registry implements DiscoveryRpc {
     _rangeEnd: string,
     startRevision: number,
   ): AsyncGenerator<readonly RegistryEvent[]> {
-    await this.#came(`watch ${startRevision}`);
+    await this.#recordCall(`watch ${startRevision}`);
     for (const event of this.watches.shift() ?? []) yield [event];
     throw new RpcError(UNAVAILABLE, "the watch has ended");
   }
 
   close(): void {}
 
-  async #came(call: string): Promise<void> {
+  async #recordCall(call: string): Promise<void> {
     this.calls.push(call);
     const failure = this.failures.get(call)?.shift();
     if (failure !== undefined) throw failure;
@@ -87,7 +88,7 @@ function register(
   const marks: string[] = [];
   const controller = new AbortController();
   const cluster = registerV3(
-    { token: TOKEN, name: "m1", peerUrls: [urlOf(1)] },
+    { token: TOKEN, name: "m1", peerUrls: [getPeerUrl(1)] },
     {
       rpc: registry,
       mark: { exists: () => options.marked ?? false, put: () => void marks.push("put") },
@@ -106,7 +107,7 @@ function register(
   return { cluster, waited, marks };
 }
 
-async function refusalOf({ cluster }: Registration): Promise<RefusedError> {
+async function catchRejection({ cluster }: Registration): Promise<RefusedError> {
   const error: unknown = await cluster.then(
     () => undefined,
     (reason: unknown) => reason,
@@ -119,16 +120,16 @@ describe("a v3 registration", () => {
   test("of the first member reads, registers, reads again, and watches from the next revision", async () => {
     const registry = new Registry();
     registry.watches.push([
-      { type: "put", key: keyOf(2), value: valueOf(2), createRevision: 4 },
-      { type: "put", key: keyOf(2), value: valueOf(2), createRevision: 4 },
+      { type: "put", key: getMemberKey(2), value: getMemberValue(2), createRevision: 4 },
+      { type: "put", key: getMemberKey(2), value: getMemberValue(2), createRevision: 4 },
       { type: "delete", key: `${FOLDER}/members/77`, value: "", createRevision: 0 },
       { type: "put", key: `${FOLDER}/membersX`, value: "x=y", createRevision: 5 },
       { type: "put", key: `${FOLDER}/members/78`, value: "nothing", createRevision: 6 },
-      { type: "put", key: keyOf(3), value: valueOf(3), createRevision: 7 },
+      { type: "put", key: getMemberKey(3), value: getMemberValue(3), createRevision: 7 },
     ]);
     const registration = register(registry);
     expect(await registration.cluster).toMatchObject({
-      text: [1, 2, 3].map(valueOf).join(","),
+      text: [1, 2, 3].map(getMemberValue).join(","),
       token: TOKEN,
     });
     expect(registry.calls).toEqual(["size", "members", "put", "size", "members", "watch 4"]);
@@ -137,10 +138,10 @@ describe("a v3 registration", () => {
 
   test("of the last member needs no watch, and orders the members by creation", async () => {
     const registry = new Registry("+2");
-    registry.store(keyOf(2), valueOf(2));
+    registry.store(getMemberKey(2), getMemberValue(2));
     registry.failures.set("put", []);
     const registration = register(registry);
-    expect((await registration.cluster).text).toBe([2, 1].map(valueOf).join(","));
+    expect((await registration.cluster).text).toBe([2, 1].map(getMemberValue).join(","));
     expect(registry.calls).toEqual(["size", "members", "put", "size", "members"]);
   });
 });
@@ -177,14 +178,14 @@ describe("a v3 registration retries", () => {
     registry.failures.set("watch 4", [new RpcError(1, "the watch was cancelled: history is compacted")]);
     const { cluster } = registration;
     await expect.poll(() => registry.calls.includes("watch 4")).toBe(true);
-    registry.store(keyOf(2), valueOf(2));
-    expect((await cluster).text).toBe([1, 2].map(valueOf).join(","));
+    registry.store(getMemberKey(2), getMemberValue(2));
+    expect((await cluster).text).toBe([1, 2].map(getMemberValue).join(","));
   });
 
   test("by reading the list again after a member is deleted", async () => {
     const registry = new Registry("3");
-    registry.store(keyOf(2), valueOf(2));
-    registry.watches.push([{ type: "delete", key: keyOf(2), value: "", createRevision: 0 }]);
+    registry.store(getMemberKey(2), getMemberValue(2));
+    registry.watches.push([{ type: "delete", key: getMemberKey(2), value: "", createRevision: 0 }]);
     const registration = register(registry, { abortAfter: 1 });
     await expect(registration.cluster).rejects.toThrow("told to stop");
     expect(registry.calls).toEqual([
@@ -209,13 +210,15 @@ describe("a v3 registration retries", () => {
 
 describe("a v3 registration fails", () => {
   test.each(["0", "-1", "abc", "1.5", "0x2", "", "99999999999"])("for the invalid size %j", async (size) => {
-    expect((await refusalOf(register(new Registry(size)))).message).toMatch(/^discovery: size key is bad/);
+    expect((await catchRejection(register(new Registry(size)))).message).toMatch(
+      /^discovery: size key is bad/,
+    );
   });
 
   test("when the token has no size key", async () => {
     const registry = new Registry();
     registry.pairs = [];
-    expect((await refusalOf(register(registry))).message).toMatch(
+    expect((await catchRejection(register(registry))).message).toMatch(
       /^discovery: size key not found: .*etcdctl put/,
     );
   });
@@ -223,7 +226,7 @@ describe("a v3 registration fails", () => {
   test("when the discovery service reports the token as not found", async () => {
     const registry = new Registry();
     registry.failures.set("size", [new RpcError(5, "this token expired")]);
-    expect(await refusalOf(register(registry))).toMatchObject({
+    expect(await catchRejection(register(registry))).toMatchObject({
       code: "refused_by_service",
       message: "discovery: this token expired",
     });
@@ -231,8 +234,8 @@ describe("a v3 registration fails", () => {
 
   test("without registering when the cluster is full", async () => {
     const registry = new Registry("1");
-    registry.store(keyOf(2), valueOf(2));
-    expect(await refusalOf(register(registry))).toBeInstanceOf(ClusterFullError);
+    registry.store(getMemberKey(2), getMemberValue(2));
+    expect(await catchRejection(register(registry))).toBeInstanceOf(ClusterFullError);
     expect(registry.calls).toEqual(["size", "members"]);
   });
 
@@ -240,26 +243,26 @@ describe("a v3 registration fails", () => {
     const registry = new Registry("1");
     const put = registry.put.bind(registry);
     registry.put = async (key, value) => {
-      registry.store(keyOf(2), valueOf(2));
+      registry.store(getMemberKey(2), getMemberValue(2));
       await put(key, value);
     };
-    expect((await refusalOf(register(registry))).message).toMatch(/^discovery: cluster is full/);
+    expect((await catchRejection(register(registry))).message).toMatch(/^discovery: cluster is full/);
   });
 
   test("when another member has the same name or URL", async () => {
     const sameName = new Registry();
-    sameName.store(keyOf(2), `m1=${urlOf(2)}`);
-    expect((await refusalOf(register(sameName))).code).toBe("duplicate_name");
+    sameName.store(getMemberKey(2), `m1=${getPeerUrl(2)}`);
+    expect((await catchRejection(register(sameName))).code).toBe("duplicate_name");
     const sameUrl = new Registry();
-    sameUrl.store(keyOf(2), `m2=${urlOf(1)}`);
-    expect((await refusalOf(register(sameUrl))).code).toBe("duplicate_url");
+    sameUrl.store(getMemberKey(2), `m2=${getPeerUrl(1)}`);
+    expect((await catchRejection(register(sameUrl))).code).toBe("duplicate_url");
     expect(sameUrl.calls).not.toContain("put");
   });
 
   test("when the discovery service rejects the registration", async () => {
     const registry = new Registry();
     registry.failures.set("put", [new RpcError(9, 'member "m9" used a discovery URL (v2)')]);
-    expect(await refusalOf(register(registry))).toMatchObject({
+    expect(await catchRejection(register(registry))).toMatchObject({
       code: "refused_by_service",
       message: 'discovery: member "m9" used a discovery URL (v2)',
     });
@@ -269,14 +272,14 @@ describe("a v3 registration fails", () => {
 describe("a member whose ID is already registered with a v3 token", () => {
   const registered = (size: string): Registry => {
     const registry = new Registry(size);
-    registry.store(keyOf(1), valueOf(1));
+    registry.store(getMemberKey(1), getMemberValue(1));
     return registry;
   };
 
   test("resumes if its data directory has the registration mark", async () => {
     const registry = registered("1");
     const registration = register(registry, { marked: true });
-    expect((await registration.cluster).text).toBe(valueOf(1));
+    expect((await registration.cluster).text).toBe(getMemberValue(1));
     expect(registry.calls).toEqual(["size", "members"]);
   });
 
@@ -285,13 +288,15 @@ describe("a member whose ID is already registered with a v3 token", () => {
     const registration = register(waiting, { abortAfter: 1 });
     await expect(registration.cluster).rejects.toThrow("told to stop");
     expect(waiting.calls).toContain("put");
-    expect((await refusalOf(register(registered("1")))).message).toMatch(/^discovery: found duplicate id/);
+    expect((await catchRejection(register(registered("1")))).message).toMatch(
+      /^discovery: found duplicate id/,
+    );
   });
 
   test("fails with duplicate_id if the registered value differs", async () => {
     const registry = new Registry();
-    registry.store(keyOf(1), `other=${urlOf(1)}`);
-    expect((await refusalOf(register(registry))).code).toBe("duplicate_id");
+    registry.store(getMemberKey(1), `other=${getPeerUrl(1)}`);
+    expect((await catchRejection(register(registry))).code).toBe("duplicate_id");
   });
 
   test("fails with member_removed if the registration is then deleted", async () => {
@@ -301,6 +306,6 @@ describe("a member whose ID is already registered with a v3 token", () => {
       await put(key, value);
       registry.pairs = registry.pairs.filter((pair) => pair.key !== key);
     };
-    expect((await refusalOf(register(registry))).code).toBe("member_removed");
+    expect((await catchRejection(register(registry))).code).toBe("member_removed");
   });
 });

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { importsOf } from "./imports-of.ts";
+import { listImports } from "./list-imports.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
 
@@ -17,7 +17,7 @@ export function read(file: string): string {
 }
 
 /** Returns `file:line: text` for every line that matches. */
-export function linesMatching(files: readonly string[], pattern: RegExp): string[] {
+export function findMatchingLines(files: readonly string[], pattern: RegExp): string[] {
   return files.flatMap((file) =>
     read(file)
       .split("\n")
@@ -26,10 +26,10 @@ export function linesMatching(files: readonly string[], pattern: RegExp): string
 }
 
 /** The direct and indirect imports of the given files, as paths from the root. */
-export function reachedFrom(...files: string[]): ReadonlySet<string> {
+export function listTransitiveImports(...files: string[]): ReadonlySet<string> {
   const reached = new Set<string>();
   const visit = (from: string): void => {
-    for (const to of importsOf(from, read(from))) {
+    for (const to of listImports(from, read(from))) {
       if (reached.has(to) || !existsSync(join(ROOT, to))) continue;
       reached.add(to);
       visit(to);

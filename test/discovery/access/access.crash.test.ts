@@ -5,29 +5,29 @@ import { Access } from "#discovery/access/access.ts";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { folderStorage } from "#test/support/folder-storage.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createFolderStorage } from "#test/support/folder-storage.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
-const keyFileIn = (folder: string): string => join(folder, "data", "admin.key");
-const readKey = (folder: string) => parseKeys("", readFileSync(keyFileIn(folder), "utf8"))[0]?.key;
+const getKeyFile = (folder: string): string => join(folder, "data", "admin.key");
+const readKey = (folder: string) => parseKeys("", readFileSync(getKeyFile(folder), "utf8"))[0]?.key;
 
 function start(folder: string, logger = silentLogger): Access {
-  const options = { adminKeyFile: keyFileIn(folder), generatesAdminKey: true };
-  return new Access(options, logger, { keyRefused: () => undefined });
+  const options = { adminKeyFile: getKeyFile(folder), generatesAdminKey: true };
+  return new Access(options, logger, { keyRejected: () => undefined });
 }
 
 test("after a crash at any step of generating the admin key, the next start has one, and keeps one that was announced", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   let allowed = ["another key", "the same key"];
   const logger = createLogger("info", () => (allowed = ["the same key"]));
   const steps = await crashAtEveryStep({
-    storage: folderStorage(folder),
+    storage: createFolderStorage(folder),
     model: () => allowed,
     run: () => start(folder, logger),
     crashed: {
       "a restart": (copy) => {
         const { adminKeys } = start(copy);
-        if (adminKeys?.nameOf(readKey(copy)) !== "admin") return "no key";
+        if (adminKeys?.findKeyName(readKey(copy)) !== "admin") return "no key";
         return readKey(copy) === readKey(folder) ? "the same key" : "another key";
       },
     },

@@ -7,12 +7,12 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenList } from "#wire/discovery/admin-api.ts";
-import { connectionFrom, form } from "../http/harness.ts";
+import { fakeConnection, form } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 import { HOUR_MS } from "../support/make.ts";
-import { FaceClient } from "../v3/client.ts";
+import { V3TestClient } from "../v3/client.ts";
 
 const TEAM = "team-secret-0123456789";
 const ADMIN = "admin-secret-0123456789";
@@ -20,7 +20,7 @@ const OTHER = "other-secret-0123456789";
 const CUSTOM = "/v2/keys/discovery/hidden-name";
 
 async function open() {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const newKeyFile = join(folder, "new");
   const adminKeyFile = join(folder, "admin");
   writeFileSync(newKeyFile, `# teams\r\nteam-a ${TEAM} # since May\r\n`);
@@ -40,15 +40,15 @@ async function open() {
     list: async (query: string) =>
       (await (await send("GET", `/admin/tokens?${query}`, ADMIN)).json()) as TokenList,
     register: (path: string, name: string, n: number) =>
-      server.put(`${path}/a${n}`, `${name}=http://10.0.0.${n}:2380`, connectionFrom(`10.0.0.${n}`)),
+      server.put(`${path}/a${n}`, `${name}=http://10.0.0.${n}:2380`, fakeConnection(`10.0.0.${n}`)),
     create: async (query = "") => {
       const response = await send("POST", `/new?${query}`, TEAM);
-      return { path: new URL(await response.text()).pathname, owner: ownerKeyOf(response) };
+      return { path: new URL(await response.text()).pathname, owner: getOwnerKey(response) };
     },
   };
 }
 
-function ownerKeyOf({ headers }: Response): string {
+function getOwnerKey({ headers }: Response): string {
   return headers.get("x-quorate-owner-key") ?? "";
 }
 
@@ -59,7 +59,7 @@ test("no route creates a token without a key", async () => {
       expect(await status(method, `//new/?key=${TEAM}`, key)).toBe(401);
     expect(await status("PUT", `${CUSTOM}/_config/size?value=3`, key)).toBe(401);
   }
-  await expect(new FaceClient(url).put("/_etcd/registry/x/_config/size", "3")).rejects.toThrow(
+  await expect(new V3TestClient(url).put("/_etcd/registry/x/_config/size", "3")).rejects.toThrow(
     "--user NAME:KEY",
   );
   expect(await list("")).toEqual({ tokens: [] });
@@ -119,7 +119,7 @@ test("only the owner or an admin can delete, and only the owner key's hash is st
 
 test("a custom token gets an owner key only on creation, and a recreated one rejects the old key", async () => {
   const { send, status, discovery } = await open();
-  const create = async () => ownerKeyOf(await send("PUT", `${CUSTOM}/_config/size?value=3`, TEAM));
+  const create = async () => getOwnerKey(await send("PUT", `${CUSTOM}/_config/size?value=3`, TEAM));
   const first = await create();
   expect(await create()).toBe("");
   expect(await status("DELETE", CUSTOM, first)).toBe(200);
@@ -229,7 +229,7 @@ test("paging through the admin list returns each token once, even if the cursor'
     Array.from({ length: 450 }, () => discovery.create({ size: 3, baseUrl: "" })),
   );
   const first = await list("limit=230");
-  await discovery.retire(first.tokens[229]?.token as Token);
+  await discovery.deleteToken(first.tokens[229]?.token as Token);
   const second = await list(`limit=230&cursor=${first.next}`);
   expect(second.next).toBeUndefined();
   expect([...first.tokens, ...second.tokens].map(({ token }) => token).toSorted()).toEqual(

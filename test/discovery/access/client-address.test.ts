@@ -6,13 +6,13 @@ import { expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { connectionFrom } from "../http/harness.ts";
+import { fakeConnection } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 
-function addressOf(trusted: readonly string[], socket: string, forwardedFor?: string): string {
+function resolveClient(trusted: readonly string[], socket: string, forwardedFor?: string): string {
   const headers = forwardedFor === undefined ? {} : { "x-forwarded-for": forwardedFor };
-  const c = { env: connectionFrom(socket, headers) } as unknown as HttpContext;
-  return new ClientAddresses(trusted).addressOf(c);
+  const c = { env: fakeConnection(socket, headers) } as unknown as HttpContext;
+  return new ClientAddresses(trusted).getAddress(c);
 }
 
 const PROXIES = ["10.9.0.0/16", "2001:db8:9::/48", "192.0.2.7"];
@@ -46,15 +46,15 @@ test.each([
   [PROXIES, "10.9.0.1", "64:ff9b::1.2.3.4", "64:ff9b::102:304"],
   [[], "fe80::1%eth0", undefined, "fe80::1"],
 ])("proxies %j, socket %s, X-Forwarded-For %j give client %s", (trusted, socket, header, client) => {
-  expect(addressOf(trusted, socket, header)).toBe(client);
+  expect(resolveClient(trusted, socket, header)).toBe(client);
 });
 
 test("a local client is recorded as 127.0.0.1, whichever of the server's addresses it connects from", async () => {
-  const { newToken, server, discovery } = await openServer(
+  const { createToken, server, discovery } = await openServer(
     {},
     { listen: ["127.0.0.1", "127.0.0.2"].map((host) => ({ scheme: "http", host, port: 0 })) },
   );
-  const token = await newToken("?size=3");
+  const token = await createToken("?size=3");
   const [first = "", second = ""] = server.addresses;
   /** Registers at an address of the server, from an address of this machine. */
   const register = async (url: string, localAddress: string, id: string, value: string): Promise<void> => {
@@ -77,15 +77,16 @@ test("a local client is recorded as 127.0.0.1, whichever of the server's address
 });
 
 test("X-Forwarded-For is honoured from a trusted proxy on the same machine", () => {
-  const own = connectionFrom("10.9.0.1", { "x-forwarded-for": "1.2.3.4" }, "10.9.0.1");
-  const asked = (trusted: readonly string[]): string => new ClientAddresses(trusted).addressOf({ env: own });
-  expect(asked(PROXIES)).toBe("1.2.3.4");
-  expect(asked([])).toBe("127.0.0.1");
+  const own = fakeConnection("10.9.0.1", { "x-forwarded-for": "1.2.3.4" }, "10.9.0.1");
+  const resolveOwnClient = (trusted: readonly string[]): string =>
+    new ClientAddresses(trusted).getAddress({ env: own });
+  expect(resolveOwnClient(PROXIES)).toBe("1.2.3.4");
+  expect(resolveOwnClient([])).toBe("127.0.0.1");
 });
 
 test("an overlong X-Forwarded-For chain is not followed to its start", () => {
   const chain = ["1.2.3.4", ...Array.from({ length: 40 }, () => "10.9.0.2")].join(", ");
-  expect(addressOf(PROXIES, "10.9.0.1", chain)).toBe("10.9.0.2");
+  expect(resolveClient(PROXIES, "10.9.0.1", chain)).toBe("10.9.0.2");
 });
 
 test.for([
@@ -100,7 +101,7 @@ test.for([
 ] as const)(
   "with a proxy at 127.0.0.9, a request from %s with the headers %j is local: %s",
   ([socket, headers, isLocal]) => {
-    const request = { req: { url: "" }, env: connectionFrom(socket, headers) };
+    const request = { req: { url: "" }, env: fakeConnection(socket, headers) };
     expect(new ClientAddresses(["127.0.0.9"]).isLocal(request)).toBe(isLocal);
   },
 );
@@ -108,14 +109,14 @@ test.for([
 test("a request without a socket has no address, and is not local", () => {
   const clients = new ClientAddresses(PROXIES);
   const request = { req: { url: "" }, env: undefined };
-  expect([clients.addressOf(request), clients.isLocal(request)]).toEqual(["", false]);
+  expect([clients.getAddress(request), clients.isLocal(request)]).toEqual(["", false]);
 });
 
 test("a socket that has closed and lost its addresses is not taken for the service's own machine", () => {
   const incoming = { socket: {}, headers: {} } as IncomingMessage;
   const clients = new ClientAddresses([]);
   expect([
-    clients.addressOf({ env: { incoming } }),
+    clients.getAddress({ env: { incoming } }),
     clients.isLocal({ req: { url: "" }, env: { incoming } }),
   ]).toEqual(["", false]);
 });
@@ -134,11 +135,11 @@ test.for([
       remoteAddress: `${socket}:1234`,
       metadataAll: (name: string) => (name === "x-forwarded-for" ? chain : []),
     };
-    const { incoming } = connectionFrom(socket, { "x-forwarded-for": chain.join() });
+    const { incoming } = fakeConnection(socket, { "x-forwarded-for": chain.join() });
     expect([
-      clients.addressOfCall(call),
-      clients.forwardedForCall(call),
-      clients.forwardedFor(incoming),
+      clients.getCallAddress(call),
+      clients.getForwardedCallAddress(call),
+      clients.getForwardedAddress(incoming),
     ]).toEqual([client, forwarded, forwarded]);
   },
 );
@@ -146,7 +147,7 @@ test.for([
 test("a call from an IPv6 address of this machine is recorded as 127.0.0.1", ({ skip }) => {
   const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   skip(!addresses.some(({ address }) => address === "::1"), "this machine has no IPv6");
-  expect(new ClientAddresses([]).addressOfCall({ remoteAddress: "[::1]:1234", metadataAll: () => [] })).toBe(
+  expect(new ClientAddresses([]).getCallAddress({ remoteAddress: "[::1]:1234", metadataAll: () => [] })).toBe(
     "127.0.0.1",
   );
 });

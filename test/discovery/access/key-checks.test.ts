@@ -2,13 +2,13 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Access, type AccessOptions, keyIn } from "#discovery/access/access.ts";
-import { digestOf, isKey, KeyFile, parseKeys, typedKey } from "#discovery/access/key-file.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
-import { codeOf } from "#lib/errors.ts";
+import { Access, type AccessOptions, parseAuthorizationKey } from "#discovery/access/access.ts";
+import { hashKey, isKey, KeyFile, parseKeyField, parseKeys } from "#discovery/access/key-file.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { newCluster } from "../support/make.ts";
 
 const ADMIN = "admin-secret-0123456789";
@@ -16,27 +16,27 @@ const OWNER = "owner-secret-0123456789";
 const from = "10.0.0.1";
 const TOKENS = {
   open: newCluster(3),
-  owned: newCluster(3, { ownerKeyHash: digestOf(OWNER).toString("hex") }),
+  owned: newCluster(3, { ownerKeyHash: hashKey(OWNER).toString("hex") }),
   signed: { ...newCluster(3), signed: { registrations: [] } },
 };
 
 function writeKeys(content: string): string {
-  const file = join(temporaryFolder(), "keys");
+  const file = join(createTemporaryFolder(), "keys");
   writeFileSync(file, content);
   return file;
 }
 
 function open(options: AccessOptions = { adminKeyFile: writeKeys(`ops ${ADMIN}`) }): Access {
-  return new Access(options, silentLogger, { keyRefused: () => undefined });
+  return new Access(options, silentLogger, { keyRejected: () => undefined });
 }
 
 /** Tries to change a token with this key. Returns "ok", or the code of the rejection. */
-function tryToChange(access: Access, cluster: Cluster, key?: string): string {
+function tryToChange(access: Access, cluster: TokenCluster, key?: string): string {
   try {
-    access.owner({ from, key }, cluster).authorize?.(cluster);
+    access.authenticateOwner({ from, key }, cluster).authorize?.(cluster);
     return "ok";
   } catch (error) {
-    return codeOf(error);
+    return getErrorCode(error);
   }
 }
 
@@ -72,7 +72,10 @@ test.for([
 
 test("without any key files, anybody creates tokens, gets no owner key, and cannot change a protected token", () => {
   const access = open({ generatesAdminKey: true });
-  expect([access.creator({ from, key: "any" }, ""), access.mintOwnerKey()]).toEqual([{ from }, undefined]);
+  expect([access.authenticateCreator({ from, key: "any" }, ""), access.generateOwnerKey()]).toEqual([
+    { from },
+    undefined,
+  ]);
   expect([TOKENS.open, TOKENS.owned].map((each) => tryToChange(access, each, ADMIN))).toEqual([
     "ok",
     "key_required",
@@ -80,11 +83,11 @@ test("without any key files, anybody creates tokens, gets no owner key, and cann
 });
 
 test("a missing admin key file is generated only on request, privately, and only once", () => {
-  const adminKeyFile = join(temporaryFolder(), "admin");
+  const adminKeyFile = join(createTemporaryFolder(), "admin");
   expect(() => open({ adminKeyFile })).toThrow(adminKeyFile);
   open({ adminKeyFile, generatesAdminKey: true });
-  const key = typedKey(readFileSync(adminKeyFile, "utf8"));
-  expect(open({ adminKeyFile, generatesAdminKey: true }).admin({ from, key })).toEqual({
+  const key = parseKeyField(readFileSync(adminKeyFile, "utf8"));
+  expect(open({ adminKeyFile, generatesAdminKey: true }).authenticateAdmin({ from, key })).toEqual({
     from,
     keyName: "admin",
   });
@@ -101,7 +104,7 @@ test.for([
   ["Bearer ", undefined],
   [undefined, undefined],
 ] as const)("the Authorization header %j has the key %j", ([header, key]) => {
-  expect(keyIn(header)).toBe(key);
+  expect(parseAuthorizationKey(header)).toBe(key);
 });
 
 test("a key has 16 to 256 visible characters, and cannot be mistaken for a comment", () => {
@@ -120,15 +123,15 @@ test("a key file may have 1000 keys, with any white space and comments", () => {
 
 test("each key belongs to one name, so an admin cannot sign a session in another admin's name", () => {
   const keys = new KeyFile(writeKeys(`a ${ADMIN}\nb ${OWNER}`), silentLogger);
-  expect([keys.digestsOf("a"), keys.digestsOf("c")]).toEqual([[digestOf(ADMIN)], []]);
+  expect([keys.listKeyDigests("a"), keys.listKeyDigests("c")]).toEqual([[hashKey(ADMIN)], []]);
 });
 
 test("the log records which admin changed a token, and which address sent a wrong key", () => {
   const rejected: unknown[] = [];
-  const events = { keyRefused: (caller: unknown) => void rejected.push(caller) };
+  const events = { keyRejected: (caller: unknown) => void rejected.push(caller) };
   const access = new Access({ adminKeyFile: writeKeys(`ops ${ADMIN}`) }, silentLogger, events);
-  expect(access.owner({ from, key: ADMIN }, TOKENS.owned)).toEqual({ from, keyName: "ops" });
-  expect(() => access.admin({ from, key: "wrong" })).toThrow(
+  expect(access.authenticateOwner({ from, key: ADMIN }, TOKENS.owned)).toEqual({ from, keyName: "ops" });
+  expect(() => access.authenticateAdmin({ from, key: "wrong" })).toThrow(
     expect.objectContaining({ code: "key_required" }),
   );
   expect(rejected).toEqual([{ from }]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ClientAddresses, type HttpOrigin } from "#discovery/access/client-address.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
-import { connectionFrom } from "../http/harness.ts";
+import { fakeConnection } from "../http/harness.ts";
 
 const FALLBACK = "http://fallback";
 const PROXY = "10.9.0.1";
@@ -9,7 +9,7 @@ const PROXY = "10.9.0.1";
 const open = (publicUrl?: string) => new PublicUrls(publicUrl, new ClientAddresses([PROXY]), FALLBACK);
 const viaProxy = (headers: Record<string, string>, url = "http://inner/new"): HttpOrigin => ({
   req: { url },
-  env: connectionFrom(PROXY, headers),
+  env: fakeConnection(PROXY, headers),
 });
 
 test.for([
@@ -26,8 +26,8 @@ test.for([
   ["x-http://host", FALLBACK],
   [undefined, FALLBACK],
 ] as const)("a call to %s gets discovery URLs below %s", ([origin, base]) => {
-  expect(open().baseOfCall({ origin } as { origin: string })).toBe(base);
-  expect(open("https://public").baseOfCall({ origin } as { origin: string })).toBe("https://public");
+  expect(open().getCallBaseUrl({ origin } as { origin: string })).toBe(base);
+  expect(open("https://public").getCallBaseUrl({ origin } as { origin: string })).toBe("https://public");
 });
 
 test("each request gets the base URL of its own scheme and host", () => {
@@ -39,7 +39,7 @@ test("each request gets the base URL of its own scheme and host", () => {
     viaProxy({ "x-forwarded-host": "", "x-forwarded-proto": "http" }, "https://inner/new"),
     viaProxy({ "x-forwarded-proto": "ftp" }),
   ];
-  expect(requests.map((each) => urls.baseOf(each))).toEqual([
+  expect(requests.map((each) => urls.getBaseUrl(each))).toEqual([
     "https://secure:1",
     "http://given",
     "https://outer",
@@ -50,13 +50,13 @@ test("each request gets the base URL of its own scheme and host", () => {
 
 test("a member may have used either scheme or --public-url, with or without a slash, up to 512 characters", () => {
   const request = viaProxy({ host: "h" });
-  expect(open("https://p").candidates(request, "/t", "?q")).toEqual(
+  expect(open("https://p").listCandidates(request, "/t", "?q")).toEqual(
     ["http://h", "https://h", "https://p"].flatMap((base) => [`${base}/t?q`, `${base}/t/?q`]),
   );
-  expect(open().candidates(request, "/t", "")).toHaveLength(4);
+  expect(open().listCandidates(request, "/t", "")).toHaveLength(4);
   expect(
     open()
-      .candidates(request, "/".padEnd(504, "t"), "")
+      .listCandidates(request, "/".padEnd(504, "t"), "")
       .map(({ length }) => length),
   ).toEqual([512]);
 });

@@ -5,7 +5,7 @@ test("only the requests beyond the rate count as rejected", () => {
   const limit = new RateLimit(1, () => 0);
   limit.admit("10.0.0.1");
   expect(() => limit.admit("10.0.0.1")).toThrow(expect.objectContaining({ retryAfterSeconds: 1 }));
-  expect(limit.refused).toBe(1);
+  expect(limit.rejectedCount).toBe(1);
 });
 
 test("the rate limit reports the address of each request that it rejects", () => {

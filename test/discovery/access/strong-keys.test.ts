@@ -4,20 +4,20 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startSession } from "#discovery/http/console/session.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { connectionFrom, openHarness } from "../http/harness.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { fakeConnection, openHarness } from "../http/harness.ts";
 
 const STRONG = "5d1c9e07b3a84f62c07e91ab48d3f625";
 const SHORT = "admin-secret-0123456789";
 const REPETITIVE = "secret".repeat(8);
 
 async function open(file: "adminKeyFile" | "newKeyFile", rateLimit = 0) {
-  const path = join(temporaryFolder(), "keys");
+  const path = join(createTemporaryFolder(), "keys");
   writeFileSync(path, [STRONG, SHORT, REPETITIVE].map((key) => `ops ${key}`).join("\n"));
   const { app } = await openHarness({ access: { [file]: path }, rateLimit });
   stopClock();
   const send = async (target: string, headers: Record<string, string>): Promise<number> =>
-    (await app.request(`https://quorate.test${target}`, { headers }, connectionFrom("192.0.2.1"))).status;
+    (await app.request(`https://quorate.test${target}`, { headers }, fakeConnection("192.0.2.1"))).status;
   return {
     sendKey: (target: string, key: string) => send(target, { Authorization: `Bearer ${key}` }),
     sendSession: async (key: string) => {

@@ -5,8 +5,8 @@ import { ManagedCertificate } from "#discovery/acme/managed-certificate.ts";
 import { orderCertificate } from "#discovery/acme/order-certificate.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { folderStorage } from "#test/support/folder-storage.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createFolderStorage } from "#test/support/folder-storage.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { issueCertificate } from "#wire/pki/certificate.ts";
 
 vi.mock("#discovery/acme/order-certificate.ts", () => ({
@@ -34,10 +34,10 @@ function open(folder: string, onLine: (line: string) => void): ManagedCertificat
 }
 
 test("after a crash at any step of an order, the service has its certificate, or orders one within the CA's limits", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   let allowed = ["orders", "waits"];
   const steps = await crashAtEveryStep({
-    storage: folderStorage(folder),
+    storage: createFolderStorage(folder),
     model: () => allowed,
     async run() {
       order.mockImplementation(({ key }) => {

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ManagedCertificate } from "#discovery/acme/managed-certificate.ts";
 import { orderCertificate } from "#discovery/acme/order-certificate.ts";
-import { renewalTime, retryDelay } from "#discovery/acme/renewal-times.ts";
+import { computeRenewalTime, computeRetryDelay } from "#discovery/acme/renewal-times.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { issueCertificate } from "#wire/pki/certificate.ts";
 
 vi.mock("#discovery/acme/order-certificate.ts", () => ({
@@ -50,7 +50,7 @@ test.each<[string, (key: string) => string]>([
   ["expected a PEM certificate", () => "<html>"],
 ])("a certificate from the CA is rejected with: %s", async (reason, issue) => {
   order.mockImplementation(({ key }) => Promise.resolve(issue(key)));
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const { managed, says } = start(folder);
   await says(reason);
   expect(managed.isIssued).toBe(false);
@@ -60,7 +60,7 @@ test.each<[string, (key: string) => string]>([
 test("a start after a crash during an order waits before it contacts the CA", async () => {
   const pending = Promise.withResolvers<string>();
   order.mockReset().mockReturnValue(pending.promise);
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   start(folder);
   await start(folder).says("the service stopped during the attempt");
   expect(order).toHaveBeenCalledOnce();
@@ -69,7 +69,7 @@ test("a start after a crash during an order waits before it contacts the CA", as
 
 test("another CA, or a damaged file, leads to a new certificate", async () => {
   order.mockReset().mockImplementation(({ key }) => Promise.resolve(certificateFor(key)));
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   await start(folder, "https://staging.test/dir").says("obtained a certificate");
   await start(folder).says("obtained a certificate");
   for (const file of globSync(join(folder, "acme/*/*.{pem,json}"))) writeFileSync(file, "null");
@@ -79,16 +79,18 @@ test("another CA, or a damaged file, leads to a new certificate", async () => {
 
 test("renewal and retries follow the certificate's lifetime", () => {
   const lasting = (ms: number) => ({ fromMs: 0, toMs: ms });
-  expect(renewalTime(lasting(90 * DAY_MS))).toBe(60 * DAY_MS);
-  expect([1, 2, 3, 5000].map((failures) => retryDelay(failures, undefined) / 60_000)).toEqual([1, 2, 4, 360]);
-  expect(retryDelay(20, lasting(DAY_MS))).toBe(48 * 60_000);
+  expect(computeRenewalTime(lasting(90 * DAY_MS))).toBe(60 * DAY_MS);
+  expect([1, 2, 3, 5000].map((failures) => computeRetryDelay(failures, undefined) / 60_000)).toEqual([
+    1, 2, 4, 360,
+  ]);
+  expect(computeRetryDelay(20, lasting(DAY_MS))).toBe(48 * 60_000);
 });
 
 test.each(["", "-----BEGIN PRIV"])(
   "the account key %j is moved aside, and the certificate stays",
   async (damaged) => {
     order.mockReset().mockImplementation(({ key }) => Promise.resolve(certificateFor(key)));
-    const folder = temporaryFolder();
+    const folder = createTemporaryFolder();
     await start(folder).says("obtained a certificate");
     const file = join(folder, "acme/ca.test-dir/account.key");
     writeFileSync(file, damaged);

@@ -10,8 +10,8 @@ import { chooseHsts, listCaaRecords } from "#discovery/config/zone-isolation.ts"
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 const HOST = "discovery.example.com";
 const read = (flags: readonly string[], environment = {}) =>
@@ -69,8 +69,8 @@ test.each([
 });
 
 async function serve(...flags: string[]) {
-  const data = temporaryFolder();
-  const { certFile, keyFile } = await selfSigned(data, [HOST], 1, silentLogger);
+  const data = createTemporaryFolder();
+  const { certFile, keyFile } = await ensureSelfSigned(data, [HOST], 1, silentLogger);
   const listen = "--listen-http=http://0.0.0.0:0,http://127.0.0.1:0,https://127.0.0.1:0";
   const files = [`--data-dir=${data}`, `--cert-file=${certFile}`, `--key-file=${keyFile}`];
   const lines: string[] = [];

@@ -175,10 +175,10 @@ test.each([
   [["--listen-dns", "[::1]:53,[0:0::1]:53"], "--listen-dns lists [::1]:53 twice; remove one"],
   [["extra"], 'unexpected argument "extra"'],
   [["--listn-http", "x"], "unknown flag --listn-http; did you mean --listen-http?"],
-])("the flags %j are rejected with a usage error", (argv, sentence) => {
-  const refused = (): unknown => read(argv);
-  expect(refused).toThrow(UsageError);
-  expect(refused).toThrow(sentence);
+])("the flags %j are rejected with a usage error", (argv, message) => {
+  const parse = (): unknown => read(argv);
+  expect(parse).toThrow(UsageError);
+  expect(parse).toThrow(message);
 });
 
 test("--help lists the flags by group, and skips validation", () => {

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { AnswerCache, createScopes, UNCHANGING } from "#discovery/dns/answer-cache.ts";
 import type { DnsAnswer } from "#discovery/dns/reply.ts";
-import { query } from "./zone-text.ts";
+import { buildDnsQuery } from "./zone-text.ts";
 
-const asked = (name: string, type = "A"): Buffer => query({ name, type });
+const buildQuery = (name: string, type = "A"): Buffer => buildDnsQuery({ name, type });
 /** Builds an answer whose wire format is just the question and some padding. */
 const answerTo = (message: Buffer, padding = 0): DnsAnswer => {
   const wire = Buffer.concat([
@@ -15,30 +15,30 @@ const answerTo = (message: Buffer, padding = 0): DnsAnswer => {
 
 function keep(cache: AnswerCache, message: Buffer, scope = UNCHANGING, denied = false): DnsAnswer {
   const answer = answerTo(message);
-  cache.put(answer, message.length, scope, cache.generation(scope), denied);
+  cache.put(answer, message.length, scope, cache.getGeneration(scope), denied);
   return answer;
 }
 
 describe("a cached answer", () => {
   test("is found in any letter case, for the same type and class only", () => {
     const cache = new AnswerCache(createScopes(1));
-    const answer = keep(cache, asked("a.example.com"));
-    expect(cache.find(asked("A.Example.COM"), 31)).toBe(answer);
-    expect(cache.find(asked("a.example.com", "AAAA"), 31)).toBeUndefined();
-    expect(cache.find(query({ name: "a.example.com", type: "A", class: 3 }), 31)).toBeUndefined();
-    expect(cache.find(asked("b.example.com"), 31)).toBeUndefined();
-    expect(cache.find(asked("aa.example.com"), 32)).toBeUndefined();
+    const answer = keep(cache, buildQuery("a.example.com"));
+    expect(cache.find(buildQuery("A.Example.COM"), 31)).toBe(answer);
+    expect(cache.find(buildQuery("a.example.com", "AAAA"), 31)).toBeUndefined();
+    expect(cache.find(buildDnsQuery({ name: "a.example.com", type: "A", class: 3 }), 31)).toBeUndefined();
+    expect(cache.find(buildQuery("b.example.com"), 31)).toBeUndefined();
+    expect(cache.find(buildQuery("aa.example.com"), 32)).toBeUndefined();
   });
 
   test("for type 97 is not found for type 65, although the bytes differ only as `a` and `A` do", () => {
     const cache = new AnswerCache(createScopes(1));
-    keep(cache, asked("x", "TYPE97"));
-    expect(cache.find(asked("x", "TYPE65"), 19)).toBeUndefined();
+    keep(cache, buildQuery("x", "TYPE97"));
+    expect(cache.find(buildQuery("x", "TYPE65"), 19)).toBeUndefined();
   });
 
   test("is replaced by a later one", () => {
     const cache = new AnswerCache(createScopes(1));
-    const message = asked("a");
+    const message = buildQuery("a");
     keep(cache, message);
     const second = keep(cache, message);
     expect(cache.find(message, message.length)).toBe(second);
@@ -47,7 +47,7 @@ describe("a cached answer", () => {
 
   test("may have the largest message size", () => {
     const cache = new AnswerCache(createScopes(1));
-    const message = asked("a");
+    const message = buildQuery("a");
     cache.put(answerTo(message, 65_535), message.length, UNCHANGING, 0, false);
     expect(cache.find(message, message.length)).toBeDefined();
     expect(cache.bytes).toBeGreaterThanOrEqual(65_535);
@@ -57,63 +57,63 @@ describe("a cached answer", () => {
 describe("invalidating a scope", () => {
   test("drops the answers of its scope and no others", () => {
     const cache = new AnswerCache(createScopes(1));
-    const mine = cache.scopeOf("mine");
-    const other = cache.scopeOf("other");
-    const kept = keep(cache, asked("b"), other);
-    keep(cache, asked("a"), mine);
-    const still = keep(cache, asked("c"));
+    const mine = cache.getScope("mine");
+    const other = cache.getScope("other");
+    const kept = keep(cache, buildQuery("b"), other);
+    keep(cache, buildQuery("a"), mine);
+    const still = keep(cache, buildQuery("c"));
     cache.invalidate(mine);
-    expect(cache.find(asked("a"), 19)).toBeUndefined();
-    expect(cache.find(asked("b"), 19)).toBe(kept);
-    expect(cache.find(asked("c"), 19)).toBe(still);
+    expect(cache.find(buildQuery("a"), 19)).toBeUndefined();
+    expect(cache.find(buildQuery("b"), 19)).toBe(kept);
+    expect(cache.find(buildQuery("c"), 19)).toBe(still);
   });
 
   test("also drops an answer that was being computed from the old state", () => {
     const cache = new AnswerCache(createScopes(1));
-    const scope = cache.scopeOf("mine");
-    const before = cache.generation(scope);
+    const scope = cache.getScope("mine");
+    const before = cache.getGeneration(scope);
     cache.invalidate(scope);
-    cache.put(answerTo(asked("a")), 19, scope, before, false);
-    expect(cache.find(asked("a"), 19)).toBeUndefined();
+    cache.put(answerTo(buildQuery("a")), 19, scope, before, false);
+    expect(cache.find(buildQuery("a"), 19)).toBeUndefined();
   });
 
   test("never affects the static answers, whose scope no token shares", () => {
     const cache = new AnswerCache(createScopes(1));
-    for (let i = 0; i < 100_000; i++) expect(cache.scopeOf(`t${i}`)).not.toBe(UNCHANGING);
+    for (let i = 0; i < 100_000; i++) expect(cache.getScope(`t${i}`)).not.toBe(UNCHANGING);
   });
 });
 
 describe("the answer cache", () => {
   test("is bounded in bytes", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 1024, bytesMax: 4000 });
-    for (let i = 0; i < 5000; i++) keep(cache, asked(`n${i}`));
+    for (let i = 0; i < 5000; i++) keep(cache, buildQuery(`n${i}`));
     expect(cache.bytes).toBeLessThanOrEqual(4000);
     expect(cache.bytes).toBeGreaterThan(3000);
   });
 
   test("is bounded in entries", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 64, bytesMax: 1e9 });
-    for (let i = 0; i < 5000; i++) keep(cache, asked(`n${10_000 + i}`));
-    const size = asked("n10000").length;
+    for (let i = 0; i < 5000; i++) keep(cache, buildQuery(`n${10_000 + i}`));
+    const size = buildQuery("n10000").length;
     expect(cache.bytes).toBeLessThanOrEqual(64 * size);
-    expect(cache.find(asked("n14999"), size)).toBeDefined();
+    expect(cache.find(buildQuery("n14999"), size)).toBeDefined();
   });
 
   test("keeps positive answers during a flood of nonexistent names", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 64, bytesMax: 1e9 });
-    const mine = Array.from({ length: 8 }, (_value, i) => asked(`c${i}`));
+    const mine = Array.from({ length: 8 }, (_value, i) => buildQuery(`c${i}`));
     const kept = mine.map((message) => keep(cache, message));
-    for (let i = 0; i < 10_000; i++) keep(cache, asked(`n${i}`), UNCHANGING, true);
+    for (let i = 0; i < 10_000; i++) keep(cache, buildQuery(`n${i}`), UNCHANGING, true);
     expect(mine.map((message) => cache.find(message, message.length))).toEqual(kept);
   });
 
   test("overwrites invalidated entries first", () => {
     const cache = new AnswerCache(createScopes(1), { slots: 8, bytesMax: 1e9 });
-    const scope = cache.scopeOf("mine");
-    for (let i = 0; i < 7; i++) keep(cache, asked(`a${i}`), i === 3 ? scope : UNCHANGING);
+    const scope = cache.getScope("mine");
+    for (let i = 0; i < 7; i++) keep(cache, buildQuery(`a${i}`), i === 3 ? scope : UNCHANGING);
     cache.invalidate(scope);
-    keep(cache, asked("b0"));
-    const left = Array.from({ length: 7 }, (_value, i) => cache.find(asked(`a${i}`), 20) !== undefined);
+    keep(cache, buildQuery("b0"));
+    const left = Array.from({ length: 7 }, (_value, i) => cache.find(buildQuery(`a${i}`), 20) !== undefined);
     expect(left).toEqual([true, true, true, false, true, true, true]);
   });
 });

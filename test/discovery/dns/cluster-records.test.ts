@@ -1,13 +1,13 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { clusterNames, clusterRecords, type Site } from "#discovery/dns/cluster-records.ts";
+import { buildClusterRecords, listClusterNames, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/name.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const site: Site = { origin: "t.zone", labels: "id", taken: new Set(["ns.t.zone"]), clientPort: 2379 };
 
-function clusterOf(size: number, values: readonly string[]): Cluster {
+function buildCluster(size: number, values: readonly string[]): TokenCluster {
   const discovery = new FakeDiscovery();
   let cluster = discovery.create("t", { size });
   for (const value of values) cluster = discovery.register("t", value);
@@ -28,14 +28,14 @@ const value = fc
   .map(([name, urls]) => urls.map((each) => `${name}=${each}`).join(","));
 const cluster = fc
   .tuple(fc.integer({ min: 1, max: 5 }), fc.array(value, { maxLength: 7 }))
-  .map(([size, values]) => clusterOf(size, values));
+  .map(([size, values]) => buildCluster(size, values));
 const labels = fc.constantFrom("id" as const, "name" as const);
 
 describe("a cluster's records, for any registrations,", () => {
   test("have at most one server and one client SRV name, both of the same scheme, beside those of confd", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
-        const names = clusterRecords(given, { ...site, labels: style }).flatMap((set) =>
+        const names = buildClusterRecords(given, { ...site, labels: style }).flatMap((set) =>
           set.type === "SRV" ? [set.name.split(".")[0]] : [],
         );
         expect([
@@ -51,7 +51,7 @@ describe("a cluster's records, for any registrations,", () => {
   test("form unique, non-empty sets with valid names and no duplicates", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
-        const sets = clusterRecords(given, { ...site, labels: style });
+        const sets = buildClusterRecords(given, { ...site, labels: style });
         const keys = sets.map((set) => `${set.name.toLowerCase()} ${set.type}`);
         expect(new Set(keys).size).toBe(keys.length);
         for (const set of sets) {
@@ -70,7 +70,7 @@ describe("a cluster's records, for any registrations,", () => {
   test("have an address for every generated SRV target, and for no other name", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
-        const sets = clusterRecords(given, { ...site, labels: style });
+        const sets = buildClusterRecords(given, { ...site, labels: style });
         const advertised = given.members.flatMap((member) => member.peerUrls.join(" ").toLowerCase());
         const owners = sets.flatMap((set) =>
           set.type === "A" || set.type === "AAAA" ? [set.name.toLowerCase()] : [],
@@ -91,7 +91,7 @@ describe("a cluster's records, for any registrations,", () => {
   test("all have a short TTL until the token is complete, and a long one afterwards", () => {
     fc.assert(
       fc.property(cluster, (given) => {
-        const ttls = new Set(clusterRecords(given, site).map((set) => set.ttl));
+        const ttls = new Set(buildClusterRecords(given, site).map((set) => set.ttl));
         expect([...ttls]).toEqual([given.sealedIndex === undefined ? 2 : 300]);
       }),
     );
@@ -100,10 +100,10 @@ describe("a cluster's records, for any registrations,", () => {
 
 test("a cluster whose domain is too long for SRV names keeps the records that fit", () => {
   const origin = `${"a".repeat(60)}.${"b".repeat(60)}.${"c".repeat(60)}.${"d".repeat(60)}`;
-  const sets = clusterRecords(clusterOf(1, ["m=http://10.0.0.1:2380"]), { ...site, origin });
+  const sets = buildClusterRecords(buildCluster(1, ["m=http://10.0.0.1:2380"]), { ...site, origin });
   expect(sets.map((set) => [set.type, set.name.length])).toEqual([
     ["TXT", 243],
     ["A", 246],
   ]);
-  expect(clusterNames(origin)).toEqual([origin]);
+  expect(listClusterNames(origin)).toEqual([origin]);
 });

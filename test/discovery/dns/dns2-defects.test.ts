@@ -9,7 +9,7 @@ import { setImmediate } from "node:timers/promises";
 import DNS, { createTCPServer, createUDPServer, Packet, type Resource, TCPClient, UDPClient } from "dns2";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { frame } from "#discovery/dns/framing.ts";
-import { query } from "./zone-text.ts";
+import { buildDnsQuery } from "./zone-text.ts";
 
 const HOST = "127.0.0.1";
 const QUESTION = { name: "example.com", type: "A" };
@@ -78,13 +78,15 @@ describe("query.ts parses queries itself, because dns2", () => {
   });
 
   test("reads a label that contains a dot as two labels, so a reply cannot echo the question", () => {
-    const message = query({ name: "a\\046b.com", type: "A" });
+    const message = buildDnsQuery({ name: "a\\046b.com", type: "A" });
     const reply = Packet.createResponseFromRequest(Packet.parse(message)).toBuffer();
-    expect(reply.subarray(12)).toEqual(query({ name: "a.b.com", type: "A" }).subarray(12));
+    expect(reply.subarray(12)).toEqual(buildDnsQuery({ name: "a.b.com", type: "A" }).subarray(12));
   });
 
   test("reports no error for two OPT records", () => {
-    expect(Packet.parse(query({ ...QUESTION, opts: [{ size: 512 }, { size: 512 }] })).errors).toEqual([]);
+    expect(Packet.parse(buildDnsQuery({ ...QUESTION, opts: [{ size: 512 }, { size: 512 }] })).errors).toEqual(
+      [],
+    );
   });
 });
 
@@ -106,17 +108,19 @@ describe("server-udp.ts and reply.ts replace dns2's UDP server, because it", () 
   }
 
   test("drops the OPT record from a truncated reply, which RFC 6891 §7 forbids", async () => {
-    const reply = Packet.parse(await replyTo(query({ ...QUESTION, opts: [{ size: 512 }] }), addresses(100)));
+    const reply = Packet.parse(
+      await replyTo(buildDnsQuery({ ...QUESTION, opts: [{ size: 512 }] }), addresses(100)),
+    );
     expect([reply.header.tc, reply.additionals]).toEqual([1, []]);
   });
 
   test("drops an answer that fits if the additional section does not", async () => {
-    const reply = Packet.parse(await replyTo(query(QUESTION), addresses(1), addresses(100)));
+    const reply = Packet.parse(await replyTo(buildDnsQuery(QUESTION), addresses(1), addresses(100)));
     expect([reply.header.tc, reply.answers]).toEqual([1, []]);
   });
 
   test("sends a datagram as large as the client asks for, which amplifies attacks", async () => {
-    const reply = await replyTo(query({ ...QUESTION, opts: [{ size: 65_535 }] }), addresses(300));
+    const reply = await replyTo(buildDnsQuery({ ...QUESTION, opts: [{ size: 65_535 }] }), addresses(300));
     expect(reply.length).toBeGreaterThan(4096);
   });
 
@@ -126,7 +130,7 @@ describe("server-udp.ts and reply.ts replace dns2's UDP server, because it", () 
       sent = send(Packet.createResponseFromRequest(request));
     });
     await listenUdp(server);
-    server.emit("message", query(QUESTION), { address: HOST, family: "IPv4", port: 0, size: 0 });
+    server.emit("message", buildDnsQuery(QUESTION), { address: HOST, family: "IPv4", port: 0, size: 0 });
     await expect(sent).rejects.toMatchObject({ code: "ERR_SOCKET_BAD_PORT" });
   });
 
@@ -152,7 +156,7 @@ describe("server-tcp.ts, framing.ts and transfer.ts replace dns2's TCP server, b
   test("accepts any number of unanswered queries from one connection", async () => {
     const handler = vi.fn<DNS.DnsHandler>();
     const client = await connectTo(handler);
-    client.write(Buffer.concat(Array(5000).fill(frame(query(QUESTION)))));
+    client.write(Buffer.concat(Array(5000).fill(frame(buildDnsQuery(QUESTION)))));
     await expect.poll(() => handler.mock.calls.length).toBe(5000);
   });
 
@@ -161,7 +165,7 @@ describe("server-tcp.ts, framing.ts and transfer.ts replace dns2's TCP server, b
       const reply = (): void => void send(Packet.createResponseFromRequest(request));
       (socket as TcpSocket).once("end", () => void setImmediate().then(reply).then(reply));
     });
-    const message = frame(query({ ...QUESTION, type: "AXFR" }));
+    const message = frame(buildDnsQuery({ ...QUESTION, type: "AXFR" }));
     client.end(message);
     expect(Buffer.concat((await client.toArray()) as Buffer[])).toHaveLength(message.length);
   });

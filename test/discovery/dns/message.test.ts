@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { MessageWriter } from "#discovery/dns/message.ts";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
-import { query, replyText } from "./zone-text.ts";
+import { buildDnsQuery, formatReply } from "./zone-text.ts";
 
 const header = { id: 7, flags: FLAG.QR | FLAG.AA, opcode: 0, rcode: 0 };
 
@@ -72,7 +72,7 @@ const lower = (value: unknown): unknown =>
     JSON.stringify(value, (_key, part: unknown) => (typeof part === "string" ? part.toLowerCase() : part)),
   );
 
-function dataOf(record: dnsPacket.Answer): unknown {
+function getRecordData(record: dnsPacket.Answer): unknown {
   if (record.type === "TXT") return [record.data].flat().map(String);
   return "data" in record ? record.data : undefined;
 }
@@ -82,7 +82,7 @@ describe("a written message", () => {
     fc.assert(
       fc.property(fc.array(set, { maxLength: 8 }), (sets) => {
         const writer = new MessageWriter(header, 65_535);
-        writer.question("example.COM", TYPE.SRV);
+        writer.writeQuestion("example.COM", TYPE.SRV);
         for (const each of sets) expect(writer.add("answer", each)).toBe(true);
         const bytes = Buffer.from(writer.finish());
         const read = dnsPacket.decode(bytes);
@@ -93,7 +93,7 @@ describe("a written message", () => {
           name: record.name,
           type: record.type,
           ttl: "ttl" in record ? record.ttl : undefined,
-          data: dataOf(record),
+          data: getRecordData(record),
         }));
         expect(lower(got)).toEqual(lower(expected));
         // Targets are never compressed, so they keep their case whatever names came before.
@@ -116,7 +116,7 @@ describe("a written message", () => {
     fc.assert(
       fc.property(fc.array(set, { maxLength: 12 }), fc.integer({ min: 100, max: 900 }), (sets, bytesMax) => {
         const writer = new MessageWriter(header, bytesMax);
-        writer.question("example.com", TYPE.A);
+        writer.writeQuestion("example.com", TYPE.A);
         const fitting = sets.filter((each) => {
           const before = writer.length;
           const fits = writer.add("answer", each);
@@ -135,7 +135,7 @@ describe("a written message", () => {
   });
 });
 
-const bytesOf = (...sets: readonly RRset[]): Buffer => {
+const encodeSets = (...sets: readonly RRset[]): Buffer => {
   const writer = new MessageWriter(header, 65_535);
   for (const each of sets) writer.add("answer", each);
   return Buffer.from(writer.finish());
@@ -144,7 +144,7 @@ const bytesOf = (...sets: readonly RRset[]): Buffer => {
 describe("an SRV target", () => {
   test("is written uncompressed, and no pointer refers to it", () => {
     const target = "m.example.com";
-    const bytes = bytesOf(
+    const bytes = encodeSets(
       {
         name: "_s._tcp.example.com",
         type: "SRV",
@@ -168,19 +168,19 @@ describe("a TXT record", () => {
   test("splits strings longer than 255 bytes", () => {
     const long = `${"a".repeat(255)}${"b".repeat(255)}c`;
     const [record] =
-      dnsPacket.decode(bytesOf({ name: "x", type: "TXT", ttl: 0, data: [[long, "", "d"]] })).answers ?? [];
+      dnsPacket.decode(encodeSets({ name: "x", type: "TXT", ttl: 0, data: [[long, "", "d"]] })).answers ?? [];
     const strings = record?.type === "TXT" ? [record.data].flat().map(String) : [];
     expect(strings).toEqual(["a".repeat(255), "b".repeat(255), "c", "", "d"]);
   });
 
   test("without strings is written with one empty string", () => {
-    const bytes = bytesOf({ name: "x", type: "TXT", ttl: 0, data: [[]] });
+    const bytes = encodeSets({ name: "x", type: "TXT", ttl: 0, data: [[]] });
     expect(bytes.subarray(-3)).toEqual(Buffer.from([0, 1, 0]));
   });
 });
 
 test("an IPv6 address with a dotted IPv4 suffix is written as 16 bytes", () => {
-  const bytes = bytesOf({ name: "x", type: "AAAA", ttl: 0, data: ["::ffff:1.2.3.4"] });
+  const bytes = encodeSets({ name: "x", type: "AAAA", ttl: 0, data: ["::ffff:1.2.3.4"] });
   expect(bytes.subarray(-16).toString("hex")).toBe("00000000000000000000ffff01020304");
 });
 
@@ -201,7 +201,7 @@ test("adding a section out of order throws", () => {
 });
 
 test("an echoed question is lower-cased, and otherwise copied byte for byte", () => {
-  const asked = query({ name: "A\\046B.\\192.Example.COM", type: "TYPE65", class: 0x4142 });
+  const asked = buildDnsQuery({ name: "A\\046B.\\192.Example.COM", type: "TYPE65", class: 0x4142 });
   const writer = new MessageWriter(header, 512);
   writer.echoQuestion(asked, asked.length);
   const expected = Buffer.from("\x03a.b\x01\xc0\x07example\x03com\0", "latin1");
@@ -209,5 +209,5 @@ test("an echoed question is lower-cased, and otherwise copied byte for byte", ()
     Buffer.concat([expected, Buffer.from([0, 65, 0x41, 0x42])]),
   );
   writer.add("answer", { name: "example.com", type: "NS", ttl: 0, data: ["b.example.com"] });
-  expect(replyText(writer.finish())).toContain("example.com. 0 IN NS b.example.com.");
+  expect(formatReply(writer.finish())).toContain("example.com. 0 IN NS b.example.com.");
 });

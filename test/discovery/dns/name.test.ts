@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { childLabel, isBelow, isName, parentOf } from "#discovery/dns/name.ts";
+import { getChildLabel, getParentDomain, isBelow, isName } from "#discovery/dns/name.ts";
 import { isHostLabel } from "#discovery/rules/domain-name.ts";
 
 describe("isName", () => {
@@ -43,9 +43,9 @@ test("isBelow matches only at a label boundary, and not the name itself", () => 
   expect([isBelow("com", ""), isBelow("", "")]).toEqual([true, false]);
 });
 
-test("childLabel returns the label next to an ancestor, and parentOf drops the first label", () => {
-  expect(childLabel("a.b.c.d", "d")).toBe("c");
-  expect(childLabel("c.d", "d")).toBe("c");
-  expect(childLabel("a.b", "")).toBe("b");
-  expect([parentOf("a.b.c"), parentOf("a"), parentOf("")]).toEqual(["b.c", "", ""]);
+test("getChildLabel returns the label next to an ancestor, and getParentDomain drops the first label", () => {
+  expect(getChildLabel("a.b.c.d", "d")).toBe("c");
+  expect(getChildLabel("c.d", "d")).toBe("c");
+  expect(getChildLabel("a.b", "")).toBe("b");
+  expect([getParentDomain("a.b.c"), getParentDomain("a"), getParentDomain("")]).toEqual(["b.c", "", ""]);
 });

@@ -2,12 +2,18 @@
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { NOTIFY_TIMES, Notifier, type NotifyTimes, notifyMessage, sourceFor } from "#discovery/dns/notify.ts";
+import {
+  chooseSourceAddress,
+  encodeNotify,
+  NOTIFY_TIMES,
+  Notifier,
+  type NotifyTimes,
+} from "#discovery/dns/notify.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { decode } from "./support/ask.ts";
 
-interface Told {
+interface ReceivedNotify {
   readonly message: Buffer;
   readonly zone: string;
   readonly id: number;
@@ -18,7 +24,7 @@ interface Told {
 /** A secondary that answers only when the test calls `answer`. */
 class Secondary {
   readonly socket = createSocket("udp4");
-  readonly notified: Told[] = [];
+  readonly notified: ReceivedNotify[] = [];
   #taken = 0;
 
   static async start(): Promise<Secondary> {
@@ -35,7 +41,7 @@ class Secondary {
     return secondary;
   }
 
-  async next(): Promise<Told> {
+  async next(): Promise<ReceivedNotify> {
     for (;;) {
       const notified = this.notified[this.#taken];
       if (notified !== undefined) {
@@ -55,22 +61,22 @@ class Secondary {
     await once(marker.close(), "close");
   }
 
-  answer(notified: Told, rcode = 0): void {
+  answer(notified: ReceivedNotify, rcode = 0): void {
     const reply = Buffer.from(notified.message);
     reply.writeUInt16BE(0xa400 | rcode, 2);
     this.socket.send(reply, notified.from.port, notified.from.address);
   }
 }
 
-interface Bench {
+interface Fixture {
   readonly secondary: Secondary;
-  readonly notifier: Pick<Notifier, "changed" | "close">;
+  readonly notifier: Pick<Notifier, "notifyZones" | "close">;
   readonly log: readonly Record<string, unknown>[];
   /** The serial that NOTIFYs carry. */
   serial: number;
 }
 
-async function bench(times: Partial<NotifyTimes> = {}): Promise<Bench> {
+async function setUp(times: Partial<NotifyTimes> = {}): Promise<Fixture> {
   const secondary = await Secondary.start();
   const log: Record<string, unknown>[] = [];
   const state: { serial: number } = { serial: 1 };
@@ -78,7 +84,7 @@ async function bench(times: Partial<NotifyTimes> = {}): Promise<Bench> {
     { host: "127.0.0.1", port: secondary.socket.address().port },
     {
       sources: ["127.0.0.1"],
-      write: (zone, id) => notifyMessage(zone, soaOf(zone, state.serial), id),
+      write: (zone, id) => encodeNotify(zone, buildSoa(zone, state.serial), id),
       logger: createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>)),
       times: { ...NOTIFY_TIMES, ...times },
     },
@@ -91,12 +97,12 @@ async function bench(times: Partial<NotifyTimes> = {}): Promise<Bench> {
   onTestFinished(close);
   return Object.assign(state, {
     secondary,
-    notifier: { changed: notifier.changed.bind(notifier), close },
+    notifier: { notifyZones: notifier.notifyZones.bind(notifier), close },
     log,
   });
 }
 
-const soaOf = (name: string, serial: number): Parameters<typeof notifyMessage>[1] => ({
+const buildSoa = (name: string, serial: number): Parameters<typeof encodeNotify>[1] => ({
   name,
   type: "SOA",
   ttl: 300,
@@ -104,8 +110,8 @@ const soaOf = (name: string, serial: number): Parameters<typeof notifyMessage>[1
 });
 
 test("a NOTIFY has the opcode, AA, the zone as a question and its SOA as an answer", async () => {
-  const { secondary, notifier } = await bench();
-  notifier.changed(["example.com"]);
+  const { secondary, notifier } = await setUp();
+  notifier.notifyZones(["example.com"]);
   const { message } = await secondary.next();
   expect(message.readUInt16BE(2)).toBe(0x2400);
   expect(decode(message)).toMatchObject({
@@ -116,11 +122,11 @@ test("a NOTIFY has the opcode, AA, the zone as a question and its SOA as an answ
 
 test("changes in quick succession share one NOTIFY, which has the last serial", async () => {
   stopClock("setTimeout", "clearTimeout");
-  const state = await bench({ intervalMs: 100 });
+  const state = await setUp({ intervalMs: 100 });
   const { secondary, notifier } = state;
-  notifier.changed(["example.com"]);
+  notifier.notifyZones(["example.com"]);
   secondary.answer(await secondary.next());
-  for (state.serial = 2; state.serial < 50; state.serial++) notifier.changed(["example.com"]);
+  for (state.serial = 2; state.serial < 50; state.serial++) notifier.notifyZones(["example.com"]);
   vi.advanceTimersByTime(100);
   const second = await secondary.next();
   expect(decode(second.message).answers).toMatchObject([{ data: { serial: 50 } }]);
@@ -128,8 +134,8 @@ test("changes in quick succession share one NOTIFY, which has the last serial", 
 });
 
 test("zones are notified separately", async () => {
-  const { secondary, notifier } = await bench();
-  notifier.changed(["example.com", "discovery.internal"]);
+  const { secondary, notifier } = await setUp();
+  notifier.notifyZones(["example.com", "discovery.internal"]);
   expect([(await secondary.next()).zone, (await secondary.next()).zone].toSorted()).toEqual([
     "discovery.internal",
     "example.com",
@@ -137,8 +143,8 @@ test("zones are notified separately", async () => {
 });
 
 test("an unanswered NOTIFY is retried with the same id until the secondary answers", async () => {
-  const { secondary, notifier, log } = await bench({ retryMs: 20, retryMaxMs: 80 });
-  notifier.changed(["example.com"]);
+  const { secondary, notifier, log } = await setUp({ retryMs: 20, retryMaxMs: 80 });
+  notifier.notifyZones(["example.com"]);
   const notified = [
     await secondary.next(),
     await secondary.next(),
@@ -154,14 +160,14 @@ test("an unanswered NOTIFY is retried with the same id until the secondary answe
   await secondary.flush();
   await new Promise((resolve) => setTimeout(resolve, 200));
   const before = secondary.notified.length;
-  notifier.changed(["example.com"]);
+  notifier.notifyZones(["example.com"]);
   await once(secondary.socket, "message");
   expect(secondary.notified.slice(before).map(({ id }) => id)).not.toContain(notified[0]?.id);
 });
 
 test("an unrelated or malformed response does not stop the retries", async () => {
-  const { secondary, notifier } = await bench({ retryMs: 20, retryMaxMs: 20 });
-  notifier.changed(["example.com"]);
+  const { secondary, notifier } = await setUp({ retryMs: 20, retryMaxMs: 20 });
+  notifier.notifyZones(["example.com"]);
   const notified = await secondary.next();
   const { port, address } = notified.from;
   const wrongId = Buffer.from(notified.message);
@@ -175,12 +181,12 @@ test("an unrelated or malformed response does not stop the retries", async () =>
 
 test("a change during a pending NOTIFY is sent with a new id, which the old response does not confirm", async () => {
   stopClock("setTimeout", "clearTimeout");
-  const state = await bench({ intervalMs: 10, retryMs: 50, retryMaxMs: 50 });
+  const state = await setUp({ intervalMs: 10, retryMs: 50, retryMaxMs: 50 });
   const { secondary, notifier } = state;
-  notifier.changed(["example.com"]);
+  notifier.notifyZones(["example.com"]);
   const first = await secondary.next();
   state.serial = 2;
-  notifier.changed(["example.com"]);
+  notifier.notifyZones(["example.com"]);
   secondary.answer(first);
   await secondary.flush();
   vi.advanceTimersByTime(10);
@@ -195,12 +201,12 @@ test("a change during a pending NOTIFY is sent with a new id, which the old resp
 
 test("a refused NOTIFY is logged once, and not retried", async () => {
   stopClock("setTimeout", "clearTimeout");
-  const { secondary, notifier, log } = await bench({ intervalMs: 1, retryMs: 200 });
-  notifier.changed(["example.com"]);
+  const { secondary, notifier, log } = await setUp({ intervalMs: 1, retryMs: 200 });
+  notifier.notifyZones(["example.com"]);
   secondary.answer(await secondary.next(), 9);
   while (log.length === 0) await new Promise((resolve) => setImmediate(resolve));
   vi.advanceTimersByTime(1);
-  notifier.changed(["example.com"]);
+  notifier.notifyZones(["example.com"]);
   secondary.answer(await secondary.next(), 9);
   await secondary.flush();
   vi.advanceTimersByTime(500);
@@ -211,8 +217,8 @@ test("a refused NOTIFY is logged once, and not retried", async () => {
 
 test("no NOTIFY is sent after close", async () => {
   stopClock("setTimeout", "clearTimeout");
-  const { secondary, notifier } = await bench({ retryMs: 100 });
-  notifier.changed(["example.com"]);
+  const { secondary, notifier } = await setUp({ retryMs: 100 });
+  notifier.notifyZones(["example.com"]);
   await secondary.next();
   const before = secondary.notified.length;
   notifier.close();
@@ -229,6 +235,6 @@ describe("the source address of a NOTIFY", () => {
     ["192.0.2.1", ["0.0.0.0", "::"], undefined],
     ["192.0.2.1", ["127.0.0.1"], undefined],
   ])("to %s, when listening on %j, is %s", (target, sources, source) => {
-    expect(sourceFor(target, sources)).toBe(source);
+    expect(chooseSourceAddress(target, sources)).toBe(source);
   });
 });

@@ -3,8 +3,8 @@ import { Packet } from "dns2";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { OPCODE, RCODE } from "#discovery/dns/protocol.ts";
-import { questionLabels, readQuery, refusalOf } from "#discovery/dns/query.ts";
-import { query } from "./zone-text.ts";
+import { checkQuery, readQuery, readQuestionLabels } from "#discovery/dns/query.ts";
+import { buildDnsQuery } from "./zone-text.ts";
 
 const letters = fc.constantFrom(...Array.from("abcxyzABCXYZ0189-_"));
 const label = fc.array(letters, { minLength: 1, maxLength: 20 }).map((chars) => chars.join(""));
@@ -23,7 +23,7 @@ describe("a well-formed query", () => {
   test("is read as dns-packet and dns2 read it", () => {
     fc.assert(
       fc.property(shape, (given) => {
-        const message = query(given);
+        const message = buildDnsQuery(given);
         const ours = readQuery(message);
         const theirs = dnsPacket.decode(message);
         const third = Packet.parse(message);
@@ -38,7 +38,7 @@ describe("a well-formed query", () => {
           udpBytes: opt?.type === "OPT" ? opt.udpPayloadSize : 0,
           dnssecOk: opt?.type === "OPT" && opt.flag_do,
         });
-        expect(questionLabels(message).join(".")).toBe(theirs.questions?.[0]?.name.toLowerCase());
+        expect(readQuestionLabels(message).join(".")).toBe(theirs.questions?.[0]?.name.toLowerCase());
         expect(third.questions[0]?.name).toBe(theirs.questions?.[0]?.name);
       }),
       { numRuns: 1000 },
@@ -46,14 +46,14 @@ describe("a well-formed query", () => {
   });
 
   test("has its question's end located, and may be followed by extra bytes", () => {
-    const message = query({ name: "a.example", type: "A", opts: [{ size: 512 }] });
+    const message = buildDnsQuery({ name: "a.example", type: "A", opts: [{ size: 512 }] });
     expect(readQuery(message)?.questionEnd).toBe(12 + 11 + 4);
     expect(readQuery(Buffer.concat([message, Buffer.from("more")]))?.problem).toBe(RCODE.NOERROR);
   });
 });
 
 test("a truncated query gets FORMERR, or no answer if its header is incomplete", () => {
-  const message = query({
+  const message = buildDnsQuery({
     name: "_etcd-server._tcp.example.com",
     type: "SRV",
     opts: [{ size: 1232, options: "fde90002abcd" }],
@@ -66,25 +66,30 @@ test("a truncated query gets FORMERR, or no answer if its header is incomplete",
 
 describe("question labels", () => {
   test("are lower-cased, and unusable ones become a placeholder that matches nothing", () => {
-    expect(questionLabels(query({ name: "A.b-C._tcp.X", type: "A" }))).toEqual(["a", "b-c", "_tcp", "x"]);
-    expect(questionLabels(query({ name: "a\\046b.c\\000.\\195.d", type: "A" }))).toEqual([
+    expect(readQuestionLabels(buildDnsQuery({ name: "A.b-C._tcp.X", type: "A" }))).toEqual([
+      "a",
+      "b-c",
+      "_tcp",
+      "x",
+    ]);
+    expect(readQuestionLabels(buildDnsQuery({ name: "a\\046b.c\\000.\\195.d", type: "A" }))).toEqual([
       "\0",
       "\0",
       "\0",
       "d",
     ]);
-    expect(questionLabels(query({ name: ".", type: "A" }))).toEqual([]);
+    expect(readQuestionLabels(buildDnsQuery({ name: ".", type: "A" }))).toEqual([]);
   });
 });
 
 describe("a message is not looked up", () => {
   const good = { name: "example.com", type: "A" };
   const cases: readonly (readonly [string, Buffer, number | undefined])[] = [
-    ["is a response", query({ ...good, flags: 0x8000 }), undefined],
-    ["has the opcode UPDATE", query({ ...good, opcode: 5 }), RCODE.NOTIMP],
-    ["has the class CHAOS", query({ ...good, class: 3 }), RCODE.REFUSED],
-    ["has two OPT records", query({ ...good, opts: [{ size: 512 }, { size: 512 }] }), RCODE.FORMERR],
-    ["has EDNS version 1", query({ ...good, opts: [{ size: 512, version: 1 }] }), RCODE.BADVERS],
+    ["is a response", buildDnsQuery({ ...good, flags: 0x8000 }), undefined],
+    ["has the opcode UPDATE", buildDnsQuery({ ...good, opcode: 5 }), RCODE.NOTIMP],
+    ["has the class CHAOS", buildDnsQuery({ ...good, class: 3 }), RCODE.REFUSED],
+    ["has two OPT records", buildDnsQuery({ ...good, opts: [{ size: 512 }, { size: 512 }] }), RCODE.FORMERR],
+    ["has EDNS version 1", buildDnsQuery({ ...good, opts: [{ size: 512, version: 1 }] }), RCODE.BADVERS],
     ["has no question", Buffer.from("123401000000000000000000", "hex"), RCODE.FORMERR],
     ["has two questions", Buffer.from("12340100000200000000000000000100010000010001", "hex"), RCODE.FORMERR],
     [
@@ -95,7 +100,7 @@ describe("a message is not looked up", () => {
   ];
   test.each(cases)("if it %s, although dns2 accepts it", (_title, message, expected) => {
     const read = readQuery(message);
-    expect(read === undefined ? undefined : refusalOf(read)).toBe(expected);
+    expect(read === undefined ? undefined : checkQuery(read)).toBe(expected);
     expect(() => Packet.parse(message)).not.toThrow();
   });
 

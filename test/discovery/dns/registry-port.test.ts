@@ -3,14 +3,14 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
 import {
-  answerCall,
   type RegistryCall,
   type RegistryResult,
   RemoteRegistry,
+  serveRegistryCall,
 } from "#discovery/dns/registry-port.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { labelOf } from "../support/token-label.ts";
+import { getTokenLabel } from "../support/token-label.ts";
 
 interface Link {
   readonly registry: FakeDiscovery;
@@ -26,9 +26,9 @@ function link(): Link {
   const errors: unknown[] = [];
   const index = new Uint32Array(1);
   const remote = new RemoteRegistry(port1, index);
-  port1.on("message", (result: RegistryResult) => remote.take(result));
+  port1.on("message", (result: RegistryResult) => remote.handleResult(result));
   port2.on("message", (call: RegistryCall) => {
-    void answerCall(port2, call, registry, (error) => errors.push(error));
+    void serveRegistryCall(port2, call, registry, (error) => errors.push(error));
   });
   onTestFinished(() => port1.close());
   return { registry, remote, far: port2, errors, index };
@@ -36,19 +36,19 @@ function link(): Link {
 
 test("lookups over the port return the registry's results unchanged", async () => {
   const { registry, remote } = link();
-  const cluster = registry.textbook("a".repeat(32), 3, "blue.example.com");
-  expect(await remote.findByLabel(labelOf("a".repeat(32)))).toEqual(cluster);
+  const cluster = registry.createExample("a".repeat(32), 3, "blue.example.com");
+  expect(await remote.findByLabel(getTokenLabel("a".repeat(32)))).toEqual(cluster);
   expect(await remote.findByDomain("blue.example.com")).toEqual(cluster);
-  expect(await remote.findByLabel(labelOf("b".repeat(32)))).toBeUndefined();
-  expect(await remote.domainBelow("example.com")).toBe(true);
-  expect(await remote.domainBelow("blue.example.com")).toBe(false);
+  expect(await remote.findByLabel(getTokenLabel("b".repeat(32)))).toBeUndefined();
+  expect(await remote.hasDomainBelow("example.com")).toBe(true);
+  expect(await remote.hasDomainBelow("blue.example.com")).toBe(false);
 });
 
 test("concurrent lookups over the port each get their own result", async () => {
   const { registry, remote } = link();
   const tokens = Array.from({ length: 500 }, (_value, i) => i.toString(16).padStart(32, "0"));
   for (const token of tokens) registry.create(token, { size: 1 });
-  const found = await Promise.all(tokens.map((token) => remote.findByLabel(labelOf(token))));
+  const found = await Promise.all(tokens.map((token) => remote.findByLabel(getTokenLabel(token))));
   expect(found.map((cluster) => cluster?.token)).toEqual(tokens);
 });
 
@@ -69,7 +69,7 @@ test("a result with an unknown call id is ignored", async () => {
   const { remote, far, registry } = link();
   far.postMessage({ type: "failure", id: 12_345 } satisfies RegistryResult, []);
   registry.create("c".repeat(32), { size: 1 });
-  expect(await remote.findByLabel(labelOf("c".repeat(32)))).toMatchObject({ size: 1 });
+  expect(await remote.findByLabel(getTokenLabel("c".repeat(32)))).toMatchObject({ size: 1 });
 });
 
 test("the remote registry cannot list all clusters for a zone transfer", () => {

@@ -4,15 +4,15 @@ import { AnswerCache } from "#discovery/dns/answer-cache.ts";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type ResponderOptions } from "#discovery/dns/responder.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { longValueOf } from "../support/make.ts";
-import { domainOf } from "../support/token-label.ts";
-import { type QueryShape, query, replyText, setLines } from "./zone-text.ts";
+import { buildLongValue } from "../support/make.ts";
+import { getTokenDomain } from "../support/token-label.ts";
+import { buildDnsQuery, formatRecordSet, formatReply, type QueryShape } from "./zone-text.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const ZONE = "discovery.internal";
 const UDP = "udp" as const;
 const TCP = "tcp" as const;
-const SERVERS = `_etcd-server._tcp.${domainOf(TOKEN)}`;
+const SERVERS = `_etcd-server._tcp.${getTokenDomain(TOKEN)}`;
 
 function setUp(options: Partial<ResponderOptions> = {}): { discovery: FakeDiscovery; responder: Responder } {
   const discovery = new FakeDiscovery();
@@ -39,11 +39,11 @@ const ask = async (
   shape: QueryShape,
   context: typeof UDP | typeof TCP = UDP,
 ): Promise<Buffer> => {
-  const reply = await responder.respond(query(shape), context);
+  const reply = await responder.respond(buildDnsQuery(shape), context);
   if (reply === undefined) throw new Error("no answer");
   return reply;
 };
-const answersIn = (reply: Buffer): number => dnsPacket.decode(reply).answers?.length ?? 0;
+const countAnswers = (reply: Buffer): number => dnsPacket.decode(reply).answers?.length ?? 0;
 const isSync = (reply: DnsReply | Promise<DnsReply>): boolean => !(reply instanceof Promise);
 
 describe("an answer is never stale", () => {
@@ -51,13 +51,13 @@ describe("an answer is never stale", () => {
     const { discovery, responder } = setUp();
     discovery.create(TOKEN, { size: 40 });
     for (let i = 0; i < 40; i++) {
-      expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toBe(i);
+      expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toBe(i);
       discovery.register(TOKEN, `m${i}=http://10.0.0.${i}:2380`);
     }
-    discovery.retire(TOKEN);
-    expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }))).toMatch(/^NXDOMAIN/);
+    discovery.delete(TOKEN);
+    expect(formatReply(await ask(responder, { name: SERVERS, type: "SRV" }))).toMatch(/^NXDOMAIN/);
     discovery.create(TOKEN, { size: 1 });
-    expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }))).toMatch(/^NOERROR/);
+    expect(formatReply(await ask(responder, { name: SERVERS, type: "SRV" }))).toMatch(/^NOERROR/);
   });
 
   test("after a registration that happens while the answer is being computed", async () => {
@@ -67,36 +67,36 @@ describe("an answer is never stale", () => {
     discovery.gate = new Promise((resolve) => {
       open = resolve;
     });
-    const early = responder.respond(query({ name: SERVERS, type: "SRV" }), UDP);
+    const early = responder.respond(buildDnsQuery({ name: SERVERS, type: "SRV" }), UDP);
     discovery.register(TOKEN, "m0=http://10.0.0.1:2380");
     open();
     discovery.gate = undefined;
-    expect(replyText(await early)).toContain("authority");
-    expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
+    expect(formatReply(await early)).toContain("authority");
+    expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
   });
 
   test("for a cluster's own domain and its parent names", async () => {
     const { discovery, responder } = setUp();
     const rcode = async (name: string): Promise<string | undefined> =>
-      replyText(await ask(responder, { name, type: "A" })).split(" ")[0];
+      formatReply(await ask(responder, { name, type: "A" })).split(" ")[0];
     expect(await rcode("b.example.com")).toBe("NXDOMAIN");
     discovery.create(TOKEN, { size: 1, domain: "a.b.example.com" });
     expect(await rcode("b.example.com")).toBe("NOERROR");
     expect(await rcode("m.a.b.example.com")).toBe("NXDOMAIN");
     discovery.register(TOKEN, "m=http://10.0.0.1:2380");
     expect(await rcode("m.a.b.example.com")).toBe("NOERROR");
-    discovery.retire(TOKEN);
+    discovery.delete(TOKEN);
     expect(await rcode("b.example.com")).toBe("NXDOMAIN");
   });
 
   test("in a zone that holds both tokens and domains", async () => {
     const { discovery, responder } = setUp({ zones: ["example.com"] });
-    const name = domainOf(TOKEN, "example.com");
-    expect(replyText(await ask(responder, { name, type: "TXT" }))).toMatch(/^NXDOMAIN/);
+    const name = getTokenDomain(TOKEN, "example.com");
+    expect(formatReply(await ask(responder, { name, type: "TXT" }))).toMatch(/^NXDOMAIN/);
     discovery.create(TOKEN, { size: 1 });
-    expect(replyText(await ask(responder, { name, type: "TXT" }))).toContain("size=1");
+    expect(formatReply(await ask(responder, { name, type: "TXT" }))).toContain("size=1");
     discovery.create("f".repeat(32), { size: 1, domain: "x.example.com" });
-    expect(replyText(await ask(responder, { name: "x.example.com", type: "TXT" }))).toContain("size=1");
+    expect(formatReply(await ask(responder, { name: "x.example.com", type: "TXT" }))).toContain("size=1");
   });
 
   test("in its SOA serial, even when it comes from the cache", async () => {
@@ -129,7 +129,7 @@ describe("a cached answer", () => {
       { name: SERVERS, type: "SRV", id: 9, flags: 0, opts: [{ size: 1232, dnssecOk: true }] },
     ]) {
       for (const context of [UDP, TCP]) {
-        const reply = responder.respond(query(shape), context);
+        const reply = responder.respond(buildDnsQuery(shape), context);
         expect(isSync(reply)).toBe(true);
         const { answers = [], id, flag_rd: rd } = dnsPacket.decode((await reply) ?? Buffer.alloc(0));
         expect(answers.map(({ name }) => name)).toEqual([shape.name, shape.name, shape.name]);
@@ -153,7 +153,7 @@ describe("a cached answer", () => {
     fill(discovery, 1);
     await ask(responder, { name: SERVERS, type: "SRV" });
     fill(discovery, 3, "ffff2222333344445555666677778888");
-    expect(isSync(responder.respond(query({ name: SERVERS, type: "SRV" }), UDP))).toBe(true);
+    expect(isSync(responder.respond(buildDnsQuery({ name: SERVERS, type: "SRV" }), UDP))).toBe(true);
   });
 });
 
@@ -195,7 +195,7 @@ describe("an SRV answer", () => {
   test("that is too large for any message becomes SERVFAIL, not a partial peer list", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 900);
-    expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toMatch(/^SERVFAIL/);
+    expect(formatReply(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toMatch(/^SERVFAIL/);
   });
 });
 
@@ -204,9 +204,11 @@ describe("when the registry cannot be read", () => {
     const { discovery, responder } = setUp();
     fill(discovery, 1);
     discovery.failure = new Error("disk");
-    await expect(responder.respond(query({ name: SERVERS, type: "SRV" }), UDP)).rejects.toThrow("disk");
+    await expect(responder.respond(buildDnsQuery({ name: SERVERS, type: "SRV" }), UDP)).rejects.toThrow(
+      "disk",
+    );
     discovery.failure = undefined;
-    expect(answersIn(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
+    expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
   });
 
   test("a network's backlog of lookups does not delay other networks, and its excess is sent to TCP or dropped", async () => {
@@ -216,12 +218,14 @@ describe("when the registry cannot be read", () => {
     const gate = Promise.withResolvers<void>();
     discovery.gate = gate.promise;
     const from = async (address: string, label: string): Promise<string> =>
-      replyText(await responder.respond(query({ name: `${label}.${ZONE}`, type: "A" }), UDP, address));
+      formatReply(
+        await responder.respond(buildDnsQuery({ name: `${label}.${ZONE}`, type: "A" }), UDP, address),
+      );
     const flood = Array.from({ length: 516 }, (_value, i) => from(`192.0.2.${i % 256}`, `n${i}`));
     expect(await from("192.0.2.1", "excess")).toMatch(/^NOERROR.* tc/i);
     const other = from("198.51.100.1", "other");
     expect(discovery.reads).toHaveLength(5);
-    const excess = query({ name: `excess.${ZONE}`, type: "A" });
+    const excess = buildDnsQuery({ name: `excess.${ZONE}`, type: "A" });
     const replies = Array.from({ length: 600 }, () => responder.respond(excess, UDP, "192.0.2.1"));
     expect(replies.filter((reply) => reply === undefined)).toHaveLength(101);
     gate.resolve();
@@ -238,14 +242,14 @@ describe("when the registry cannot be read", () => {
     const waiting = Array.from({ length: 4096 }, (_value, i) =>
       ask(responder, { name: `n${i}.${ZONE}`, type: "A" }),
     );
-    const refused = responder.respond(query({ name: `one-more.${ZONE}`, type: "A" }), UDP);
-    expect(isSync(refused)).toBe(true);
-    expect(replyText(await refused)).toMatch(/^SERVFAIL/);
-    const newcomer = responder.respond(query({ name: `new.${ZONE}`, type: "A" }), "tcp", "192.0.2.1");
+    const rejected = responder.respond(buildDnsQuery({ name: `one-more.${ZONE}`, type: "A" }), UDP);
+    expect(isSync(rejected)).toBe(true);
+    expect(formatReply(await rejected)).toMatch(/^SERVFAIL/);
+    const newcomer = responder.respond(buildDnsQuery({ name: `new.${ZONE}`, type: "A" }), "tcp", "192.0.2.1");
     open();
-    expect(replyText(await newcomer)).toMatch(/^NXDOMAIN/);
+    expect(formatReply(await newcomer)).toMatch(/^NXDOMAIN/);
     await Promise.all(waiting);
-    expect(replyText(await ask(responder, { name: `one-more.${ZONE}`, type: "A" }))).toMatch(/^NXDOMAIN/);
+    expect(formatReply(await ask(responder, { name: `one-more.${ZONE}`, type: "A" }))).toMatch(/^NXDOMAIN/);
   });
 });
 
@@ -265,10 +269,10 @@ test("a name with 112 labels causes only four registry reads", async () => {
 
 test("a NOTIFY is acknowledged, and a response to one is ignored", async () => {
   const { responder } = setUp();
-  const reply = await responder.respond(query({ name: ZONE, type: "SOA", opcode: 4 }), UDP);
+  const reply = await responder.respond(buildDnsQuery({ name: ZONE, type: "SOA", opcode: 4 }), UDP);
   expect((reply?.readUInt16BE(2) ?? 0) & 0xfc0f).toBe(0xa400);
   expect(
-    await responder.respond(query({ name: ZONE, type: "SOA", opcode: 4, flags: 0x8000 }), UDP),
+    await responder.respond(buildDnsQuery({ name: ZONE, type: "SOA", opcode: 4, flags: 0x8000 }), UDP),
   ).toBeUndefined();
 });
 
@@ -286,7 +290,7 @@ test("a custom token has DNS names if its name is a valid lower-case label", asy
     discovery.register(token, "m=http://10.0.0.1:2380");
   }
   const rcode = async (label: string): Promise<string | undefined> =>
-    replyText(await ask(responder, { name: `${label}.${ZONE}`, type: "TXT" })).split(" ")[0];
+    formatReply(await ask(responder, { name: `${label}.${ZONE}`, type: "TXT" })).split(" ")[0];
   expect([await rcode("BLUE"), await rcode("red"), await rcode("green")]).toEqual([
     "NOERROR",
     "NXDOMAIN",
@@ -295,11 +299,11 @@ test("a custom token has DNS names if its name is a valid lower-case label", asy
 });
 
 describe("the records of a zone transfer", () => {
-  const linesOf = async (responder: Responder, name: string): Promise<string[]> => {
-    const zone = responder.zoneNamed(name);
+  const listZoneLines = async (responder: Responder, name: string): Promise<string[]> => {
+    const zone = responder.findZoneByName(name);
     if (zone === undefined) throw new Error(`no zone ${name}`);
     const lines: string[] = [];
-    for await (const set of responder.zoneRecords(zone)) lines.push(...setLines(set));
+    for await (const set of responder.listZoneRecords(zone)) lines.push(...formatRecordSet(set));
     return lines;
   };
 
@@ -309,11 +313,11 @@ describe("the records of a zone transfer", () => {
     discovery.create("f".repeat(32), { size: 2, domain: "a.example.com" });
     discovery.register("f".repeat(32), "infra0=https://infra0.example.net:2380");
     for (const zone of [ZONE, "example.com"]) {
-      const lines = await linesOf(responder, zone);
+      const lines = await listZoneLines(responder, zone);
       expect(lines.length).toBeGreaterThan(3);
       for (const line of lines) {
         const [name = "", , , type = ""] = line.split(" ");
-        expect(replyText(await ask(responder, { name, type }, TCP)).split("\n")).toContain(line);
+        expect(formatReply(await ask(responder, { name, type }, TCP)).split("\n")).toContain(line);
       }
     }
   });
@@ -321,24 +325,25 @@ describe("the records of a zone transfer", () => {
   test("leave out the sets that have more than 100 records", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 101);
-    const zone = responder.zoneNamed(ZONE.toUpperCase());
+    const zone = responder.findZoneByName(ZONE.toUpperCase());
     if (zone === undefined) throw new Error("no zone");
     const srv: number[] = [];
-    for await (const set of responder.zoneRecords(zone)) if (set.type === "SRV") srv.push(set.data.length);
+    for await (const set of responder.listZoneRecords(zone))
+      if (set.type === "SRV") srv.push(set.data.length);
     expect(srv).toEqual([]);
   });
 
   test("delegate a child zone once, and leave out the child's names", async () => {
     const { discovery, responder } = setUp({ zones: ["d.example.com", "x.d.example.com"] });
-    expect(await linesOf(responder, "example.com")).toEqual([
+    expect(await listZoneLines(responder, "example.com")).toEqual([
       "example.com. 300 IN NS ns.example.com.",
       "ns.example.com. 300 IN A 192.0.2.53",
       "d.example.com. 300 IN NS ns.d.example.com.",
       "ns.d.example.com. 300 IN A 192.0.2.53",
     ]);
     discovery.create(TOKEN, { size: 1, domain: "y.d.example.com" });
-    expect(await linesOf(responder, "example.com")).toHaveLength(4);
-    expect(replyText(await ask(responder, { name: "x.d.example.com", type: "SOA" }))).toContain(
+    expect(await listZoneLines(responder, "example.com")).toHaveLength(4);
+    expect(formatReply(await ask(responder, { name: "x.d.example.com", type: "SOA" }))).toContain(
       "x.d.example.com. 300 IN SOA",
     );
   });
@@ -351,8 +356,8 @@ describe("the work for a question is bounded", () => {
   ])("the answer for %i members with 16 long URLs (%s) is built once", async (size, rcode) => {
     const { discovery, responder } = setUp();
     discovery.create(TOKEN, { size });
-    for (let n = 0; n < size; n++) discovery.register(TOKEN, longValueOf(n));
-    expect(replyText(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toContain(rcode);
+    for (let n = 0; n < size; n++) discovery.register(TOKEN, buildLongValue(n));
+    expect(formatReply(await ask(responder, { name: SERVERS, type: "SRV" }, TCP))).toContain(rcode);
     await ask(responder, { name: SERVERS.toUpperCase(), type: "SRV", opts: [{ size: 999 }] });
     expect(responder.stats).toMatchObject({ misses: 1, hits: 1 });
   });
@@ -362,7 +367,7 @@ describe("the work for a question is bounded", () => {
     fill(discovery, 3);
     for (let n = 300; n < 310; n++) {
       await Promise.all([
-        ask(responder, { name: `n${n}.${domainOf(TOKEN)}`, type: "A" }),
+        ask(responder, { name: `n${n}.${getTokenDomain(TOKEN)}`, type: "A" }),
         ask(responder, { name: SERVERS, type: `TYPE${n}` }),
       ]);
     }

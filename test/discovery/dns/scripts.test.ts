@@ -15,8 +15,8 @@ import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { UsageError } from "#lib/errors.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { labelOf } from "../support/token-label.ts";
-import { query, replyText, setLines } from "./zone-text.ts";
+import { getTokenLabel } from "../support/token-label.ts";
+import { buildDnsQuery, formatRecordSet, formatReply } from "./zone-text.ts";
 
 type Options = Readonly<Record<string, readonly string[]>>;
 
@@ -50,10 +50,10 @@ class Session {
         this.#discovery.remove(first, second);
         return "";
       case "delete":
-        this.#discovery.retire(first);
+        this.#discovery.delete(first);
         return "";
       case "ask":
-        return replyText(await this.#answer(question(first, second, plain, options), plain));
+        return formatReply(await this.#answer(question(first, second, plain, options), plain));
       case "send": {
         const reply = await this.#answer(Buffer.from(first, "hex"), plain);
         return reply === undefined ? "(no answer)" : reply.toString("hex");
@@ -98,10 +98,10 @@ class Session {
   }
 
   async #transfer(name: string): Promise<string> {
-    const zone = this.#current.zoneNamed(name);
+    const zone = this.#current.findZoneByName(name);
     if (zone === undefined) return "(no such zone)";
-    const lines = setLines(this.#current.soa(zone));
-    for await (const set of this.#current.zoneRecords(zone)) lines.push(...setLines(set));
+    const lines = formatRecordSet(this.#current.getSoa(zone));
+    for await (const set of this.#current.listZoneRecords(zone)) lines.push(...formatRecordSet(set));
     return lines.join("\n");
   }
 }
@@ -114,7 +114,7 @@ function question(name: string, type: string, plain: readonly string[], options:
     dnssecOk: plain.includes("do"),
     options: options["options"]?.[0] ?? "",
   };
-  return query({
+  return buildDnsQuery({
     name,
     type,
     class: Number(options["class"]?.[0] ?? 1),
@@ -128,7 +128,7 @@ function question(name: string, type: string, plain: readonly string[], options:
 async function replay(script: string): Promise<string> {
   const session = new Session();
   const tokens = new Map(
-    Array.from(script.matchAll(/\b[\da-f]{32}\b/g), ([token]) => [labelOf(token), `{${token}}`]),
+    Array.from(script.matchAll(/\b[\da-f]{32}\b/g), ([token]) => [getTokenLabel(token), `{${token}}`]),
   );
   const withTokens = (text: string): string =>
     text.replaceAll(/\w+(?=\.)/g, (label) => tokens.get(label) ?? label);
@@ -146,7 +146,9 @@ async function replay(script: string): Promise<string> {
     } else if (!skipping) {
       out.push(line);
       if (!line.startsWith("#"))
-        printed.push(await session.run(line.replaceAll(/\{(\w+)\}/g, (_, token: string) => labelOf(token))));
+        printed.push(
+          await session.run(line.replaceAll(/\{(\w+)\}/g, (_, token: string) => getTokenLabel(token))),
+        );
     }
   }
   return out.join("\n");

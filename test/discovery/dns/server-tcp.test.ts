@@ -30,7 +30,7 @@ async function serve(answer: TcpHandler, limits: Partial<typeof TCP_LIMITS> = {}
 }
 
 /** Builds distinguishable messages that are at least as long as a DNS header. */
-const numbered = (i: number, bytes = 16): Buffer => {
+const numberedMessage = (i: number, bytes = 16): Buffer => {
   const message = Buffer.alloc(bytes, i);
   message.writeUInt32BE(i, 0);
   return message;
@@ -41,39 +41,39 @@ const echo: TcpHandler = (query) => query;
 
 test("many pipelined queries are all answered", async () => {
   const client = await (await serve(echo)).open();
-  const queries = Array.from({ length: 5000 }, (_value, i) => numbered(i));
+  const queries = Array.from({ length: 5000 }, (_value, i) => numberedMessage(i));
   client.write(...queries);
   for (const query of queries) expect(await client.next()).toEqual(query);
 });
 
 test("a query that comes byte by byte is answered", async () => {
   const client = await (await serve(echo)).open();
-  for (const byte of withLength(numbered(7))) {
+  for (const byte of withLength(numberedMessage(7))) {
     client.socket.write(Buffer.of(byte));
     await turn();
   }
-  expect(await client.next()).toEqual(numbered(7));
+  expect(await client.next()).toEqual(numberedMessage(7));
 });
 
 test("answers may be sent out of order", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const { open } = await serve((query) => (query[3] === 1 ? slow.promise : query));
   const client = await open();
-  client.write(numbered(1), numbered(2));
-  expect(await client.next()).toEqual(numbered(2));
-  slow.resolve(numbered(1));
-  expect(await client.next()).toEqual(numbered(1));
+  client.write(numberedMessage(1), numberedMessage(2));
+  expect(await client.next()).toEqual(numberedMessage(2));
+  slow.resolve(numberedMessage(1));
+  expect(await client.next()).toEqual(numberedMessage(1));
 });
 
 test("after a half-close, the server answers the pending queries and then closes", async () => {
   const slow = Promise.withResolvers<Buffer>();
   const { open } = await serve((query) => (query[3] === 1 ? slow.promise : query));
   const client = await open();
-  client.write(numbered(1), numbered(2));
+  client.write(numberedMessage(1), numberedMessage(2));
   client.socket.end();
-  expect(await client.next()).toEqual(numbered(2));
-  slow.resolve(numbered(1));
-  expect(await client.next()).toEqual(numbered(1));
+  expect(await client.next()).toEqual(numberedMessage(2));
+  slow.resolve(numberedMessage(1));
+  expect(await client.next()).toEqual(numberedMessage(1));
   expect(await client.next()).toBeUndefined();
   expect(await client.ended).toBe("end");
 });
@@ -84,8 +84,10 @@ test.each([
 ])("%s closes the connection after the earlier queries are answered", async (_name, garbage) => {
   const { open } = await serve(echo);
   const client = await open();
-  client.socket.write(Buffer.concat([withLength(numbered(1)), garbage, withLength(numbered(2))]));
-  expect(await client.next()).toEqual(numbered(1));
+  client.socket.write(
+    Buffer.concat([withLength(numberedMessage(1)), garbage, withLength(numberedMessage(2))]),
+  );
+  expect(await client.next()).toEqual(numberedMessage(1));
   expect(await client.next()).toBeUndefined();
   expect(await client.ended).toBe("end");
 });
@@ -100,8 +102,8 @@ test("an HTTP request to the DNS port gets no answer, and is closed at the idle 
 test("an ignored query gets no answer, and the next query is still answered", async () => {
   const { open } = await serve((query) => (query[3] === 1 ? undefined : query));
   const client = await open();
-  client.write(numbered(1), numbered(2));
-  expect(await client.next()).toEqual(numbered(2));
+  client.write(numberedMessage(1), numberedMessage(2));
+  expect(await client.next()).toEqual(numberedMessage(2));
 });
 
 test("a connection without a whole query is closed, also when bytes keep trickling in", async () => {
@@ -121,7 +123,7 @@ test("an active connection stays open beyond the idle timeout", async () => {
   const client = await open();
   const startedAt = performance.now();
   for (let i = 0; performance.now() - startedAt < 1000; i++) {
-    expect(await client.ask(numbered(i))).toEqual(numbered(i));
+    expect(await client.ask(numberedMessage(i))).toEqual(numberedMessage(i));
     vi.advanceTimersByTime(10);
   }
 });
@@ -141,7 +143,7 @@ test("the server applies back-pressure to a client that does not read, and close
   const client = await open();
   client.socket.pause();
   const queries = 20_000;
-  client.write(...Array.from({ length: queries }, (_value, i) => numbered(i)));
+  client.write(...Array.from({ length: queries }, (_value, i) => numberedMessage(i)));
   await asked.promise;
   while (tcp.connections > 0) {
     vi.advanceTimersByTime(10);
@@ -161,7 +163,7 @@ test("the number of queries in flight is bounded, and all are answered eventuall
     { inFlightMax: 4 },
   );
   const client = await open();
-  client.write(...Array.from({ length: 20 }, (_value, i) => numbered(i)));
+  client.write(...Array.from({ length: 20 }, (_value, i) => numberedMessage(i)));
   const seen = new Set<number>();
   while (seen.size < 20) {
     while (waiting.length === 0) await turn();
@@ -176,26 +178,26 @@ test("the number of queries in flight is bounded, and all are answered eventuall
 test("a connection beyond the per-client limit is closed, until the client closes another", async () => {
   const { tcp, open } = await serve(echo, { connectionsPerClientMax: 3 });
   const clients = [await open(), await open(), await open()];
-  for (const client of clients) expect(await client.ask(numbered(1))).toEqual(numbered(1));
+  for (const client of clients) expect(await client.ask(numberedMessage(1))).toEqual(numberedMessage(1));
   const fourth = await open();
   expect(await fourth.next()).toBeUndefined();
   expect(tcp.connections).toBe(3);
   clients[0]?.close();
   while (tcp.connections === 3) await turn();
-  expect(await (await open()).ask(numbered(2))).toEqual(numbered(2));
+  expect(await (await open()).ask(numberedMessage(2))).toEqual(numberedMessage(2));
 });
 
 test("at the connection limit, the least recently used connection is closed for a new one", async () => {
   const { tcp, open } = await serve(echo, { connectionsMax: 2 });
   const first = await open();
-  await first.ask(numbered(1));
+  await first.ask(numberedMessage(1));
   const second = await open();
-  await second.ask(numbered(2));
-  await first.ask(numbered(3));
+  await second.ask(numberedMessage(2));
+  await first.ask(numberedMessage(3));
   const third = await open();
-  expect(await third.ask(numbered(4))).toEqual(numbered(4));
+  expect(await third.ask(numberedMessage(4))).toEqual(numberedMessage(4));
   expect(await second.next()).toBeUndefined();
-  expect(await first.ask(numbered(5))).toEqual(numbered(5));
+  expect(await first.ask(numberedMessage(5))).toEqual(numberedMessage(5));
   expect(tcp.connections).toBe(2);
 });
 
@@ -205,12 +207,12 @@ test("at the connection limit, the heaviest network loses a connection, not the 
   const openFrom = async (localAddress: string): Promise<TcpClient> => {
     const client = new TcpClient(connect({ host: "127.0.0.1", port, localAddress }));
     onTestFinished(() => client.close());
-    await client.ask(numbered(1));
+    await client.ask(numberedMessage(1));
     return client;
   };
   const resolver = await openFrom("127.0.1.1");
   for (let n = 1; n <= 4; n++) await openFrom(`127.0.2.${n}`);
-  expect(await resolver.ask(numbered(2))).toEqual(numbered(2));
+  expect(await resolver.ask(numberedMessage(2))).toEqual(numberedMessage(2));
   expect(tcp.connections).toBe(3);
 });
 
@@ -229,7 +231,7 @@ test("a streamed answer applies back-pressure, and stops when the client disconn
   }
   const { open, errors } = await serve(() => endless());
   const client = await open();
-  client.write(numbered(1));
+  client.write(numberedMessage(1));
   await client.next();
   client.socket.pause();
   let before = -1;
@@ -245,12 +247,12 @@ test("a streamed answer applies back-pressure, and stops when the client disconn
 
 test("a streamed answer that fails closes the connection, and the error is reported", async () => {
   async function* failing(): AsyncGenerator<Uint8Array> {
-    yield await Promise.resolve(numbered(1));
+    yield await Promise.resolve(numberedMessage(1));
     throw new Error("disk on fire");
   }
   const { open, errors } = await serve(() => failing());
   const client = await open();
-  expect(await client.ask(numbered(1))).toEqual(numbered(1));
+  expect(await client.ask(numberedMessage(1))).toEqual(numberedMessage(1));
   expect(await client.next()).toBeUndefined();
   expect(errors).toEqual([new Error("disk on fire")]);
 });
@@ -264,11 +266,11 @@ test("closing the server answers the queries in flight, and closes idle connecti
   });
   const stubborn = await open();
   const client = await open();
-  client.write(numbered(1));
+  client.write(numberedMessage(1));
   await asked.promise;
   const closed = tcp.close(500);
-  slow.resolve(numbered(1));
-  expect(await client.next()).toEqual(numbered(1));
+  slow.resolve(numberedMessage(1));
+  expect(await client.next()).toEqual(numberedMessage(1));
   expect(await client.next()).toBeUndefined();
   expect(await stubborn.next()).toBeUndefined();
   await closed;
@@ -281,7 +283,7 @@ test("unread replies count against the slow-client budget", async () => {
   const socket = connect((tcp.server.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
   onTestFinished(() => void socket.destroy());
   await once(tcp.server, "connection");
-  socket.write(Buffer.concat(Array.from({ length: 1000 }, (_, at) => withLength(numbered(at)))));
+  socket.write(Buffer.concat(Array.from({ length: 1000 }, (_, at) => withLength(numberedMessage(at)))));
   await expect.poll(() => tcp.connections).toBe(0);
 });
 
@@ -296,10 +298,10 @@ test("a pipelining client gets only a few slow answers in each turn of the event
       });
     most = Math.max(most, inThisTurn);
     vi.advanceTimersByTime(1);
-    return numbered(0);
+    return numberedMessage(0);
   });
   const client = await server.open();
-  client.write(...Array.from({ length: 100 }, (_value, i) => numbered(i)));
+  client.write(...Array.from({ length: 100 }, (_value, i) => numberedMessage(i)));
   for (let i = 0; i < 100; i++) await client.next();
   expect(most).toBeLessThanOrEqual(10);
 });

@@ -10,11 +10,11 @@ import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { domainOf } from "../support/token-label.ts";
-import { decode, isTruncated, queryFor, rcodeOf, TcpClient, UdpClient } from "./support/ask.ts";
+import { getTokenDomain } from "../support/token-label.ts";
+import { decode, encodeQuery, isTruncated, readRcode, TcpClient, UdpClient } from "./support/ask.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 
@@ -40,7 +40,7 @@ async function start(
   changed: Partial<DnsOptions> = {},
 ): Promise<{ registry: FakeDiscovery; dns: DnsServer; at: HostPort }> {
   const registry = new FakeDiscovery();
-  registry.textbook(TOKEN, 3, "example.com");
+  registry.createExample(TOKEN, 3, "example.com");
   const dns = await DnsServer.start(optionsFor(registry, changed));
   onTestFinished(() => dns.close());
   const at = dns.addresses[0] ?? { host: "", port: 0 };
@@ -67,8 +67,10 @@ const addressesIn = (message: Buffer | undefined): unknown[] =>
 test.each(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host) => {
   const { at, dns } = await start({ listen: [{ host, port: 0 }] });
   expect(at.host).toBe(host);
-  expect(addressesIn(await udp(at).ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
-  expect(addressesIn(await (await tcp(at)).ask(queryFor("infra1.example.com", "A")))).toEqual(["10.0.1.11"]);
+  expect(addressesIn(await udp(at).ask(encodeQuery("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
+  expect(addressesIn(await (await tcp(at)).ask(encodeQuery("infra1.example.com", "A")))).toEqual([
+    "10.0.1.11",
+  ]);
   expect(dns.stats).toMatchObject({ udpQueries: 1, tcpQueries: 1, tcpConnections: 1 });
 });
 
@@ -81,7 +83,7 @@ test("the server listens on several addresses, including those of a host name", 
   });
   expect(dns.addresses.map(({ host }) => host)).toEqual(expect.arrayContaining(["127.0.0.1", "127.0.0.2"]));
   for (const at of dns.addresses)
-    expect(addressesIn(await udp(at).ask(queryFor("infra2.example.com", "A")))).toEqual(["10.0.1.12"]);
+    expect(addressesIn(await udp(at).ask(encodeQuery("infra2.example.com", "A")))).toEqual(["10.0.1.12"]);
 });
 
 test("an answer reflects every registration that the registry has announced", async () => {
@@ -89,7 +91,7 @@ test("an answer reflects every registration that the registry has announced", as
   const token = "f".repeat(32);
   registry.create(token, { size: 100 });
   const client = udp(at);
-  const query = queryFor(`_etcd-server._tcp.${domainOf(token)}`, "SRV");
+  const query = encodeQuery(`_etcd-server._tcp.${getTokenDomain(token)}`, "SRV");
   // Four members fit in 512 bytes.
   for (let i = 1; i <= 4; i++) {
     registry.register(token, `m${i}=http://10.0.2.${i}:2380`);
@@ -105,17 +107,18 @@ test("a registry failure gives SERVFAIL and one log line, and answers resume whe
   });
   registry.failure = new EnvironmentError("disk_error", "disk on fire");
   const client = udp(at);
-  for (let i = 0; i < 5; i++) expect(rcodeOf(await client.ask(queryFor("infra0.example.com", "A")))).toBe(2);
+  for (let i = 0; i < 5; i++)
+    expect(readRcode(await client.ask(encodeQuery("infra0.example.com", "A")))).toBe(2);
   expect(log).toMatchObject([{ msg: "failed to answer DNS queries", error: "disk on fire" }]);
   registry.failure = undefined;
-  expect(addressesIn(await client.ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
+  expect(addressesIn(await client.ask(encodeQuery("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
 });
 
 test("a registry failure aborts a zone transfer", async () => {
   const { registry, at } = await start({ allowTransfer: ["127.0.0.1"] });
   registry.failure = new EnvironmentError("disk_error", "disk on fire");
   const client = await tcp(at);
-  expect(await client.ask(queryFor("example.com", "AXFR"))).toBeUndefined();
+  expect(await client.ask(encodeQuery("example.com", "AXFR"))).toBeUndefined();
 });
 
 test("beyond the rate limit, UDP answers are empty and truncated, and TCP is unaffected", async () => {
@@ -124,7 +127,7 @@ test("beyond the rate limit, UDP answers are empty and truncated, and TCP is una
   const client = udp(at);
   let limited = 0;
   for (let i = 0; i < 50; i++) {
-    const query = queryFor("infra0.example.com", "A");
+    const query = encodeQuery("infra0.example.com", "A");
     const answer = await client.ask(query);
     expect(answer.readUInt16BE(0)).toBe(query.readUInt16BE(0));
     if (!isTruncated(answer)) continue;
@@ -134,14 +137,16 @@ test("beyond the rate limit, UDP answers are empty and truncated, and TCP is una
   }
   expect(limited).toBe(45);
   expect(dns.stats.rateLimited).toBe(limited);
-  expect(addressesIn(await (await tcp(at)).ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
+  expect(addressesIn(await (await tcp(at)).ask(encodeQuery("infra0.example.com", "A")))).toEqual([
+    "10.0.1.10",
+  ]);
 });
 
 test("a rate-limited query with EDNS gets a reply with EDNS, and a malformed one gets FORMERR", async () => {
   stopClock("Date");
   const { at } = await start({ rateLimit: 1 });
   const client = udp(at);
-  await client.ask(queryFor("infra0.example.com", "A"));
+  await client.ask(encodeQuery("infra0.example.com", "A"));
   const opt = {
     type: "OPT" as const,
     name: ".",
@@ -161,12 +166,12 @@ test("a rate-limited query with EDNS gets a reply with EDNS, and a malformed one
   const limited = await client.ask(query);
   expect(isTruncated(limited)).toBe(true);
   expect(decode(limited).additionals).toMatchObject([{ type: "OPT" }]);
-  expect(rcodeOf(await client.ask(queryFor("infra0.example.com", "A").subarray(0, 20)))).toBe(1);
+  expect(readRcode(await client.ask(encodeQuery("infra0.example.com", "A").subarray(0, 20)))).toBe(1);
 });
 
 describe("NOTIFY", () => {
   const notifyFor = (name: string): Buffer => {
-    const message = queryFor(name, "SOA");
+    const message = encodeQuery(name, "SOA");
     message.writeUInt16BE(0x2400, 2);
     return message;
   };
@@ -177,7 +182,7 @@ describe("NOTIFY", () => {
   ])("for %s gets rcode %d", async (name, rcode) => {
     const { at } = await start();
     const answer = await udp(at).ask(notifyFor(name));
-    expect(rcodeOf(answer)).toBe(rcode);
+    expect(readRcode(answer)).toBe(rcode);
     expect((answer.readUInt16BE(2) >> 11) & 31).toBe(16 + 4);
   });
 
@@ -210,7 +215,7 @@ describe("the DNS server fails to start", () => {
   test("when only the TCP port is in use", async () => {
     const other = createServer();
     // Another program may hold the UDP port with the number of an ephemeral TCP port.
-    const port = await freePort();
+    const port = await getFreePort();
     other.listen(port, "127.0.0.1");
     await once(other, "listening");
     onTestFinished(() => {
@@ -258,10 +263,10 @@ describe("the DNS server fails to start", () => {
 test("the server keeps answering after random datagrams", async () => {
   const { at } = await start();
   const client = udp(at);
-  const valid = queryFor("infra0.example.com", "A", 0xbeef);
+  const valid = encodeQuery("infra0.example.com", "A", 0xbeef);
   const mutated = fc
     .tuple(
-      fc.constantFrom(valid, queryFor("example.com", "SOA"), queryFor("x.discovery.internal", "TXT")),
+      fc.constantFrom(valid, encodeQuery("example.com", "SOA"), encodeQuery("x.discovery.internal", "TXT")),
       fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 6 }),
       fc.nat(60),
     )
@@ -282,7 +287,7 @@ test("the server keeps answering after random datagrams", async () => {
     // Wait for the reply with our ID, because the mutated queries may also get replies.
     for (
       let answer = await client.next();
-      answer.readUInt16BE(0) !== 0xbeef || rcodeOf(answer) !== 0 || addressesIn(answer)[0] !== "10.0.1.10";
+      answer.readUInt16BE(0) !== 0xbeef || readRcode(answer) !== 0 || addressesIn(answer)[0] !== "10.0.1.10";
     )
       answer = await client.next();
   }
@@ -298,13 +303,15 @@ test("the server keeps answering after random bytes over TCP", async () => {
     await client.ended;
     client.close();
   }
-  expect(addressesIn(await (await tcp(at)).ask(queryFor("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
+  expect(addressesIn(await (await tcp(at)).ask(encodeQuery("infra0.example.com", "A")))).toEqual([
+    "10.0.1.10",
+  ]);
   expect(dns.stats.tcpConnections).toBe(1);
 });
 
 test("closing releases the sockets and registry listeners, so that the port can be used again", async () => {
   const registry = new FakeDiscovery();
-  const listen = [{ host: "127.0.0.1", port: await freePort() }];
+  const listen = [{ host: "127.0.0.1", port: await getFreePort() }];
   const first = await DnsServer.start(optionsFor(registry, { listen }));
   const [at] = first.addresses;
   const idle = await TcpClient.open(at ?? { host: "", port: 0 });
@@ -321,8 +328,10 @@ test("a cluster's domain is its own if that is served, or else its name in the f
   const { registry, dns, at } = await start({ zones: ["D.test.", "longer.zone.test"] });
   const [cluster] = registry.clusters.values();
   if (cluster === undefined) throw new Error("the registry is empty");
-  expect(dns.domainOf(cluster)).toBe("example.com");
-  const domain = dns.domainOf({ ...cluster, domain: "no-longer-allowed.test" });
+  expect(dns.getDomain(cluster)).toBe("example.com");
+  const domain = dns.getDomain({ ...cluster, domain: "no-longer-allowed.test" });
   expect(domain).toMatch(/^\w+\.d\.test$/);
-  expect(decode(await udp(at).ask(queryFor(`_etcd-server._tcp.${domain}`, "SRV"))).answers).toHaveLength(3);
+  expect(decode(await udp(at).ask(encodeQuery(`_etcd-server._tcp.${domain}`, "SRV"))).answers).toHaveLength(
+    3,
+  );
 });

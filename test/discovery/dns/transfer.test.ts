@@ -10,7 +10,7 @@ import { ZoneTransfers } from "#discovery/dns/transfer.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { decode, queryFor, rcodeOf } from "./support/ask.ts";
+import { decode, encodeQuery, readRcode } from "./support/ask.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 const SECONDARY = "192.0.2.53";
@@ -38,7 +38,7 @@ function primary(registry = new FakeDiscovery(), allowedDomains = ["example.com"
 }
 
 /** Collects all messages of an answer, which must be a transfer. */
-async function messagesOf(answer: ReturnType<ZoneTransfers["answer"]>): Promise<Buffer[]> {
+async function collectTransfer(answer: ReturnType<ZoneTransfers["answer"]>): Promise<Buffer[]> {
   if (answer === undefined || answer instanceof Uint8Array) throw new Error("this is not a transfer");
   const messages: Buffer[] = [];
   for await (const message of answer) messages.push(Buffer.from(message));
@@ -46,12 +46,12 @@ async function messagesOf(answer: ReturnType<ZoneTransfers["answer"]>): Promise<
 }
 
 /** Returns the single message of an answer, which must not be a transfer. */
-function messageOf(answer: ReturnType<ZoneTransfers["answer"]>): Buffer {
+function expectSingleMessage(answer: ReturnType<ZoneTransfers["answer"]>): Buffer {
   if (!(answer instanceof Uint8Array)) throw new Error("this is not one message");
   return Buffer.from(answer);
 }
 
-const recordsOf = (messages: readonly Buffer[]): Answer[] =>
+const decodeRecords = (messages: readonly Buffer[]): Answer[] =>
   messages.flatMap((message) => decode(message).answers ?? []);
 const show = (record: Answer): string => {
   if (record.type === "SOA") return `${record.name} SOA ${record.data.serial}`;
@@ -62,14 +62,14 @@ const show = (record: Answer): string => {
 
 test("an AXFR has the SOA first and last, and every record between", async () => {
   const { registry, transfers, log } = primary();
-  registry.textbook(TOKEN, 2, "example.com");
-  const query = queryFor("EXAMPLE.com", "AXFR", 77);
-  const messages = await messagesOf(transfers.answer(query, SECONDARY));
+  registry.createExample(TOKEN, 2, "example.com");
+  const query = encodeQuery("EXAMPLE.com", "AXFR", 77);
+  const messages = await collectTransfer(transfers.answer(query, SECONDARY));
   expect(messages).toHaveLength(1);
   expect(messages[0]?.readUInt16BE(0)).toBe(77);
   // QR, AA; no error.
   expect(messages[0]?.readUInt16BE(2)).toBe(0x8400);
-  expect(recordsOf(messages).map(show)).toEqual([
+  expect(decodeRecords(messages).map(show)).toEqual([
     "example.com SOA 4",
     'example.com NS "ns.example.com"',
     "example.com TXT size=2,registered=2,sealed=true",
@@ -94,8 +94,10 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
 test("a large zone is sent in several messages, all with the id and only the first with the question", async () => {
   const { registry, transfers } = primary();
   const clusters = 400;
-  for (let i = 0; i < clusters; i++) registry.textbook(i.toString(16).padStart(32, "0"), 3);
-  const messages = await messagesOf(transfers.answer(queryFor("discovery.internal", "AXFR", 9), SECONDARY));
+  for (let i = 0; i < clusters; i++) registry.createExample(i.toString(16).padStart(32, "0"), 3);
+  const messages = await collectTransfer(
+    transfers.answer(encodeQuery("discovery.internal", "AXFR", 9), SECONDARY),
+  );
   expect(messages.length).toBeGreaterThan(2);
   for (const message of messages) {
     expect(message.readUInt16BE(0)).toBe(9);
@@ -105,7 +107,7 @@ test("a large zone is sent in several messages, all with the id and only the fir
     1,
     ...messages.slice(1).map(() => 0),
   ]);
-  const records = recordsOf(messages);
+  const records = decodeRecords(messages);
   expect(records.filter(({ type }) => type === "SRV")).toHaveLength(clusters * 12);
   expect(records.filter(({ type }) => type === "SOA")).toHaveLength(2);
   expect(records.at(-1)?.type).toBe("SOA");
@@ -117,8 +119,8 @@ test("a cluster with a hundred members is transferred completely", async () => {
   registry.create(token, { size: 100 });
   for (let i = 0; i < 100; i++)
     registry.register(token, `m${i}=http://${"long-host-name-".repeat(4)}${i}.example.net:2380`);
-  const records = recordsOf(
-    await messagesOf(transfers.answer(queryFor("discovery.internal", "AXFR"), SECONDARY)),
+  const records = decodeRecords(
+    await collectTransfer(transfers.answer(encodeQuery("discovery.internal", "AXFR"), SECONDARY)),
   );
   expect(records.filter(({ type, name }) => type === "SRV" && name.startsWith("_etcd-server"))).toHaveLength(
     100,
@@ -161,11 +163,13 @@ test("a transfer never contains a record that a secondary would reject, whatever
         domain: isFree ? domain + zone : undefined,
       });
       for (const each of members) {
-        const urlOf = (): string => `${each.name}=http://${each.host.replace("N", String(++n % 256))}:${n}`;
-        registry.register(token, Array.from({ length: each.urls }, urlOf).join(","));
+        const nextUrl = (): string => `${each.name}=http://${each.host.replace("N", String(++n % 256))}:${n}`;
+        registry.register(token, Array.from({ length: each.urls }, nextUrl).join(","));
       }
     }
-    const records = recordsOf(await messagesOf(transfers.answer(queryFor(zone, "AXFR"), SECONDARY)));
+    const records = decodeRecords(
+      await collectTransfer(transfers.answer(encodeQuery(zone, "AXFR"), SECONDARY)),
+    );
     const sets = Map.groupBy(records, ({ name, type }) => `${name.toLowerCase()} ${type}`);
     const hosts = records.flatMap((record) =>
       record.type === "SRV" ? record.data.target : record.type.startsWith("A") ? record.name : [],
@@ -183,26 +187,26 @@ test("a transfer never contains a record that a secondary would reject, whatever
 
 test("a registration during a transfer raises the serial of the next transfer only", async () => {
   const { registry, transfers } = primary();
-  registry.textbook("a".repeat(32), 1);
-  registry.textbook("b".repeat(32), 1);
+  registry.createExample("a".repeat(32), 1);
+  registry.createExample("b".repeat(32), 1);
   let left = 1;
   registry.beforeEach = () => {
     if (left-- > 0) registry.register("b".repeat(32), "late=http://10.0.1.99:2380");
   };
-  const query = queryFor("discovery.internal", "AXFR");
-  const first = recordsOf(await messagesOf(transfers.answer(query, SECONDARY))).map(show);
+  const query = encodeQuery("discovery.internal", "AXFR");
+  const first = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY))).map(show);
   expect(first.at(0)).toBe("discovery.internal SOA 5");
   expect(first.at(-1)).toBe("discovery.internal SOA 5");
   expect(first.join("\n")).toContain("registered=1");
-  const next = recordsOf(await messagesOf(transfers.answer(query, SECONDARY))).map(show);
+  const next = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY))).map(show);
   expect(next.at(0)).toBe("discovery.internal SOA 6");
 });
 
 describe("a zone transfer", () => {
   test("is refused to an unlisted address, and the log names --dns-allow-transfer", () => {
     const { transfers, log } = primary();
-    const refused = messageOf(transfers.answer(queryFor("example.com", "AXFR"), "198.51.100.1"));
-    expect(rcodeOf(refused)).toBe(5);
+    const refused = expectSingleMessage(transfers.answer(encodeQuery("example.com", "AXFR"), "198.51.100.1"));
+    expect(readRcode(refused)).toBe(5);
     expect(decode(refused).questions).toMatchObject([{ name: "example.com", type: "AXFR" }]);
     expect(log).toMatchObject([
       {
@@ -215,33 +219,35 @@ describe("a zone transfer", () => {
 
   test("of an unknown zone is also refused to an unlisted address, which hides the list of zones", () => {
     const { transfers } = primary();
-    expect(rcodeOf(messageOf(transfers.answer(queryFor("other.example", "AXFR"), "198.51.100.1")))).toBe(5);
+    expect(
+      readRcode(expectSingleMessage(transfers.answer(encodeQuery("other.example", "AXFR"), "198.51.100.1"))),
+    ).toBe(5);
   });
 
   test.each(["other.example", "below.example.com", "com", "."])("of the non-zone %s gets NOTAUTH", (name) => {
     const { transfers } = primary();
-    expect(rcodeOf(messageOf(transfers.answer(queryFor(name, "AXFR"), SECONDARY)))).toBe(9);
+    expect(readRcode(expectSingleMessage(transfers.answer(encodeQuery(name, "AXFR"), SECONDARY)))).toBe(9);
   });
 
   test("gets NOTAUTH for a single label that contains a dot", () => {
     const { transfers } = primary();
-    const query = queryFor("example-com", "AXFR");
+    const query = encodeQuery("example-com", "AXFR");
     query[12 + 1 + "example".length] = ".".charCodeAt(0);
-    expect(rcodeOf(messageOf(transfers.answer(query, SECONDARY)))).toBe(9);
+    expect(readRcode(expectSingleMessage(transfers.answer(query, SECONDARY)))).toBe(9);
   });
 
   test("beyond the concurrency limit gets SERVFAIL until another transfer ends", async () => {
     const { transfers } = primary();
-    const query = queryFor("example.com", "AXFR");
+    const query = encodeQuery("example.com", "AXFR");
     const running = Array.from({ length: 10 }, () => {
       const answer = transfers.answer(query, SECONDARY);
       if (answer === undefined || answer instanceof Uint8Array) throw new Error("this is not a transfer");
       return answer[Symbol.asyncIterator]();
     });
     for (const transfer of running) await transfer.next();
-    expect(rcodeOf(messageOf(transfers.answer(query, SECONDARY)))).toBe(2);
+    expect(readRcode(expectSingleMessage(transfers.answer(query, SECONDARY)))).toBe(2);
     await running[0]?.return?.();
-    expect(await messagesOf(transfers.answer(query, SECONDARY))).toHaveLength(1);
+    expect(await collectTransfer(transfers.answer(query, SECONDARY))).toHaveLength(1);
   });
 });
 
@@ -264,11 +270,11 @@ test("a transfer requested with EDNS has an OPT record in every message", async 
       },
     ],
   });
-  const messages = await messagesOf(transfers.answer(query, SECONDARY));
+  const messages = await collectTransfer(transfers.answer(query, SECONDARY));
   expect(messages.map((message) => decode(message).additionals)).toMatchObject([
     [{ type: "OPT", udpPayloadSize: 1232 }],
   ]);
-  expect(recordsOf(messages)).toHaveLength(3);
+  expect(decodeRecords(messages)).toHaveLength(3);
 });
 
 describe("on IXFR,", () => {
@@ -291,34 +297,34 @@ describe("on IXFR,", () => {
     ["a later serial", 5],
   ])("a client with %s gets only the current SOA", (_name, serial) => {
     const { registry, transfers } = primary();
-    registry.textbook(TOKEN, 2, "example.com");
-    const answers = decode(messageOf(transfers.answer(ixfr(serial), SECONDARY))).answers ?? [];
+    registry.createExample(TOKEN, 2, "example.com");
+    const answers = decode(expectSingleMessage(transfers.answer(ixfr(serial), SECONDARY))).answers ?? [];
     expect(answers.map(show)).toEqual(["example.com SOA 4"]);
   });
 
   test.each([
     ["an earlier serial", ixfr(3)],
     ["a serial that is earlier by wrap-around", ixfr(0x9000_0000)],
-    ["no serial", queryFor("example.com", "IXFR")],
+    ["no serial", encodeQuery("example.com", "IXFR")],
   ])("a client with %s gets the whole zone", async (_name, query) => {
     const { registry, transfers } = primary();
-    registry.textbook(TOKEN, 2, "example.com");
-    expect(recordsOf(await messagesOf(transfers.answer(query, SECONDARY)))).toHaveLength(14);
+    registry.createExample(TOKEN, 2, "example.com");
+    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(14);
   });
 
   test("an SOA that is cut off before its serial is ignored, and the whole zone is sent", async () => {
     const { transfers } = primary();
     // Owner and both names are the root, and one byte follows.
     const soa = Buffer.of(0, 0, 6, 0, 1, 0, 0, 0, 0, 0, 3, 0, 0, 9);
-    const query = Buffer.concat([queryFor("example.com", "IXFR"), soa]);
+    const query = Buffer.concat([encodeQuery("example.com", "IXFR"), soa]);
     query.writeUInt16BE(1, 8);
-    expect(recordsOf(await messagesOf(transfers.answer(query, SECONDARY)))).toHaveLength(3);
+    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(3);
   });
 });
 
 test.each([
-  ["an ordinary question", queryFor("example.com", "SOA")],
-  ["a malformed message", queryFor("example.com", "AXFR").subarray(0, 20)],
+  ["an ordinary question", encodeQuery("example.com", "SOA")],
+  ["a malformed message", encodeQuery("example.com", "AXFR").subarray(0, 20)],
   ["an empty message", Buffer.alloc(0)],
 ])("%s is not a transfer", (_name, message) => {
   expect(primary().transfers.answer(message, SECONDARY)).toBeUndefined();
@@ -343,12 +349,12 @@ test.each([
   ["is not JSON", "{"],
 ])("a token whose stored report %s is left out, and the others are transferred", async (_name, message) => {
   const { registry, transfers, log } = primary();
-  const damaged = registry.textbook("e".repeat(48), 1);
+  const damaged = registry.createExample("e".repeat(48), 1);
   const signed = { report: { message } } as NonNullable<typeof damaged.signed>;
   registry.clusters.set(damaged.token, { ...damaged, signed });
-  registry.textbook(TOKEN, 2);
-  const query = queryFor("discovery.internal", "AXFR");
-  const records = recordsOf(await messagesOf(transfers.answer(query, SECONDARY)));
+  registry.createExample(TOKEN, 2);
+  const query = encodeQuery("discovery.internal", "AXFR");
+  const records = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)));
   expect(records.filter(({ type }) => type === "TXT").map(show)).toEqual([expect.stringContaining("size=2")]);
   expect(log).toMatchObject([
     { level: "warn", "token-hash": expect.any(String) },

@@ -22,6 +22,6 @@ const NUMBERS: Readonly<Record<string, number>> = {
  * Returns the number of a record type.
  * @param type A mnemonic, or `TYPE123`.
  */
-export function typeNumber(type: string): number {
+export function parseRecordType(type: string): number {
   return NUMBERS[type] ?? Number(type.replace(/^TYPE/, ""));
 }

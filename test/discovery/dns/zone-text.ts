@@ -5,7 +5,7 @@
 import dnsPacket from "dns-packet";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
-import { typeNumber } from "./types.ts";
+import { parseRecordType } from "./types.ts";
 
 const RCODES = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "6", "7", "8", "NOTAUTH"];
 
@@ -27,7 +27,7 @@ export interface QueryShape {
 }
 
 /** Encodes a name such as `a.b`. The only escape that it supports is `\DDD`. */
-export function wireName(name: string): Buffer {
+export function encodeWireName(name: string): Buffer {
   const labels = name === "" || name === "." ? [] : name.replace(/\.$/, "").split(".");
   const parts = labels.map((label) => {
     const text = label.replaceAll(/\\(\d{3})/g, (_match, code: string) => String.fromCharCode(Number(code)));
@@ -36,14 +36,14 @@ export function wireName(name: string): Buffer {
   return Buffer.from(`${parts.join("")}\0`, "latin1");
 }
 
-export function query(shape: QueryShape): Buffer {
+export function buildDnsQuery(shape: QueryShape): Buffer {
   const header = Buffer.alloc(12);
   header.writeUInt16BE(shape.id ?? 0x1234, 0);
   header.writeUInt16BE((shape.flags ?? FLAG.RD) | ((shape.opcode ?? 0) << 11), 2);
   header.writeUInt16BE(1, 4);
   header.writeUInt16BE(shape.opts?.length ?? 0, 10);
   const tail = Buffer.alloc(4);
-  tail.writeUInt16BE(typeNumber(shape.type), 0);
+  tail.writeUInt16BE(parseRecordType(shape.type), 0);
   tail.writeUInt16BE(shape.class ?? 1, 2);
   const opts = (shape.opts ?? []).map((opt) => {
     const options = Buffer.from(opt.options ?? "", "hex");
@@ -55,13 +55,13 @@ export function query(shape: QueryShape): Buffer {
     fixed.writeUInt16BE(options.length, 9);
     return Buffer.concat([fixed, options]);
   });
-  return Buffer.concat([header, wireName(shape.name), tail, ...opts]);
+  return Buffer.concat([header, encodeWireName(shape.name), tail, ...opts]);
 }
 
 type Record = dnsPacket.Answer;
 
 /** Formats a record as a line of a zone file: `NAME TTL IN TYPE DATA`. */
-function recordLine(record: Record): string {
+function formatRecord(record: Record): string {
   const name = `${record.name === "." ? "" : record.name}.`;
   switch (record.type) {
     case "A":
@@ -87,7 +87,7 @@ function recordLine(record: Record): string {
 }
 
 /** Formats a whole reply: its status, flags and question, and the records of each section. */
-export function replyText(reply: Uint8Array | undefined): string {
+export function formatReply(reply: Uint8Array | undefined): string {
   if (reply === undefined) return "(no answer)";
   const buffer = Buffer.from(reply);
   const flags = buffer.readUInt16BE(2);
@@ -119,12 +119,14 @@ export function replyText(reply: Uint8Array | undefined): string {
     ...(message.questions ?? []).map((question) => `;${question.name}. ${question.type}`),
     ...sections.flatMap(([title, records]) => [
       ...(title !== "" && records !== undefined && records.length > 0 ? [`;; ${title}`] : []),
-      ...(records ?? []).map(recordLine),
+      ...(records ?? []).map(formatRecord),
     ]),
   ].join("\n");
 }
 
 /** Formats one of quorate's record sets as lines of a zone file. */
-export function setLines(set: RRset): string[] {
-  return set.data.map((data) => recordLine({ name: set.name, type: set.type, ttl: set.ttl, data } as Record));
+export function formatRecordSet(set: RRset): string[] {
+  return set.data.map((data) =>
+    formatRecord({ name: set.name, type: set.type, ttl: set.ttl, data } as Record),
+  );
 }

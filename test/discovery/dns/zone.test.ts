@@ -1,19 +1,19 @@
 import { describe, expect, test } from "vitest";
 import {
+  buildSoa,
+  buildZones,
   FORMING_TTL_SECONDS,
+  findZone,
   NEGATIVE_TTL_SECONDS,
-  serialOf,
-  soaOf,
+  toSoaSerial,
   type Zone,
-  zoneOf,
-  zonesOf,
 } from "#discovery/dns/zone.ts";
 import { UsageError } from "#lib/errors.ts";
-import { setLines } from "./zone-text.ts";
+import { formatRecordSet } from "./zone-text.ts";
 
-const zones = (options: Partial<Parameters<typeof zonesOf>[0]>): readonly Zone[] =>
-  zonesOf({ zones: [], allowedDomains: [], nameServers: [], nameServerAddresses: [], ...options });
-const linesOf = (zone: Zone | undefined): string[] => (zone?.records ?? []).flatMap(setLines);
+const zones = (options: Partial<Parameters<typeof buildZones>[0]>): readonly Zone[] =>
+  buildZones({ zones: [], allowedDomains: [], nameServers: [], nameServerAddresses: [], ...options });
+const formatZone = (zone: Zone | undefined): string[] => (zone?.records ?? []).flatMap(formatRecordSet);
 
 describe("a zone", () => {
   test("has a default name server with the configured addresses", () => {
@@ -21,7 +21,7 @@ describe("a zone", () => {
       zones: ["Discovery.Internal."],
       nameServerAddresses: ["192.0.2.1", "2001:DB8:0::1"],
     });
-    expect(linesOf(zone)).toEqual([
+    expect(formatZone(zone)).toEqual([
       "discovery.internal. 300 IN NS ns.discovery.internal.",
       "ns.discovery.internal. 300 IN A 192.0.2.1",
       "ns.discovery.internal. 300 IN AAAA 2001:db8::1",
@@ -34,12 +34,12 @@ describe("a zone", () => {
       nameServers: ["ns1.d.example", "ns2.example"],
       nameServerAddresses: ["192.0.2.1"],
     });
-    expect(linesOf(zone)).toEqual([
+    expect(formatZone(zone)).toEqual([
       "d.example. 300 IN NS ns1.d.example.",
       "d.example. 300 IN NS ns2.example.",
       "ns1.d.example. 300 IN A 192.0.2.1",
     ]);
-    expect(zone && setLines(soaOf(zone, 5))).toEqual([
+    expect(zone && formatRecordSet(buildSoa(zone, 5))).toEqual([
       "d.example. 300 IN SOA ns1.d.example. hostmaster.d.example. 5 60 10 604800 2",
     ]);
   });
@@ -53,14 +53,18 @@ describe("a zone", () => {
 
 test("a name belongs to the most specific zone that contains it", () => {
   const all = zones({ zones: ["d.example.com"], allowedDomains: ["example.com"] });
-  const of = (name: string): string | undefined => zoneOf(all, name)?.name;
-  expect([of("x.d.example.com"), of("d.example.com"), of("example.com"), of("xd.example.com")]).toEqual([
-    "d.example.com",
-    "d.example.com",
-    "example.com",
-    "example.com",
+  const findZoneName = (name: string): string | undefined => findZone(all, name)?.name;
+  expect([
+    findZoneName("x.d.example.com"),
+    findZoneName("d.example.com"),
+    findZoneName("example.com"),
+    findZoneName("xd.example.com"),
+  ]).toEqual(["d.example.com", "d.example.com", "example.com", "example.com"]);
+  expect([findZoneName("com"), findZoneName(""), findZoneName("xexample.com")]).toEqual([
+    undefined,
+    undefined,
+    undefined,
   ]);
-  expect([of("com"), of(""), of("xexample.com")]).toEqual([undefined, undefined, undefined]);
 });
 
 test("incomplete clusters and negative answers have a TTL of 1 to 5 seconds", () => {
@@ -73,8 +77,8 @@ test("incomplete clusters and negative answers have a TTL of 1 to 5 seconds", ()
 test("serials keep increasing across the 32-bit wrap-around (RFC 1982)", () => {
   const isNewer = (a: number, b: number): boolean => a !== b && (a - b) >>> 0 < 2 ** 31;
   for (const index of [1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 2, 2 ** 32 - 1, 2 ** 32, 2 ** 40]) {
-    expect(isNewer(serialOf(index + 1), serialOf(index))).toBe(true);
-    expect(serialOf(index)).toBeLessThan(2 ** 32);
+    expect(isNewer(toSoaSerial(index + 1), toSoaSerial(index))).toBe(true);
+    expect(toSoaSerial(index)).toBeLessThan(2 ** 32);
   }
 });
 

@@ -2,21 +2,28 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { listText } from "#cli/commands/token/text.ts";
-import { clusterRecords } from "#discovery/dns/cluster-records.ts";
+import { formatTokenList } from "#cli/commands/token/text.ts";
+import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenList } from "#wire/discovery/admin-api.ts";
-import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#wire/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { announcement, checked, descriptor, down, member, registration } from "../support/signed-messages.ts";
-import { connectionFrom, form, openHarness } from "./harness.ts";
+import {
+  announcement,
+  descriptor,
+  member,
+  registration,
+  reportWithHealth,
+  withUnreachable,
+} from "../support/signed-messages.ts";
+import { fakeConnection, form, openHarness } from "./harness.ts";
 
 const KEY = "a".repeat(16);
 
 async function open() {
-  const adminKeyFile = join(temporaryFolder(), "admin");
+  const adminKeyFile = join(createTemporaryFolder(), "admin");
   writeFileSync(adminKeyFile, `ops ${KEY}`);
   const { app, clock, discovery } = await openHarness({ access: { adminKeyFile } });
   const pass = (ms: number): void => void (clock.now += ms);
@@ -31,7 +38,7 @@ async function open() {
     };
     const post = async (message: Unsigned) => {
       const request = { method: "POST", body: JSON.stringify(key.sign(message)) };
-      const response = await app.request(`/${key.token}?signed`, request, connectionFrom("10.0.0.1"));
+      const response = await app.request(`/${key.token}?signed`, request, fakeConnection("10.0.0.1"));
       expect(response.status).toBe(200);
       return Number(response.headers.get("x-etcd-index"));
     };
@@ -39,9 +46,9 @@ async function open() {
       path: `/${key.token}`,
       post,
       report: (health: Partial<Health> = {}, more: Partial<Report> = {}) =>
-        post({ ...checked(clock.now, ++sequence, health), label, ...more }),
+        post({ ...reportWithHealth(clock.now, ++sequence, health), label, ...more }),
       targets: async (service: string) =>
-        clusterRecords((await found()).cluster, {
+        buildClusterRecords((await found()).cluster, {
           origin: "z",
           labels: "name",
           taken: new Set(),
@@ -104,7 +111,7 @@ test("the metrics, the token list and the console follow clusters that degrade, 
   for (const each of [old, sick, young]) await each.report().then(() => pass(1000));
   expect([await names(), await names("?filter=attention")]).toEqual(["young,sick,old", ""]);
   pass(REPORT_INTERVAL_MS);
-  await Promise.all([sick.report(down(2)), young.report()]);
+  await Promise.all([sick.report(withUnreachable(2)), young.report()]);
   await expect.poll(counts).toBe("2 healthy, 1 degraded, 0 silent");
   await expect.poll(() => names("?filter=attention")).toBe("sick");
 
@@ -114,7 +121,7 @@ test("the metrics, the token list and the console follow clusters that degrade, 
   expect(await console("list")).toMatch(
     /Needs attention <b>2<.*m2 is unreachable, checked .*no member has reported since/s,
   );
-  const list = listText(((await json("/admin/tokens")) as TokenList).tokens, clock.now);
+  const list = formatTokenList(((await json("/admin/tokens")) as TokenList).tokens, clock.now);
   expect(list).toMatch(/sick .* degraded \(checked 10m ago\) .* m2 is unreachable$/m);
   expect(list).toMatch(/old .* silent \(checked 15m ago\) /);
 
@@ -128,15 +135,17 @@ test("client records omit unhealthy members unless none is left, and only a chan
   const { report, targets } = (await open()).cluster("prod");
   const first = await report();
   expect(await report({ leader: "a2" })).toBe(first);
-  expect(await report(down(2))).toBeGreaterThan(first);
+  expect(await report(withUnreachable(2))).toBeGreaterThan(first);
   expect([await targets("_etcd-client"), await targets("_etcd-server")]).toEqual([
     "m1.z,m3.z",
     "m1.z,m2.z,m3.z",
   ]);
   const members = [member(1), member(2), member(3, { isLearner: true })];
-  await report(down(1, 2), { members });
+  await report(withUnreachable(1, 2), { members });
   expect(await targets("_etcd-client")).toBe("m1.z,m2.z");
-  await report(down(2), { members: members.with(1, member(2, { clientUrls: ["https://10.0.0.2:1"] })) });
+  await report(withUnreachable(2), {
+    members: members.with(1, member(2, { clientUrls: ["https://10.0.0.2:1"] })),
+  });
   expect([await targets("_etcd-client"), await targets("_etcd-client-ssl")]).toEqual(["m1.z", "m2.z"]);
 });
 
@@ -189,7 +198,9 @@ test.for([
 test("a member with a silent agent degrades the cluster, but stays in DNS", async () => {
   const { cluster, json } = await open();
   const { path, report, targets } = cluster("prod");
-  await report({ members: down().members.map((each) => ({ ...each, isAgentSilent: each.id === "a2" })) });
+  await report({
+    members: withUnreachable().members.map((each) => ({ ...each, isAgentSilent: each.id === "a2" })),
+  });
   expect(await json(`${path}?status`)).toMatchObject({
     health: "degraded",
     problems: ["m2 runs without its agent, or the agent's port is blocked"],

@@ -50,7 +50,7 @@ interface Node {
   readonly modifiedIndex: number;
 }
 
-interface Answer {
+interface V2Response {
   readonly node: Partial<Node> & { readonly nodes?: readonly Node[] };
   /** `X-Etcd-Index`, or 0 if it is absent. */
   readonly index: number;
@@ -78,7 +78,7 @@ class Full extends Error {
 class Unreachable extends Error {}
 
 /** First 8 bytes of SHA-1 over the sorted peer URLs and the discovery URL, in hex without leading zeros. */
-export function etcdMemberId(peerUrls: readonly string[], discoveryUrl: string): string {
+export function computeEtcdMemberId(peerUrls: readonly string[], discoveryUrl: string): string {
   const text = peerUrls.toSorted().join("") + discoveryUrl;
   return createHash("sha1").update(text).digest().readBigUInt64BE().toString(16);
 }
@@ -122,7 +122,7 @@ class Client {
     });
     this.#path = this.#url.pathname.replaceAll(/\/{2,}/g, "/").replace(/\/$/, "");
     this.#timeoutMs = member.requestTimeoutMs ?? REQUEST_TIMEOUT_MS;
-    this.id = etcdMemberId(member.peerUrls, member.discoveryUrl);
+    this.id = computeEtcdMemberId(member.peerUrls, member.discoveryUrl);
   }
 
   async join(): Promise<EtcdOutcome> {
@@ -130,12 +130,12 @@ class Client {
     await this.#register();
     const state = await this.#check(this.id);
     const nodes = await this.#waitForOthers(state);
-    const initialCluster = clusterString(nodes, state.size);
+    const initialCluster = formatInitialCluster(nodes, state.size);
     const own = `${this.#member.name}=`;
     if (!initialCluster.split(",").some((pair) => pair.startsWith(own))) {
       throw new Exit("couldn't find local name in the initial cluster configuration");
     }
-    return { type: "member", id: this.id, initialCluster, clusterId: clusterId(nodes) };
+    return { type: "member", id: this.id, initialCluster, clusterId: computeClusterId(nodes) };
   }
 
   /** Repeats steps S and D without an ID, as `--discovery-fallback=proxy` does when the cluster is full. */
@@ -143,7 +143,7 @@ class Client {
     try {
       await this.#check("0");
     } catch (error) {
-      if (error instanceof Full) return clusterString(error.nodes, error.size);
+      if (error instanceof Full) return formatInitialCluster(error.nodes, error.size);
       throw error;
     }
     throw new Exit("a full cluster has room again");
@@ -158,13 +158,13 @@ class Client {
     for (;;) {
       try {
         const answer = await this.#get(`${this.#path}/_config/size`, READ, this.#timeoutMs);
-        const size = sizeOf(answer.node.value);
+        const size = parseSize(answer.node.value);
         const directory = await this.#get(this.#directory(), READ, this.#timeoutMs);
         const nodes = (directory.node.nodes ?? [])
           .filter(({ key }) => lastSegment(key) !== "_config")
           .toSorted((a, b) => a.createdIndex - b.createdIndex);
         this.#member.onList?.(nodes, directory.index, directory.sentAt);
-        return checkPlace(nodes, size, self, directory.index);
+        return checkRank(nodes, size, self, directory.index);
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
         await this.#backOff();
@@ -181,7 +181,7 @@ class Client {
       .join(",");
     const body = new URLSearchParams({ value }).toString();
     const path = `${this.#path}/${this.id}`;
-    let created: Answer;
+    let created: V2Response;
     try {
       created = await this.#send("PUT", path, "prevExist=false", this.#timeoutMs, body);
     } catch (error) {
@@ -223,14 +223,14 @@ class Client {
     }
   }
 
-  #get(path: string, query: string, timeoutMs: number | undefined): Promise<Answer>;
-  #get(path: string, query: string, timeoutMs: undefined, mayBeEmpty: true): Promise<Answer | undefined>;
+  #get(path: string, query: string, timeoutMs: number | undefined): Promise<V2Response>;
+  #get(path: string, query: string, timeoutMs: undefined, mayBeEmpty: true): Promise<V2Response | undefined>;
   async #get(
     path: string,
     query: string,
     timeoutMs: number | undefined,
     mayBeEmpty = false,
-  ): Promise<Answer | undefined> {
+  ): Promise<V2Response | undefined> {
     try {
       return await this.#send("GET", path, query, timeoutMs);
     } catch (error) {
@@ -245,7 +245,7 @@ class Client {
     query: string,
     timeoutMs: number | undefined,
     body?: string,
-  ): Promise<Answer> {
+  ): Promise<V2Response> {
     const own = this.#url.search.slice(1);
     const target = `${path}?${own === "" ? query : `${query}&${own}`}`;
     if (this.#member.latencyMs) await sleep(this.#member.latencyMs);
@@ -338,7 +338,7 @@ class V2Error extends Exit {
 
 /** The response fields that the client reads. It ignores all others. */
 interface Body {
-  readonly node?: Answer["node"];
+  readonly node?: V2Response["node"];
   readonly errorCode?: number;
   readonly message?: string;
   readonly cause?: string;
@@ -355,12 +355,12 @@ function parse(text: string): Body {
   }
 }
 
-function sizeOf(value: string | undefined): number {
+function parseSize(value: string | undefined): number {
   if (value === undefined || !/^\d+$/.test(value)) throw new Exit("discovery: size key is bad");
   return Number(value);
 }
 
-function checkPlace(nodes: readonly Node[], size: number, self: string, index: number): State {
+function checkRank(nodes: readonly Node[], size: number, self: string, index: number): State {
   for (const [rank, node] of nodes.entries()) {
     if (lastSegment(node.key) === self) break;
     if (rank >= size - 1) throw new Full(nodes, size);
@@ -373,7 +373,7 @@ function lastSegment(key: string): string {
 }
 
 /** Joins the first `size` values into an `--initial-cluster`. @throws Exit if two members have the same name or URL. */
-function clusterString(nodes: readonly Node[], size: number): string {
+function formatInitialCluster(nodes: readonly Node[], size: number): string {
   const values = nodes.slice(0, size).map(({ value }) => value);
   const pairs = values.flatMap((value) => value.split(",")).map((pair) => pair.split("=", 2));
   if (new Set(pairs.map(([name]) => name)).size !== size) throw new Exit("discovery: found duplicate name");
@@ -382,7 +382,7 @@ function clusterString(nodes: readonly Node[], size: number): string {
 }
 
 /** First 8 bytes of SHA-1 over the member ids, ascending, 8 bytes big-endian each. */
-function clusterId(nodes: readonly Node[]): string {
+function computeClusterId(nodes: readonly Node[]): string {
   const ids = nodes.map(({ key }) => BigInt(`0x${lastSegment(key)}`)).toSorted((a, b) => (a < b ? -1 : 1));
   const hash = createHash("sha1");
   for (const id of ids) {

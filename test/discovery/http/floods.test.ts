@@ -1,7 +1,7 @@
 /** Input that is cheap to send and expensive to parse. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
-import { echoMethods } from "#test/wire/grpc/support/echo.ts";
+import { createEchoMethods } from "#test/wire/grpc/support/echo.ts";
 import { data, grpcHeaders, HELLO, headers, httpHeaders } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { openServer } from "./socket.ts";
@@ -20,15 +20,15 @@ test.each<[string, string | Buffer]>([
 ])("a body in thousands of %s closes its connection", async (_name, bytes) => {
   const wire = await (await openServer()).connect();
   wire.socket.write(bytes);
-  await expect(wire.until(/[0-9a-f]{32}/)).rejects.toThrow("closed");
+  await expect(wire.waitFor(/[0-9a-f]{32}/)).rejects.toThrow("closed");
 });
 
 test("the chunk limit accepts a few hundred chunks, and still applies after the response is sent", async () => {
   const wire = await (await openServer()).connect();
   wire.write(`${chunked("POST /new")}${CHUNK.repeat(500)}${LAST_CHUNK}${chunked("GET /health")}`);
-  await wire.until(/[0-9a-f]{32}.*OK$/s);
+  await wire.waitFor(/[0-9a-f]{32}.*OK$/s);
   wire.write(CHUNK.repeat(5000) + LAST_CHUNK + chunked("GET /nothing"));
-  await expect(wire.until(/404 Not Found/)).rejects.toThrow("closed");
+  await expect(wire.waitFor(/404 Not Found/)).rejects.toThrow("closed");
 });
 
 test.each(["Accept: */*", "Expect: other"])("parsing stops at the pipelining limit (%s)", async (header) => {
@@ -43,8 +43,8 @@ test.each(["Accept: */*", "Expect: other"])("parsing stops at the pipelining lim
 });
 
 test("compressed gRPC calls are rejected", async () => {
-  const { port } = await openServer({}, { grpcMethods: echoMethods() });
+  const { port } = await openServer({}, { grpcMethods: createEchoMethods() });
   const client = await RawClient.connect(port);
   client.send(headers(1, grpcHeaders("Chat", "grpc-encoding", "gzip"), true));
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "12" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "12" });
 });

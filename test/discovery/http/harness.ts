@@ -14,12 +14,12 @@ import { readServeOptions, type ServeOptions } from "#discovery/config/serve-fla
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { HttpServices } from "#discovery/http/services.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { v3Methods } from "#discovery/v3/service.ts";
+import { createV3Methods } from "#discovery/v3/service.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
@@ -39,7 +39,7 @@ export interface HarnessOptions {
   readonly maxSize?: number;
   readonly tokenTtlMs?: number;
   readonly reportTtlMs?: number;
-  readonly domainOf?: (cluster: Cluster) => string | undefined;
+  readonly getDomain?: (cluster: TokenCluster) => string | undefined;
   /** The optional services that only the console uses. */
   readonly console?: Partial<HttpServices>;
   /** Replaces parts of the service, to test how the HTTP layer handles their results. */
@@ -59,7 +59,7 @@ export interface Harness {
   /** The service's clock, in milliseconds since 1970. */
   readonly clock: { now: number };
   /** A new token's URL path, `/TOKEN`. */
-  readonly newToken: (query?: string) => Promise<string>;
+  readonly createToken: (query?: string) => Promise<string>;
   readonly put: (path: string, value: string, env?: HttpBindings) => Promise<Response>;
 }
 
@@ -90,7 +90,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
   const access = new Access(options.access ?? {}, logger, new EventLog(logger));
   const services = {
-    options: serveOptionsOf(options),
+    options: toServeOptions(options),
     access,
     discovery,
     logger,
@@ -100,13 +100,13 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     rateLimit,
     polls,
   };
-  const { domainOf } = options;
+  const { getDomain } = options;
   const app = createApp({
     ...services,
     ...options.console,
-    dns: domainOf && { addresses: [], recordsOf: () => [], domainOf },
+    dns: getDomain && { addresses: [], listRecords: () => [], getDomain },
   });
-  const grpcMethods = v3Methods(services);
+  const grpcMethods = createV3Methods(services);
   onTestFinished(async () => {
     polls.endAll();
     await service.close();
@@ -121,7 +121,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     grpcMethods,
     logged,
     clock,
-    async newToken(query = "") {
+    async createToken(query = "") {
       const response = await app.request(`http://quorate.test/new${query}`);
       if (response.status !== 200) throw new Error(`/new${query} answered ${response.status}`);
       return new URL(await response.text()).pathname;
@@ -135,7 +135,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   };
 }
 
-function serveOptionsOf({ access, allowedDomains = [], ...others }: HarnessOptions): ServeOptions {
+function toServeOptions({ access, allowedDomains = [], ...others }: HarnessOptions): ServeOptions {
   const defaults = must(readServeOptions(["--listen-dns=", "--log-level=debug"], {}), () => "asked for help");
   return {
     ...defaults,
@@ -153,7 +153,7 @@ export function form(values: Readonly<Record<string, string>>): URLSearchParams 
  * Fakes a connection from `address`, with only the fields that the app reads.
  * @param to The server's own address.
  */
-export function connectionFrom(
+export function fakeConnection(
   address: string,
   headers: Readonly<Record<string, string>> = {},
   to = "192.0.2.1",
@@ -166,7 +166,7 @@ export function connectionFrom(
   return connection as unknown as HttpBindings;
 }
 
-export interface V2Answer {
+export interface V2ResponseBody {
   readonly action?: string;
   readonly node?: {
     readonly key: string;
@@ -187,15 +187,15 @@ export interface V2Answer {
   readonly index?: number;
 }
 
-export async function json(response: Response | Promise<Response>): Promise<V2Answer> {
-  return (await (await response).json()) as V2Answer;
+export async function readJson(response: Response | Promise<Response>): Promise<V2ResponseBody> {
+  return (await (await response).json()) as V2ResponseBody;
 }
 
 /** Returns the status of an error response, with its `errorCode` and cause. */
-export async function refusal(
+export async function readRejection(
   response: Response | Promise<Response>,
 ): Promise<{ status: number; errorCode: number | undefined; cause: string }> {
   const { status } = await response;
-  const { errorCode, cause } = await json(response);
+  const { errorCode, cause } = await readJson(response);
   return { status, errorCode, cause: cause ?? "" };
 }

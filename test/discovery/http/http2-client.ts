@@ -7,7 +7,7 @@ import {
 } from "node:http2";
 import { onTestFinished } from "vitest";
 
-export interface Answer {
+export interface Http2Response {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly text: string;
@@ -28,14 +28,14 @@ export interface Client {
     headers?: Record<string, string>,
   ) => Sent;
   /** Sends a request and waits for the whole response. */
-  readonly ask: (...request: Parameters<Client["send"]>) => Promise<Answer>;
+  readonly request: (...request: Parameters<Client["send"]>) => Promise<Http2Response>;
   readonly closed: Promise<void>;
 }
 
 export interface Sent {
   readonly stream: ClientHttp2Stream;
-  readonly headers: Promise<Answer["headers"]>;
-  readonly answer: Promise<Answer>;
+  readonly headers: Promise<Http2Response["headers"]>;
+  readonly answer: Promise<Http2Response>;
 }
 
 /** Opens a connection, which is closed when the test ends. */
@@ -58,13 +58,13 @@ export function openClient(url: string, options: SecureClientSessionOptions = {}
       text += chunk;
     });
     stream.on("error", () => undefined);
-    const got = new Promise<Answer["headers"]>((resolve) => {
+    const got = new Promise<Http2Response["headers"]>((resolve) => {
       stream.once("response", (response) => {
         received = response;
         resolve(response);
       });
     });
-    const answer = new Promise<Answer>((resolve) => {
+    const answer = new Promise<Http2Response>((resolve) => {
       stream.once("close", () =>
         resolve({
           status: Number(received[":status"] ?? 0),
@@ -77,10 +77,10 @@ export function openClient(url: string, options: SecureClientSessionOptions = {}
     if (typeof body === "string") stream.end(body);
     return { stream, headers: got, answer };
   };
-  return { session, send, ask: (...request) => send(...request).answer, closed };
+  return { session, send, request: (...request) => send(...request).answer, closed };
 }
 
 /** Encodes the form body of a registration. */
-export function valueOf(value: string): string {
+export function encodeRegistration(value: string): string {
   return `value=${encodeURIComponent(value)}`;
 }

@@ -9,10 +9,10 @@ import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import { type Http2Options, Http2Server } from "#wire/server/http2.ts";
-import { FLAG, FRAME, type Frame, fields, frame, framesOf, get, PREFACE, reset } from "./frames.ts";
-import { type Client, openClient, valueOf } from "./http2-client.ts";
-import { slowRegistrations } from "./slow-registrations.ts";
-import { openServer, openWire, registration, type ServerHarness, type Wire } from "./socket.ts";
+import { FLAG, FRAME, type Frame, fields, frame, get, PREFACE, parseFrames, reset } from "./frames.ts";
+import { type Client, encodeRegistration, openClient } from "./http2-client.ts";
+import { holdRegistrations } from "./slow-registrations.ts";
+import { formatRegistration, openServer, openWire, type ServerHarness, type Wire } from "./socket.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const CANCEL = constants.NGHTTP2_CANCEL;
@@ -22,56 +22,56 @@ async function open(...args: Parameters<typeof openServer>): Promise<ServerHarne
   return { ...harness, client: openClient(harness.url) };
 }
 
-async function untilWaiting({ discovery }: ServerHarness, count: number): Promise<void> {
+async function waitForPolls({ discovery }: ServerHarness, count: number): Promise<void> {
   await expect.poll(() => discovery.waiting, { interval: 2 }).toBe(count);
 }
 
-const framesFrom = (wire: Wire): readonly Frame[] => framesOf(Buffer.from(wire.text(), "latin1"));
+const readFrames = (wire: Wire): readonly Frame[] => parseFrames(Buffer.from(wire.text(), "latin1"));
 /** Returns the stream and error code of every RST_STREAM. */
-const resetsIn = (wire: Wire): (readonly [stream: number, code: number])[] =>
-  framesFrom(wire)
+const readResets = (wire: Wire): (readonly [stream: number, code: number])[] =>
+  readFrames(wire)
     .filter(({ type }) => type === FRAME.rstStream)
     .map(({ stream, payload }) => [stream, payload.readUInt32BE()]);
 /** Returns the last stream and error code of every GOAWAY. */
 const readGoaways = (wire: Wire): (readonly [stream: number, code: number])[] =>
-  framesFrom(wire)
+  readFrames(wire)
     .filter(({ type }) => type === FRAME.goaway)
     .map(({ payload }) => [payload.readUInt32BE(), payload.readUInt32BE(4)]);
 const openedWith = Buffer.concat([PREFACE, frame(FRAME.settings, 0, 0)]);
 
 test("one HTTP/2 connection creates a token, registers a member and reads the status", async () => {
   const { client, url } = await open();
-  const token = await client.ask("GET", "/new?size=1");
+  const token = await client.request("GET", "/new?size=1");
   expect(token.text).toMatch(new RegExp(`^${url}/[0-9a-f]{32}$`));
   const path = new URL(token.text).pathname;
-  const put = await client.ask("PUT", `${path}/a1?prevExist=false`, valueOf(M1));
+  const put = await client.request("PUT", `${path}/a1?prevExist=false`, encodeRegistration(M1));
   expect(put).toMatchObject({ status: 201, headers: { "x-etcd-index": "3" }, resetCode: 0 });
   expect(JSON.parse(put.text)).toMatchObject({ action: "create", node: { value: M1 } });
-  expect((await client.ask("GET", `${path}?status`)).text).toContain('"from": "127.0.0.1"');
-  expect(await client.ask("GET", "/nothing")).toMatchObject({ status: 404, resetCode: 0 });
-  expect(await client.ask("HEAD", "/version")).toMatchObject({
+  expect((await client.request("GET", `${path}?status`)).text).toContain('"from": "127.0.0.1"');
+  expect(await client.request("GET", "/nothing")).toMatchObject({ status: 404, resetCode: 0 });
+  expect(await client.request("HEAD", "/version")).toMatchObject({
     status: 200,
     text: "",
-    headers: { "content-length": (await client.ask("GET", "/version")).headers["content-length"] },
+    headers: { "content-length": (await client.request("GET", "/version")).headers["content-length"] },
   });
 });
 
 test("HTTP/1.1 and HTTP/2 are distinguished even when bytes arrive one at a time", async () => {
-  const { connect, newToken } = await openServer();
-  const inPieces = async (bytes: Buffer): Promise<Wire> => {
+  const { connect, createToken } = await openServer();
+  const sendBytewise = async (bytes: Buffer): Promise<Wire> => {
     const wire = await connect();
     for (const byte of bytes) {
       await new Promise((resolve) => wire.socket.write(Buffer.of(byte), resolve));
     }
     return wire;
   };
-  const second = await inPieces(Buffer.concat([openedWith, get(1, "/health")]));
-  await second.until(/OK$/);
-  expect(framesFrom(second)[0]).toMatchObject({ type: FRAME.settings, stream: 0 });
-  const first = await inPieces(Buffer.from(registration(`${await newToken()}/a1`, M1)));
-  expect(await first.until(/\}\}$/)).toMatch(/^HTTP\/1\.1 201 Created\r\n/);
-  const neither = await inPieces(Buffer.from("PRI * HTTP/2.0\r\n\r\nXX"));
-  expect(await neither.until(/\}/)).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
+  const second = await sendBytewise(Buffer.concat([openedWith, get(1, "/health")]));
+  await second.waitFor(/OK$/);
+  expect(readFrames(second)[0]).toMatchObject({ type: FRAME.settings, stream: 0 });
+  const first = await sendBytewise(Buffer.from(formatRegistration(`${await createToken()}/a1`, M1)));
+  expect(await first.waitFor(/\}\}$/)).toMatch(/^HTTP\/1\.1 201 Created\r\n/);
+  const neither = await sendBytewise(Buffer.from("PRI * HTTP/2.0\r\n\r\nXX"));
+  expect(await neither.waitFor(/\}/)).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
 });
 
 test.each(["end", "resetAndDestroy"] as const)("survives a client's %s() in mid-preface", async (how) => {
@@ -82,7 +82,7 @@ test.each(["end", "resetAndDestroy"] as const)("survives a client's %s() in mid-
     wire.socket[how]();
     await wire.closed;
   }
-  expect((await harness.client.ask("GET", "/health")).text).toBe("OK");
+  expect((await harness.client.request("GET", "/health")).text).toBe("OK");
 });
 
 test.each([
@@ -96,7 +96,7 @@ test.each([
   wire.socket.write(openedWith);
   wire.socket.write(frame(FRAME.headers, FLAG.endHeaders + FLAG.endStream, 1, fields(whole)));
   // These versions of nghttp2 end the whole connection instead of the stream. conda-forge's Node uses one of them.
-  const readErrors = /^1\.6[78]\./.test(process.versions["nghttp2"] ?? "") ? readGoaways : resetsIn;
+  const readErrors = /^1\.6[78]\./.test(process.versions["nghttp2"] ?? "") ? readGoaways : readResets;
   await expect.poll(() => readErrors(wire), { interval: 2 }).toEqual([[1, constants.NGHTTP2_PROTOCOL_ERROR]]);
 });
 
@@ -108,7 +108,7 @@ test.each([
   wire.socket.write(openedWith);
   const whole = { ":method": "GET", ":path": "/version", ...request };
   wire.socket.write(frame(FRAME.headers, FLAG.endHeaders + FLAG.endStream, 1, fields(whole)));
-  expect(await wire.until(/\}/)).toContain('"errorCode":209');
+  expect(await wire.waitFor(/\}/)).toContain('"errorCode":209');
 });
 
 test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", async () => {
@@ -117,8 +117,8 @@ test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", as
   const request = { ":method": "GET", ":scheme": "http", ":path": "/new", host: "d.test:99" };
   wire.socket.write(openedWith);
   wire.socket.write(frame(FRAME.headers, FLAG.endHeaders + FLAG.endStream, 1, fields(request)));
-  await wire.until(/http:\/\/d\.test:99\/[0-9a-f]{32}/);
-  expect(await client.ask("OPTIONS", "*")).toMatchObject({
+  await wire.waitFor(/http:\/\/d\.test:99\/[0-9a-f]{32}/);
+  expect(await client.request("OPTIONS", "*")).toMatchObject({
     status: 204,
     headers: { allow: "GET, HEAD, OPTIONS" },
   });
@@ -132,21 +132,21 @@ test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", as
 describe("a long poll over HTTP/2", () => {
   test("gets its headers before the event, even with 50 polls on one connection", async () => {
     const harness = await open();
-    const path = await harness.newToken();
+    const path = await harness.createToken();
     const polls = Array.from({ length: 50 }, () =>
       harness.client.send("GET", `${path}?wait=true&waitIndex=3`),
     );
     for (const poll of polls)
       expect(await poll.headers).toMatchObject({ ":status": 200, "x-etcd-index": "2" });
-    await harness.client.ask("PUT", `${path}/a1`, valueOf(M1));
+    await harness.client.request("PUT", `${path}/a1`, encodeRegistration(M1));
     for (const poll of polls) {
       expect(await poll.answer).toMatchObject({ resetCode: 0, text: expect.stringContaining(M1) as unknown });
     }
   });
 
   test("ends as an empty 200 on timeout", async () => {
-    const { client, newToken } = await open({ waitTimeoutMs: 20 });
-    const answer = await client.ask("GET", `${await newToken()}?wait=true&waitIndex=3`);
+    const { client, createToken } = await open({ waitTimeoutMs: 20 });
+    const answer = await client.request("GET", `${await createToken()}?wait=true&waitIndex=3`);
     expect(answer).toMatchObject({ status: 200, text: "", resetCode: 0 });
   });
 
@@ -156,28 +156,28 @@ describe("a long poll over HTTP/2", () => {
       const harness = await open();
       const wire = await harness.connect();
       wire.socket.write(openedWith);
-      wire.socket.write(get(1, `${await harness.newToken()}?wait=true&waitIndex=3`));
-      await untilWaiting(harness, 1);
+      wire.socket.write(get(1, `${await harness.createToken()}?wait=true&waitIndex=3`));
+      await waitForPolls(harness, 1);
       if (what === "its stream") wire.socket.write(reset(1));
       else if (what === "its connection") wire.socket.resetAndDestroy();
       else wire.socket.end();
-      await untilWaiting(harness, 0);
+      await waitForPolls(harness, 0);
       expect(harness.polls.size).toBe(0);
     },
   );
 
   test("is cancelled if a member that it has seen is deleted, and other polls continue", async () => {
     const harness = await open();
-    const path = await harness.newToken();
+    const path = await harness.createToken();
     await harness.put(`${path}/a1`, M1);
     const stale = harness.client.send("GET", `${path}?wait=true&waitIndex=4`);
-    const fresh = harness.client.send("GET", `${await harness.newToken()}?wait=true`);
+    const fresh = harness.client.send("GET", `${await harness.createToken()}?wait=true`);
     await stale.headers;
     await fresh.headers;
-    await untilWaiting(harness, 2);
-    await harness.client.ask("DELETE", `${path}/a1`);
+    await waitForPolls(harness, 2);
+    await harness.client.request("DELETE", `${path}/a1`);
     expect(await stale.answer).toMatchObject({ status: 200, text: "", resetCode: CANCEL });
-    expect((await harness.client.ask("GET", `${path}?wait=true&waitIndex=4`)).resetCode).toBe(CANCEL);
+    expect((await harness.client.request("GET", `${path}?wait=true&waitIndex=4`)).resetCode).toBe(CANCEL);
     harness.polls.endAll();
     expect(await fresh.answer).toMatchObject({ text: "", resetCode: 0 });
   });
@@ -185,9 +185,9 @@ describe("a long poll over HTTP/2", () => {
 
 describe("a registration's response", () => {
   test.each(["cancelled", "closed", "half-closed"])("is lost if the request was %s first", async (how) => {
-    const slow = slowRegistrations();
+    const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
-    const path = await harness.newToken("?size=1");
+    const path = await harness.createToken("?size=1");
     const wire = await harness.connect();
     wire.socket.write(openedWith);
     wire.socket.write(putFrames(1, `${path}/a1`));
@@ -196,7 +196,7 @@ describe("a registration's response", () => {
     if (how === "cancelled") wire.socket.write(reset(1));
     else if (how === "closed") wire.socket.destroy();
     else wire.socket.end();
-    if (how === "cancelled") await untilAcknowledged(wire);
+    if (how === "cancelled") await waitForPingAck(wire);
     else await closed;
     slow.release();
     await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
@@ -204,12 +204,12 @@ describe("a registration's response", () => {
   });
 
   test("is lost if the client cancels without reading it", async () => {
-    const slow = slowRegistrations();
+    const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     slow.release();
-    const path = await harness.newToken("?size=1");
+    const path = await harness.createToken("?size=1");
     const client = openClient(harness.url, { settings: { initialWindowSize: 0 } });
-    const put = client.send("PUT", `${path}/a1`, valueOf(M1));
+    const put = client.send("PUT", `${path}/a1`, encodeRegistration(M1));
     await put.headers;
     expect(slow.lost).toEqual([]);
     put.stream.close(CANCEL);
@@ -217,12 +217,12 @@ describe("a registration's response", () => {
   });
 
   test("is not lost if the client disconnects after receiving it", async () => {
-    const slow = slowRegistrations();
+    const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     slow.release();
-    const path = await harness.newToken("?size=1");
+    const path = await harness.createToken("?size=1");
     const client = openClient(harness.url);
-    expect((await client.ask("PUT", `${path}/a1`, valueOf(M1))).status).toBe(201);
+    expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
     client.session.destroy();
     await client.closed;
     expect((await harness.put(`${path}/a1`, M1)).status).toBe(412);
@@ -233,59 +233,59 @@ describe("a registration's response", () => {
 describe("the HTTP/2 server", () => {
   test("resets a request with too many or too large headers", async () => {
     const { client } = await open();
-    const refused = { status: 0, resetCode: constants.NGHTTP2_ENHANCE_YOUR_CALM };
-    expect(await client.ask("GET", "/version", undefined, { long: "x".repeat(17_000) })).toMatchObject(
-      refused,
+    const rejected = { status: 0, resetCode: constants.NGHTTP2_ENHANCE_YOUR_CALM };
+    expect(await client.request("GET", "/version", undefined, { long: "x".repeat(17_000) })).toMatchObject(
+      rejected,
     );
     const many = Object.fromEntries(Array.from({ length: 101 }, (_value, i) => [`h${i}`, "x"]));
-    expect(await client.ask("GET", "/version", undefined, many)).toMatchObject(refused);
-    expect((await client.ask("GET", "/version")).status).toBe(200);
+    expect(await client.request("GET", "/version", undefined, many)).toMatchObject(rejected);
+    expect((await client.request("GET", "/version")).status).toBe(200);
   });
 
   test("answers 413 to an oversized body, which does not block later requests", async () => {
-    const { client, newToken } = await open();
-    const path = await newToken();
+    const { client, createToken } = await open();
+    const path = await createToken();
     for (const headers of [{ "content-length": "200000" }, {}] as Record<string, string>[]) {
-      const { status, text } = await client.ask("PUT", `${path}/a1`, "x".repeat(200_000), headers);
+      const { status, text } = await client.request("PUT", `${path}/a1`, "x".repeat(200_000), headers);
       expect([status, text]).toEqual([413, expect.stringContaining('"errorCode":210')]);
     }
     // The server never reads these bodies. They must not use up the connection's flow-control window.
     for (let n = 0; n < 4; n++) {
-      expect((await client.ask("PATCH", path, "x".repeat(200_000))).status).toBe(405);
+      expect((await client.request("PATCH", path, "x".repeat(200_000))).status).toBe(405);
     }
-    expect((await client.ask("PUT", `${path}/a1`, valueOf(M1))).status).toBe(201);
+    expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
   });
 
   test("refuses a 101st stream, and closes the connection if the client had acknowledged the limit", async () => {
     const harness = await openServer();
-    const path = `${await harness.newToken()}?wait=true&waitIndex=9`;
+    const path = `${await harness.createToken()}?wait=true&waitIndex=9`;
     const many = Buffer.concat(Array.from({ length: 101 }, (_value, n) => get(2 * n + 1, path)));
     const unaware = await harness.connect();
     unaware.socket.write(Buffer.concat([openedWith, many]));
-    await untilWaiting(harness, 100);
+    await waitForPolls(harness, 100);
     await expect
-      .poll(() => resetsIn(unaware), { interval: 2 })
+      .poll(() => readResets(unaware), { interval: 2 })
       .toEqual([[201, constants.NGHTTP2_REFUSED_STREAM]]);
     unaware.socket.destroy();
-    await untilWaiting(harness, 0);
+    await waitForPolls(harness, 0);
 
     const aware = await harness.connect();
     aware.socket.write(Buffer.concat([openedWith, frame(FRAME.settings, FLAG.acknowledge, 0), many]));
     await aware.closed;
-    expect(framesFrom(aware).at(-1)?.type).toBe(FRAME.goaway);
-    await untilWaiting(harness, 0);
+    expect(readFrames(aware).at(-1)?.type).toBe(FRAME.goaway);
+    await waitForPolls(harness, 0);
   });
 
   test("closes only the offending connection on rapid resets", async () => {
-    const { connect, client, discovery, newToken } = await open();
+    const { connect, client, discovery, createToken } = await open();
     const wire = await connect();
-    const path = `${await newToken()}?wait=true&waitIndex=9`;
+    const path = `${await createToken()}?wait=true&waitIndex=9`;
     wire.socket.write(openedWith);
     for (let n = 0; n < 3000; n++) wire.socket.write(Buffer.concat([get(2 * n + 1, path), reset(2 * n + 1)]));
     await wire.closed;
-    expect(framesFrom(wire).at(-1)?.type).toBe(FRAME.goaway);
+    expect(readFrames(wire).at(-1)?.type).toBe(FRAME.goaway);
     await expect.poll(() => discovery.waiting, { interval: 2 }).toBe(0);
-    expect((await client.ask("GET", "/health")).text).toBe("OK");
+    expect((await client.request("GET", "/health")).text).toBe("OK");
   });
 
   test.each([
@@ -313,24 +313,24 @@ describe("the HTTP/2 server", () => {
 
   test("cancels a request whose body times out, and keeps the connection", async () => {
     stopClock("setTimeout", "clearTimeout");
-    const { client, newToken, discovery } = await open(
+    const { client, createToken, discovery } = await open(
       {},
       { timeouts: { headersMs: 500, requestMs: 500, checkMs: 100 } },
     );
-    const path = await newToken();
-    const endless = client.ask("PUT", `${path}/a1`, null);
+    const path = await createToken();
+    const endless = client.request("PUT", `${path}/a1`, null);
     // This round trip proves that the server has started the first request's timer.
-    await client.ask("GET", "/health");
+    await client.request("GET", "/health");
     vi.advanceTimersByTime(500);
     const { resetCode, status } = await endless;
     expect([status, resetCode]).toEqual([0, CANCEL]);
-    expect((await client.ask("PUT", `${path}/a1`, valueOf(M1))).status).toBe(201);
+    expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
     expect(await discovery.find(path.slice(1) as Token)).toMatchObject({ index: 3 });
     vi.useRealTimers();
   });
 
   /** Starts only the HTTP/2 server, with the given timeouts. */
-  async function bare(
+  async function startBareServer(
     times: Partial<Http2Options>,
     prepare: (socket: Socket) => void = () => undefined,
   ): Promise<{ port: number; accepted: Promise<Socket> }> {
@@ -359,23 +359,25 @@ describe("the HTTP/2 server", () => {
   }
 
   test("refuses requests beyond the limit for all connections, until one ends", async () => {
-    const { port } = await bare({ requestsMax: 2, onRequest: () => undefined });
+    const { port } = await startBareServer({ requestsMax: 2, onRequest: () => undefined });
     const one = await openWire(port);
     const two = await openWire(port);
     one.socket.write(Buffer.concat([openedWith, get(1, "/"), get(3, "/")]));
-    await untilAcknowledged(one);
+    await waitForPingAck(one);
     two.socket.write(Buffer.concat([openedWith, get(1, "/")]));
-    await expect.poll(() => resetsIn(two), { interval: 2 }).toEqual([[1, constants.NGHTTP2_REFUSED_STREAM]]);
+    await expect
+      .poll(() => readResets(two), { interval: 2 })
+      .toEqual([[1, constants.NGHTTP2_REFUSED_STREAM]]);
     one.socket.write(reset(3));
-    await untilAcknowledged(one);
+    await waitForPingAck(one);
     two.socket.write(get(3, "/"));
-    await untilAcknowledged(two);
-    expect(resetsIn(two)).toHaveLength(1);
+    await waitForPingAck(two);
+    expect(readResets(two)).toHaveLength(1);
   });
 
   test("at the limit for all connections, a new network's request replaces one of the heaviest", async () => {
     const served: string[] = [];
-    const { port } = await bare({
+    const { port } = await startBareServer({
       requestsMax: 2,
       forwardedFor: ({ url }) => url?.slice(1),
       onRequest: ({ url }) => served.push(url),
@@ -383,60 +385,60 @@ describe("the HTTP/2 server", () => {
     const proxy = await openWire(port);
     const requests = [get(1, "/192.0.2.1"), get(3, "/192.0.2.1"), get(5, "/203.0.113.1")];
     proxy.socket.write(Buffer.concat([openedWith, ...requests]));
-    await expect.poll(() => resetsIn(proxy), { interval: 2 }).toEqual([[1, CANCEL]]);
+    await expect.poll(() => readResets(proxy), { interval: 2 }).toEqual([[1, CANCEL]]);
     await expect.poll(() => served, { interval: 2 }).toContain("/203.0.113.1");
   });
 
   test("keeps no state for a TLS client that did not negotiate HTTP/2", async () => {
     const begun: Socket[] = [];
-    const slotsOf = (socket: Socket): undefined => void begun.push(socket);
+    const recordConnection = (socket: Socket): undefined => void begun.push(socket);
     let connections = 0;
-    const { port } = await bare({ slotsOf }, (socket) => {
+    const { port } = await startBareServer({ getSlots: recordConnection }, (socket) => {
       // node:tls reports a missing ALPN protocol as false.
       if (connections++ === 0) Object.assign(socket, { alpnProtocol: false });
     });
-    const refused = await openWire(port);
-    refused.socket.write(openedWith);
-    await refused.until(/ 403 /);
+    const rejected = await openWire(port);
+    rejected.socket.write(openedWith);
+    await rejected.waitFor(/ 403 /);
     const wire = await openWire(port);
     wire.socket.write(Buffer.concat([openedWith, get(1, "/")]));
-    await wire.until(/x{100}/);
+    await wire.waitFor(/x{100}/);
     expect(begun).toHaveLength(1);
   });
 
   test("sends GOAWAY on an idle connection, and closes it even if the client does not", async () => {
-    const { port, accepted } = await bare({ keepAliveMs: 30 });
+    const { port, accepted } = await startBareServer({ keepAliveMs: 30 });
     const wire = await openWire(port);
     wire.socket.allowHalfOpen = true;
     wire.socket.write(Buffer.concat([openedWith, get(1, "/")]));
-    await wire.until(/x{100}/);
+    await wire.waitFor(/x{100}/);
     const server = await accepted;
     await expect.poll(() => server.destroyed, { interval: 10 }).toBe(true);
-    expect(framesFrom(wire).at(-1)?.type).toBe(FRAME.goaway);
+    expect(readFrames(wire).at(-1)?.type).toBe(FRAME.goaway);
   });
 
   test("cancels a response that the client does not read, and keeps the connection", async () => {
-    const { port } = await bare({ stalledMs: 30 });
+    const { port } = await startBareServer({ stalledMs: 30 });
     const wire = await openWire(port);
     const window = Buffer.from([0, 4, 0, 0, 0, 10]);
     wire.socket.write(Buffer.concat([PREFACE, frame(FRAME.settings, 0, 0, window), get(1, "/")]));
-    await expect.poll(() => resetsIn(wire), { interval: 2 }).toEqual([[1, CANCEL]]);
-    await untilAcknowledged(wire);
+    await expect.poll(() => readResets(wire), { interval: 2 }).toEqual([[1, CANCEL]]);
+    await waitForPingAck(wire);
   });
 });
 
 describe("shutdown", () => {
   test("ends long polls, answers requests in flight, and closes idle connections", async () => {
-    const slow = slowRegistrations();
+    const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
-    const path = await harness.newToken();
+    const path = await harness.createToken();
     const idle = openClient(harness.url);
     const busy = openClient(harness.url);
     const silent = await harness.connect();
-    await idle.ask("GET", "/version");
+    await idle.request("GET", "/version");
     const poll = busy.send("GET", `${path}?wait=true&waitIndex=9`);
-    await untilWaiting(harness, 1);
-    const put = busy.send("PUT", `${path}/a1`, valueOf(M1));
+    await waitForPolls(harness, 1);
+    const put = busy.send("PUT", `${path}/a1`, encodeRegistration(M1));
     await slow.arrived;
 
     const closed = harness.server.close(10_000);
@@ -450,10 +452,10 @@ describe("shutdown", () => {
   });
 
   test("aborts requests that are still in flight at the deadline", async () => {
-    const slow = slowRegistrations();
+    const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
     const client = openClient(harness.url);
-    const put = client.send("PUT", `${await harness.newToken()}/a1`, valueOf(M1));
+    const put = client.send("PUT", `${await harness.createToken()}/a1`, encodeRegistration(M1));
     await slow.arrived;
     await harness.server.close(20);
     expect((await put.answer).status).toBe(0);
@@ -471,7 +473,7 @@ describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
     const harness = await openServer({}, { tls });
     const ca = readFileSync(authority.caFile);
     const client = openClient(harness.url, { ca });
-    expect((await client.ask("GET", "/new")).text).toMatch(/^https:\/\/127\.0\.0\.1:\d+\/[0-9a-f]{32}$/);
+    expect((await client.request("GET", "/new")).text).toMatch(/^https:\/\/127\.0\.0\.1:\d+\/[0-9a-f]{32}$/);
     expect(client.session.alpnProtocol).toBe("h2");
     for (const options of [{}, { ALPNProtocols: ["http/1.1"] }, { ALPNProtocols: ["http/1.1", "h2"] }]) {
       const wire = await harness.connect({ ca, ...options });
@@ -479,14 +481,14 @@ describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
       wire.socket.write(
         isSecond ? Buffer.concat([openedWith, get(1, "/version")]) : "GET /version HTTP/1.0\r\n\r\n",
       );
-      await wire.until(/quorate/);
+      await wire.waitFor(/quorate/);
       expect(wire.text().startsWith("HTTP/1.1 200 OK")).toBe(!isSecond);
     }
   });
 
   test("--client-cert-auth is enforced for HTTP/2", async () => {
     const authority = makeAuthority();
-    const stranger = makeAuthority();
+    const otherCa = makeAuthority();
     const files = authority.issue("server");
     const tls = await openServerTls(
       { files, trustedCaFile: authority.caFile },
@@ -501,37 +503,37 @@ describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
           : { cert: readFileSync(issued.certFile), key: readFileSync(issued.keyFile) };
       const client = openClient(url, { ca: readFileSync(authority.caFile), ...own });
       return Promise.race([
-        client.ask("GET", "/version").then((answer) => answer.status),
+        client.request("GET", "/version").then((answer) => answer.status),
         client.closed.then(() => 0),
       ]);
     };
     expect(await status(authority)).toBe(200);
-    expect(await status(stranger)).toBe(0);
+    expect(await status(otherCa)).toBe(0);
     expect(await status(undefined)).toBe(0);
   });
 });
 
 test("X-Forwarded headers from a trusted proxy are honoured over HTTP/2", async () => {
-  const { client, newToken } = await open({ trustProxy: ["127.0.0.1"] });
-  const path = await newToken();
-  await client.ask("PUT", `${path}/a1`, valueOf(M1), { "x-forwarded-for": "192.0.2.7" });
-  expect((await client.ask("GET", `${path}?status`)).text).toContain('"from": "192.0.2.7"');
+  const { client, createToken } = await open({ trustProxy: ["127.0.0.1"] });
+  const path = await createToken();
+  await client.request("PUT", `${path}/a1`, encodeRegistration(M1), { "x-forwarded-for": "192.0.2.7" });
+  expect((await client.request("GET", `${path}?status`)).text).toContain('"from": "192.0.2.7"');
   const forwarded = { "x-forwarded-host": "d.test", "x-forwarded-proto": "https" };
-  expect((await client.ask("GET", "/new", undefined, forwarded)).text).toMatch(/^https:\/\/d\.test\//);
+  expect((await client.request("GET", "/new", undefined, forwarded)).text).toMatch(/^https:\/\/d\.test\//);
 });
 
 function putFrames(stream: number, path: string): Buffer {
   const request = { ":method": "PUT", ":scheme": "http", ":authority": "q", ":path": path };
   return Buffer.concat([
     frame(FRAME.headers, FLAG.endHeaders, stream, fields(request)),
-    frame(FRAME.data, FLAG.endStream, stream, Buffer.from(valueOf(M1))),
+    frame(FRAME.data, FLAG.endStream, stream, Buffer.from(encodeRegistration(M1))),
   ]);
 }
 
 /** Sends a PING and waits for its acknowledgement, which shows that the server has read everything before it. */
-async function untilAcknowledged(wire: Wire): Promise<void> {
+async function waitForPingAck(wire: Wire): Promise<void> {
   // The payload must differ from that of the earlier PINGs on this connection.
   const payload = `read${String(wire.text().length).padStart(4, "0")}`;
   wire.socket.write(frame(FRAME.ping, 0, 0, Buffer.from(payload)));
-  await wire.until(new RegExp(payload));
+  await wire.waitFor(new RegExp(payload));
 }

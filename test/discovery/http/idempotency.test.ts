@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { bearer } from "#client/http/token-service.ts";
-import { idempotencyOf } from "#discovery/rules/idempotency.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { toBearerHeader } from "#client/http/token-service.ts";
+import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { type HarnessOptions, openHarness } from "./harness.ts";
 
 const KEY = "8e0f5a1c-77b2-4c0e-9d35-0b6f1e2a4c98";
@@ -13,7 +13,7 @@ async function open(options: HarnessOptions = {}) {
   const harness = await openHarness(options);
   const create = async (query = "", key = KEY, accessKey?: string) => {
     const response = await harness.app.request(`/new?${query}`, {
-      headers: { "Idempotency-Key": key, ...bearer(accessKey) },
+      headers: { "Idempotency-Key": key, ...toBearerHeader(accessKey) },
     });
     const { status, headers } = response;
     const replayed = headers.get("idempotent-replayed");
@@ -80,7 +80,7 @@ test.each(["expired", "was deleted"])("a key whose token %s gets 410", async (en
 });
 
 test("each name in --new-key has its own idempotency keys, which survive a change of the access key", async () => {
-  const newKeyFile = join(temporaryFolder(), "keys");
+  const newKeyFile = join(createTemporaryFolder(), "keys");
   const old = "a".repeat(16);
   const rotated = "b".repeat(16);
   const other = "c".repeat(16);
@@ -100,7 +100,9 @@ test("a repeated request returns the owner key again, and neither key is stored 
   await create("size=5");
   const kept = JSON.stringify([await discovery.list({ limit: 1 }), logged]);
   for (const secret of [KEY, ownerKey]) expect(kept).not.toContain(secret);
-  expect((await app.request(url, { method: "DELETE", headers: bearer(ownerKey ?? "") })).status).toBe(200);
+  expect((await app.request(url, { method: "DELETE", headers: toBearerHeader(ownerKey ?? "") })).status).toBe(
+    200,
+  );
 });
 
 test.each([
@@ -123,7 +125,7 @@ test("a guessable key still returns the token that an earlier version created, b
   const { create, discovery } = await open({ access: { requireOwnerKey: true } });
   const key = "a".repeat(32);
   const request = { size: 3, baseUrl: "http://localhost", ownerKeyHash: "0".repeat(64) };
-  const { cluster } = await discovery.createOnce({ ...request, ...idempotencyOf(key, request).hashes });
+  const { cluster } = await discovery.createOnce({ ...request, ...deriveIdempotency(key, request).hashes });
   expect(await create("", key)).toEqual({
     status: 200,
     text: expect.stringContaining(cluster.token),

@@ -7,32 +7,32 @@ import { expect, test, vi } from "vitest";
 import type { WaitRequest } from "#discovery/service/long-polls.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { type Harness, json, openHarness, refusal, type V2Answer } from "./harness.ts";
+import { type Harness, openHarness, readJson, readRejection, type V2ResponseBody } from "./harness.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const M2 = "m2=http://10.0.0.2:2380";
 
 /** Resolves when `count` polls wait in the service. */
-async function untilWaiting({ discovery }: Harness, count: number): Promise<void> {
+async function waitForPolls({ discovery }: Harness, count: number): Promise<void> {
   await expect.poll(() => discovery.waiting, { interval: 2 }).toBe(count);
 }
 
 test("a long poll for a past event is answered at once", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
   await put(`${path}/a1`, M1);
   await put(`${path}/a2`, M2);
-  const own = await json(app.request(`${path}/a1?recursive=false&wait=true&waitIndex=3`));
+  const own = await readJson(app.request(`${path}/a1?recursive=false&wait=true&waitIndex=3`));
   expect(own.node).toMatchObject({ key: `${path}/a1`, value: M1, modifiedIndex: 3 });
-  expect((await json(app.request(`${path}?recursive=true&wait=true&waitIndex=4`))).node?.key).toBe(
+  expect((await readJson(app.request(`${path}?recursive=true&wait=true&waitIndex=4`))).node?.key).toBe(
     `${path}/a2`,
   );
-  expect((await json(app.request(`${path}/?wait=true&waitIndex=1`))).node?.key).toBe(`${path}/a1`);
+  expect((await readJson(app.request(`${path}/?wait=true&waitIndex=1`))).node?.key).toBe(`${path}/a1`);
 });
 
 test("a front end that lost its store rejects a wait for an unknown member, so that a balancer can retry", async () => {
-  const { app, discovery, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, discovery, createToken, put } = await openHarness();
+  const path = await createToken();
   await put(`${path}/a1`, M1);
   vi.spyOn(discovery, "checkReady").mockImplementation(() => {
     throw new EnvironmentError("registry_unreachable", "no store");
@@ -43,13 +43,13 @@ test("a front end that lost its store rejects a wait for an unknown member, so t
 
 test("a long poll sends its headers at once, and the event when it happens", async () => {
   const harness = await openHarness();
-  const { app, newToken, put } = harness;
-  const path = await newToken();
+  const { app, createToken, put } = harness;
+  const path = await createToken();
   const response = await app.request(`${path}?recursive=true&wait=true&waitIndex=3`);
   expect([response.status, response.headers.get("x-etcd-index")]).toEqual([200, "2"]);
-  await untilWaiting(harness, 1);
+  await waitForPolls(harness, 1);
   await put(`${path}/a1`, M1);
-  const event = (await response.json()) as V2Answer;
+  const event = (await response.json()) as V2ResponseBody;
   expect(event).toEqual({
     action: "create",
     node: { key: `${path}/a1`, value: M1, modifiedIndex: 3, createdIndex: 3 },
@@ -60,42 +60,42 @@ test("a long poll sends its headers at once, and the event when it happens", asy
 
 test("a long poll with waitIndex 0 or without one waits for the next event", async () => {
   const harness = await openHarness();
-  const { app, newToken, put } = harness;
-  const path = await newToken();
+  const { app, createToken, put } = harness;
+  const path = await createToken();
   await put(`${path}/a1`, M1);
   const responses = [
     await app.request(`${path}?wait=true&waitIndex=0`),
     await app.request(`${path}?wait=true`),
   ];
-  await untilWaiting(harness, 2);
+  await waitForPolls(harness, 2);
   await put(`${path}/a2`, M2);
-  for (const response of responses) expect((await json(response)).node?.key).toBe(`${path}/a2`);
+  for (const response of responses) expect((await readJson(response)).node?.key).toBe(`${path}/a2`);
 });
 
 test("a repeated registration does not wake a long poll, and a new one does", async () => {
   const harness = await openHarness();
-  const { app, newToken, put } = harness;
-  const path = await newToken("?size=2");
+  const { app, createToken, put } = harness;
+  const path = await createToken("?size=2");
   await put(`${path}/a1`, M1);
   const response = await app.request(`${path}?recursive=true&wait=true&waitIndex=4`);
-  await untilWaiting(harness, 1);
+  await waitForPolls(harness, 1);
   await put(`${path}/a1`, M1);
   expect(harness.discovery.waiting).toBe(1);
   await put(`${path}/a2`, M2);
-  expect((await json(response)).node?.key).toBe(`${path}/a2`);
+  expect((await readJson(response)).node?.key).toBe(`${path}/a2`);
 });
 
 test("a long poll that times out ends as an empty 200", async () => {
-  const { app, newToken } = await openHarness({ waitTimeoutMs: 20 });
-  const response = await app.request(`${await newToken()}?wait=true&waitIndex=3`);
+  const { app, createToken } = await openHarness({ waitTimeoutMs: 20 });
+  const response = await app.request(`${await createToken()}?wait=true&waitIndex=3`);
   expect([response.status, await response.text()]).toEqual([200, ""]);
 });
 
 test("on shutdown, open and later long polls end as an empty 200", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const response = await harness.app.request(`${path}?wait=true&waitIndex=3`);
-  await untilWaiting(harness, 1);
+  await waitForPolls(harness, 1);
   harness.polls.endAll();
   expect([response.status, await response.text()]).toEqual([200, ""]);
   const later = await harness.app.request(`${path}?wait=true&waitIndex=3`);
@@ -105,9 +105,9 @@ test("on shutdown, open and later long polls end as an empty 200", async () => {
 
 test("a long poll is released when its client disconnects", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const response = await harness.app.request(`${path}?wait=true&waitIndex=3`);
-  await untilWaiting(harness, 1);
+  await waitForPolls(harness, 1);
   await response.body?.cancel();
   expect(harness.discovery.waiting).toBe(0);
   expect(harness.polls.size).toBe(0);
@@ -115,35 +115,35 @@ test("a long poll is released when its client disconnects", async () => {
 
 test("deleting a token ends its long polls with an empty body, and the next request gets the error", async () => {
   const harness = await openHarness();
-  const { app, newToken } = harness;
-  const path = await newToken();
+  const { app, createToken } = harness;
+  const path = await createToken();
   const response = await app.request(`${path}?wait=true&waitIndex=3`);
-  await untilWaiting(harness, 1);
+  await waitForPolls(harness, 1);
   await app.request(path, { method: "DELETE" });
   expect(await response.text()).toBe("");
-  const next = await refusal(app.request(`${path}?wait=true&waitIndex=3`));
+  const next = await readRejection(app.request(`${path}?wait=true&waitIndex=3`));
   expect(next).toMatchObject({ status: 404, errorCode: 100 });
   expect(next.cause).toContain("was deleted");
 });
 
 test.each(["x", "-1", "3.5", "", "123456789012345678901"])("the waitIndex %j is rejected", async (index) => {
-  const { app, newToken } = await openHarness();
-  const answer = await refusal(app.request(`${await newToken()}?wait=true&waitIndex=${index}`));
+  const { app, createToken } = await openHarness();
+  const answer = await readRejection(app.request(`${await createToken()}?wait=true&waitIndex=${index}`));
   expect(answer).toMatchObject({ status: 400, errorCode: 209 });
   expect(answer.cause).toContain("expected a whole number");
 });
 
 test("a long poll with the largest waitIndex waits until it times out", async () => {
-  const { app, newToken } = await openHarness({ waitTimeoutMs: 20 });
-  const response = await app.request(`${await newToken()}?wait=true&waitIndex=18446744073709551615`);
+  const { app, createToken } = await openHarness({ waitTimeoutMs: 20 });
+  const response = await app.request(`${await createToken()}?wait=true&waitIndex=18446744073709551615`);
   expect([response.status, await response.text()]).toEqual([200, ""]);
 });
 
 test("a long poll below _config is rejected", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   for (const below of ["_config", "_config/size"]) {
-    expect(await refusal(app.request(`${path}/${below}?wait=true`))).toMatchObject({
+    expect(await readRejection(app.request(`${path}/${below}?wait=true`))).toMatchObject({
       status: 400,
       errorCode: 209,
     });
@@ -151,7 +151,7 @@ test("a long poll below _config is rejected", async () => {
 });
 
 /** Replaces the service's `wait` method. */
-function waiting(
+function withWait(
   wait: (request: WaitRequest) => ReturnType<Discovery["wait"]>,
 ): (discovery: Discovery) => Discovery {
   return (discovery) =>
@@ -166,9 +166,9 @@ function waiting(
 
 test("if the registry cannot be read, a long poll stays open and ends empty, without a 5xx", async () => {
   const harness = await openHarness({
-    wrap: waiting(() => Promise.reject(new EnvironmentError("disk_error", "disk gone"))),
+    wrap: withWait(() => Promise.reject(new EnvironmentError("disk_error", "disk gone"))),
   });
-  const response = await harness.app.request(`${await harness.newToken()}?wait=true&waitIndex=3`);
+  const response = await harness.app.request(`${await harness.createToken()}?wait=true&waitIndex=3`);
   expect(response.status).toBe(200);
   expect(harness.polls.size).toBe(1);
   harness.polls.endAll();
@@ -179,14 +179,14 @@ test("if the registry cannot be read, a long poll stays open and ends empty, wit
 test("an ended poll leaves no listener behind", async () => {
   let signal: AbortSignal | undefined;
   const harness = await openHarness({
-    wrap: waiting((request) => {
+    wrap: withWait((request) => {
       ({ signal } = request);
       return new Promise((resolve) => {
         setTimeout(() => resolve({ type: "quiet" }), 5);
       });
     }),
   });
-  const response = await harness.app.request(`${await harness.newToken()}?wait=true&waitIndex=3`);
+  const response = await harness.app.request(`${await harness.createToken()}?wait=true&waitIndex=3`);
   expect(await response.text()).toBe("");
   expect(signal === undefined ? -1 : getEventListeners(signal, "abort").length).toBeLessThanOrEqual(1);
 });

@@ -1,6 +1,6 @@
 /** `/new` responds with a token's URL, or with a plain-text error if the request is invalid. */
 import { expect, test } from "vitest";
-import { connectionFrom, json, openHarness } from "./harness.ts";
+import { fakeConnection, openHarness, readJson } from "./harness.ts";
 
 test.each(["GET", "PUT", "POST"])("%s /new returns a URL as text without a newline", async (method) => {
   const { app } = await openHarness();
@@ -32,7 +32,7 @@ test.each([
   const headers = { "Content-Type": "application/x-www-form-urlencoded" };
   const response = await app.request(`/new${query}`, { method: "POST", headers, body });
   const { pathname } = new URL(await response.text());
-  expect((await json(app.request(`${pathname}/_config/size`))).node?.value).toBe(size);
+  expect((await readJson(app.request(`${pathname}/_config/size`))).node?.value).toBe(size);
 });
 
 test.each([
@@ -49,13 +49,13 @@ test.each([
   ["member=x", 'member is "x"; expected NAME=URL'],
   ["member==http://10.0.0.1:2380", "expected NAME=URL"],
   ["domain=a.test&domain=b.test", "domain is given 2 times"],
-])("/new?%s is rejected with a plain-text error", async (query, sentence) => {
+])("/new?%s is rejected with a plain-text error", async (query, message) => {
   const { app, discovery } = await openHarness();
   const response = await app.request(`/new?${query}`);
   expect(response.status).toBe(400);
   expect(response.headers.get("content-type")).toBe("text/plain; charset=utf-8");
   const text = await response.text();
-  expect(text).toContain(sentence);
+  expect(text).toContain(message);
   expect(text.endsWith("\n")).toBe(true);
   expect((await discovery.stats()).clusters).toBe(0);
 });
@@ -75,10 +75,10 @@ test("an even size gets a warning header", async () => {
 });
 
 test("/new declares members under a domain, and rejects a domain that is taken or not allowed", async () => {
-  const { app, newToken } = await openHarness({ allowedDomains: ["example.com"] });
+  const { app, createToken } = await openHarness({ allowedDomains: ["example.com"] });
   const members = [1, 2, 3].map((n) => `member=infra${n}%3Dhttp://10.0.1.1${n}:2380`).join("&");
-  const path = await newToken(`?size=3&${members}&domain=etcd.example.com`);
-  const nodes = (await json(app.request(path))).node?.nodes ?? [];
+  const path = await createToken(`?size=3&${members}&domain=etcd.example.com`);
+  const nodes = (await readJson(app.request(path))).node?.nodes ?? [];
   expect(nodes.map((node) => node.value)).toEqual([1, 2, 3].map((n) => `infra${n}=http://10.0.1.1${n}:2380`));
   const taken = await app.request("/new?domain=etcd.example.com");
   expect([taken.status, await taken.text()]).toEqual([409, expect.stringContaining("etcd.example.com")]);
@@ -88,21 +88,22 @@ test("/new declares members under a domain, and rejects a domain that is taken o
 
 test("a client beyond its rate gets 429 with Retry-After, another one does not", async () => {
   const { app } = await openHarness({ rateLimit: 2 });
-  const ask = async (address: string): Promise<Response> => app.request("/new", {}, connectionFrom(address));
+  const requestFrom = async (address: string): Promise<Response> =>
+    app.request("/new", {}, fakeConnection(address));
   const statuses = [];
-  for (let n = 0; n < 3; n++) statuses.push((await ask("10.0.0.1")).status);
+  for (let n = 0; n < 3; n++) statuses.push((await requestFrom("10.0.0.1")).status);
   expect(statuses).toEqual([200, 200, 429]);
-  expect((await ask("10.0.0.1")).headers.get("retry-after")).toBe("1");
-  expect((await ask("10.0.0.2")).status).toBe(200);
+  expect((await requestFrom("10.0.0.1")).headers.get("retry-after")).toBe("1");
+  expect((await requestFrom("10.0.0.2")).status).toBe(200);
 });
 
 test("the rate limit treats an IPv6 /64 as one client", async () => {
   const { app } = await openHarness({ rateLimit: 1 });
-  const ask = async (address: string): Promise<number> =>
-    (await app.request("/new", {}, connectionFrom(address))).status;
-  expect(await ask("2001:db8:0:1::1")).toBe(200);
-  expect(await ask("2001:db8:0:1:ffff::9")).toBe(429);
-  expect(await ask("2001:db8:0:2::1")).toBe(200);
+  const requestFrom = async (address: string): Promise<number> =>
+    (await app.request("/new", {}, fakeConnection(address))).status;
+  expect(await requestFrom("2001:db8:0:1::1")).toBe(200);
+  expect(await requestFrom("2001:db8:0:1:ffff::9")).toBe(429);
+  expect(await requestFrom("2001:db8:0:2::1")).toBe(200);
 });
 
 test("/new rejects a body that is not a form, is malformed, or is too large", async () => {
@@ -136,7 +137,7 @@ test.each([
   [{ host: "a:99999" }, "http://127.0.0.1:8087/"],
 ])("Host %j becomes %s", async (headers, base) => {
   const { app } = await openHarness();
-  const response = await app.request("/new", {}, connectionFrom("10.0.0.1", headers));
+  const response = await app.request("/new", {}, fakeConnection("10.0.0.1", headers));
   expect((await response.text()).slice(0, -32)).toBe(base);
 });
 
@@ -148,15 +149,15 @@ test("X-Forwarded-Host and -Proto are honoured only from a trusted proxy", async
     "x-forwarded-proto": "https",
   };
   const through = async (proxy: string): Promise<string> =>
-    (await (await app.request("/new", {}, connectionFrom(proxy, headers))).text()).slice(0, -32);
+    (await (await app.request("/new", {}, fakeConnection(proxy, headers))).text()).slice(0, -32);
   expect(await through("10.9.0.1")).toBe("https://disc.example.com/");
   expect(await through("::ffff:10.9.0.1")).toBe("https://disc.example.com/");
   expect(await through("10.8.0.1")).toBe("http://inner:8087/");
 });
 
 test.each(["?size=", "?size"])("/new%s creates a token for three members", async (query) => {
-  const { app, newToken } = await openHarness();
-  const response = await app.request(`${await newToken(query)}/_config/size`);
+  const { app, createToken } = await openHarness();
+  const response = await app.request(`${await createToken(query)}/_config/size`);
   expect(await response.json()).toMatchObject({ node: { value: "3" } });
 });
 
@@ -173,8 +174,8 @@ test("the status shows the client port, and the form keeps an invalid one", asyn
   const { app } = await openHarness();
   const url = await (await app.request("/new?client-port=4001")).text();
   expect(await (await app.request(`${url}?status`)).json()).toMatchObject({ client_port: 4001 });
-  const refused = await app.request("/new?client-port=x", { headers: { Accept: "text/html" } });
-  expect(await refused.text()).toMatch(/<input name="client-port" value="x"[^>]* aria-invalid/);
+  const rejected = await app.request("/new?client-port=x", { headers: { Accept: "text/html" } });
+  expect(await rejected.text()).toMatch(/<input name="client-port" value="x"[^>]* aria-invalid/);
 });
 
 test.each(["ssl", "SSL", "a.b", "-a", "a".repeat(47)])("/new rejects srv-name=%s", async (name) => {

@@ -3,12 +3,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { bearer } from "#client/http/token-service.ts";
+import { toBearerHeader } from "#client/http/token-service.ts";
 import { must } from "#lib/assert.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { announcement, descriptor, registration, report } from "../support/signed-messages.ts";
-import { connectionFrom, form, type HarnessOptions, openHarness } from "./harness.ts";
+import { fakeConnection, form, type HarnessOptions, openHarness } from "./harness.ts";
 
 type Content = Record<string, { schema: { properties?: object } }>;
 
@@ -30,12 +30,12 @@ const USUAL_HEADERS = /^(?:content-type|cache-control|vary|x-content-type-option
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"];
 
 async function open(options: HarnessOptions = {}) {
-  const keys = join(temporaryFolder(), "keys");
+  const keys = join(createTemporaryFolder(), "keys");
   writeFileSync(keys, `ops ${KEY}`);
   const harness = await openHarness({
     access: { newKeyFile: keys, adminKeyFile: keys, requireOwnerKey: true },
     allowedDomains: ["example.com"],
-    domainOf: () => "a.discovery.internal",
+    getDomain: () => "a.discovery.internal",
     ...options,
   });
   const { paths, components } = (await (await harness.app.request("/openapi.json")).json()) as Document;
@@ -63,8 +63,8 @@ async function open(options: HarnessOptions = {}) {
     for (const spy of spies) spy.mockClear();
     const response = await harness.app.request(
       url,
-      { method, ...init, headers: { ...bearer(KEY), ...(init.headers as object) } },
-      connectionFrom("10.0.0.1"),
+      { method, ...init, headers: { ...toBearerHeader(KEY), ...(init.headers as object) } },
+      fakeConnection("10.0.0.1"),
     );
     const names = spies.flatMap(({ mock }) => mock.calls.map(([name]) => name));
     read.set(`${method} ${path}`, new Set([...(read.get(`${method} ${path}`) ?? []), ...names]));
@@ -156,16 +156,16 @@ test("every described operation succeeds as described, and reads exactly its des
 test("rejected requests get the described errors", async () => {
   const { send, clock } = await open();
   const unknown = { token: "0".repeat(32), path: "discovery/none", member: "1" };
-  const stranger = { headers: bearer("wrong") };
+  const wrongKey = { headers: toBearerHeader("wrong") };
   const once = { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } };
   const token = (await send(200, "POST /new?domain=a.example.com", {}, once)).slice(-32);
   await send(400, "GET /new?size=x");
-  await send(401, "GET /new", {}, stranger);
+  await send(401, "GET /new", {}, wrongKey);
   await send(403, "GET /new?domain=a.example.org");
   await send(409, "GET /new?domain=a.example.com");
   await send(413, "POST /new", {}, { body: form({ label: "x".repeat(70_000) }) });
   await send(422, "POST /new", {}, once);
-  await send(401, "DELETE /{token}", { token }, stranger);
+  await send(401, "DELETE /{token}", { token }, wrongKey);
   await send(400, "GET /{token}?wait=maybe", { token });
   await send(400, "PATCH /admin/tokens/{token}", { token });
   await send(200, "DELETE /{token}", { token });
@@ -179,8 +179,8 @@ test("rejected requests get the described errors", async () => {
     "GET /admin/tokens/{token}",
   ])
     await send(404, line, unknown);
-  await send(401, "PUT /v2/keys/{path}/_config/size?value=3", unknown, stranger);
-  await send(401, "GET /admin/tokens", {}, stranger);
+  await send(401, "PUT /v2/keys/{path}/_config/size?value=3", unknown, wrongKey);
+  await send(401, "GET /admin/tokens", {}, wrongKey);
   await send(400, "GET /admin/tokens?nonsense=1");
   const key = new TokenKey();
   const post = (status: number, body: unknown) =>

@@ -6,11 +6,11 @@ import { tokenHash } from "#discovery/rules/token-hash.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { byStore } from "#test/support/test-store.ts";
-import { json, openHarness, refusal } from "./harness.ts";
+import { selectByStore } from "#test/support/test-store.ts";
+import { openHarness, readJson, readRejection } from "./harness.ts";
 
 /** The service, with some methods replaced. */
-function but(replaced: Partial<Discovery>): (discovery: Discovery) => Discovery {
+function withMethods(replaced: Partial<Discovery>): (discovery: Discovery) => Discovery {
   return (discovery) =>
     new Proxy(discovery, {
       get(target, name) {
@@ -28,7 +28,9 @@ test("/health says OK, or 503 with the reason", async () => {
   const healthy = await app.request("/health");
   expect([healthy.status, await healthy.text()]).toEqual([200, "OK"]);
   expect((await discovery.stats()).clusters).toBe(0);
-  const ill = await (await openHarness({ wrap: but({ checkWritable: diskFull }) })).app.request("/health");
+  const ill = await (await openHarness({ wrap: withMethods({ checkWritable: diskFull }) })).app.request(
+    "/health",
+  );
   expect([ill.status, await ill.text()]).toEqual([503, "registrations cannot be stored: the disk is full\n"]);
 });
 
@@ -38,7 +40,7 @@ test("the health check runs at most once a second, and concurrent callers share 
     checks++;
     return checks === 1 ? Promise.resolve() : diskFull();
   };
-  const { app } = await openHarness({ wrap: but({ checkWritable: count }) });
+  const { app } = await openHarness({ wrap: withMethods({ checkWritable: count }) });
   const check = async (): Promise<number> => (await app.request("/health")).status;
   stopClock();
   expect(await Promise.all([check(), check(), check()])).toEqual([200, 200, 200]);
@@ -56,7 +58,7 @@ test("concurrent /metrics requests share one collection, and a later request get
     made++;
     return Promise.resolve({ complete: 0, clusters: made, members: 0, bytes: 0 });
   };
-  const { app } = await openHarness({ wrap: but({ stats }) });
+  const { app } = await openHarness({ wrap: withMethods({ stats }) });
   const clusters = async (): Promise<string> =>
     /\{of="clusters"\} (\d+)/.exec(await (await app.request("/metrics")).text())?.[1] ?? "";
   expect(await Promise.all([clusters(), clusters(), clusters()])).toEqual(["1", "1", "1"]);
@@ -64,9 +66,9 @@ test("concurrent /metrics requests share one collection, and a later request get
 });
 
 test("/metrics has discovery.etcd.io's names and ours", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken("?size=1");
-  await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=1");
+  await createToken();
   await app.request("/new?size=0");
   await put(`${path}/a1`, "m1=http://10.0.0.1:2380");
   await put(`${path}/a2`, "m2=http://10.0.0.2:2380");
@@ -88,7 +90,7 @@ test("/metrics has discovery.etcd.io's names and ours", async () => {
       'quorate_registrations_total{role="proxy",repeated="false"} 1',
       'quorate_registry_size{of="clusters"} 2',
       'quorate_registry_size{of="members"} 2',
-      byStore<unknown>({
+      selectByStore<unknown>({
         sqlite: "quorate_registry_index 5",
         etcd: expect.stringMatching(/^quorate_registry_index [1-9]\d*$/),
       }),
@@ -115,16 +117,16 @@ test("/version, /robots.txt and / are served, and the informational paths allow 
 
 test("a storage failure is reported with a 4xx to a member, with 503 to everyone else", async () => {
   const full = await openHarness({
-    wrap: but({ register: diskFull, create: diskFull, createCustom: diskFull }),
+    wrap: withMethods({ register: diskFull, create: diskFull, createCustom: diskFull }),
   });
   const value = "m1=http://10.0.0.1:2380";
   const token = "/0123456789abcdef0123456789abcdef";
-  expect(await refusal(full.put(`${token}/abc?prevExist=false`, value))).toEqual({
+  expect(await readRejection(full.put(`${token}/abc?prevExist=false`, value))).toEqual({
     status: 403,
     errorCode: 300,
     cause: "the disk is full",
   });
-  expect(await refusal(full.put("/v2/keys/x/_config/size", "3"))).toMatchObject({
+  expect(await readRejection(full.put("/v2/keys/x/_config/size", "3"))).toMatchObject({
     status: 403,
     errorCode: 300,
   });
@@ -134,14 +136,14 @@ test("a storage failure is reported with a 4xx to a member, with 503 to everyone
     "1",
     "the disk is full\n",
   ]);
-  const unreadable = await openHarness({ wrap: but({ find: diskFull }) });
+  const unreadable = await openHarness({ wrap: withMethods({ find: diskFull }) });
   const read = await unreadable.app.request(token);
   expect([read.status, read.headers.get("retry-after")]).toEqual([503, "1"]);
-  expect(await json(read)).toMatchObject({ errorCode: 300, cause: "the disk is full" });
+  expect(await readJson(read)).toMatchObject({ errorCode: 300, cause: "the disk is full" });
 });
 
 test("a full disk is not logged for every failed request", async () => {
-  const { app, logged } = await openHarness({ wrap: but({ create: diskFull }) });
+  const { app, logged } = await openHarness({ wrap: withMethods({ create: diskFull }) });
   for (let n = 0; n < 20; n++) expect((await app.request("/new")).status).toBe(503);
   const failures = logged.filter((line) => line.includes("a request failed"));
   // The failure is logged at most once a second, and on a slow machine twenty requests may take more than a second.
@@ -151,9 +153,9 @@ test("a full disk is not logged for every failed request", async () => {
 
 test('an unexpected error is logged in full, and the client gets only "internal error"', async () => {
   const broken = await openHarness({
-    wrap: but({ find: () => Promise.reject(new TypeError("x is undefined")) }),
+    wrap: withMethods({ find: () => Promise.reject(new TypeError("x is undefined")) }),
   });
-  const answer = await refusal(broken.app.request("/0123456789abcdef0123456789abcdef"));
+  const answer = await readRejection(broken.app.request("/0123456789abcdef0123456789abcdef"));
   expect(answer).toEqual({ status: 503, errorCode: 300, cause: "internal error" });
   expect(broken.logged.join("")).toContain("TypeError: x is undefined");
 });
@@ -166,7 +168,7 @@ test("reads beyond the concurrency limit get 503, but long polls and registratio
   let held = 0;
   const harness = await openHarness({
     wrap: (discovery) =>
-      but({
+      withMethods({
         async find(token) {
           held++;
           await gate;
@@ -174,7 +176,7 @@ test("reads beyond the concurrency limit get 503, but long polls and registratio
         },
       })(discovery),
   });
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const reads = Array.from({ length: 10_001 }, async () => harness.app.request(path));
   await expect.poll(() => held, { interval: 5 }).toBe(10_000);
   const shed = (await Promise.all(reads.slice(-1)))[0];
@@ -189,8 +191,8 @@ test("reads beyond the concurrency limit get 503, but long polls and registratio
 });
 
 test("no token is ever logged", async () => {
-  const { app, logged, newToken, put } = await openHarness();
-  const token = (await newToken()).slice(1);
+  const { app, logged, createToken, put } = await openHarness();
+  const token = (await createToken()).slice(1);
   await put(`/${token}/abc`, "m1=http://10.0.0.1:2380");
   await app.request(`//${token}//_config/size`);
   await app.request(`/${token.toUpperCase()}`);

@@ -5,60 +5,60 @@ import { expect, test } from "vitest";
 import { HttpServer } from "#discovery/http/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { freePort } from "#test/support/ports.ts";
-import { slowRegistrations } from "./slow-registrations.ts";
-import { openServer, openWire, registration, type ServerHarness } from "./socket.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { holdRegistrations } from "./slow-registrations.ts";
+import { formatRegistration, openServer, openWire, type ServerHarness } from "./socket.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const M2 = "m2=http://10.0.0.2:2380";
 
-async function untilWaiting({ discovery }: ServerHarness, count: number): Promise<void> {
+async function waitForPolls({ discovery }: ServerHarness, count: number): Promise<void> {
   await expect.poll(() => discovery.waiting, { interval: 2 }).toBe(count);
 }
 
 test("a poll's headers arrive before its event", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const wire = await harness.connect();
   wire.write(`GET ${path}?recursive=true&wait=true&waitIndex=3 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  const headers = await wire.until(/\r\n\r\n/);
+  const headers = await wire.waitFor(/\r\n\r\n/);
   expect(headers).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
   expect(headers).toContain("X-Etcd-Index: 2\r\n");
   expect(headers).toMatch(/\r\n\r\n$/);
   await harness.put(`${path}/a1`, M1);
-  expect(await wire.until(/\r\n0\r\n\r\n$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
+  expect(await wire.waitFor(/\r\n0\r\n\r\n$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
 });
 
 test("a long poll that times out ends empty and keeps its connection", async () => {
   const harness = await openServer({ waitTimeoutMs: 20 });
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const wire = await harness.connect();
   wire.write(`GET ${path}?wait=true&waitIndex=3 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  await wire.until(/\r\n\r\n0\r\n\r\n$/);
+  await wire.waitFor(/\r\n\r\n0\r\n\r\n$/);
   wire.write(`GET ${path}/_config/size HTTP/1.1\r\nHost: q\r\n\r\n`);
-  expect(await wire.until(/"value":"3"/)).toContain("Content-Length");
+  expect(await wire.waitFor(/"value":"3"/)).toContain("Content-Length");
 });
 
 test("a long poll is released when its client disconnects", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const wire = await harness.connect();
   wire.write(`GET ${path}?wait=true&waitIndex=3 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  await wire.until(/\r\n\r\n/);
-  await untilWaiting(harness, 1);
+  await wire.waitFor(/\r\n\r\n/);
+  await waitForPolls(harness, 1);
   wire.socket.destroy();
-  await untilWaiting(harness, 0);
+  await waitForPolls(harness, 0);
   expect(harness.polls.size).toBe(0);
 });
 
 test("a long poll is aborted if a member that it has seen is deleted", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   await harness.put(`${path}/a1`, M1);
   const wire = await harness.connect();
   wire.write(`GET ${path}?wait=true&waitIndex=4 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  await wire.until(/\r\n\r\n/);
-  await untilWaiting(harness, 1);
+  await wire.waitFor(/\r\n\r\n/);
+  await waitForPolls(harness, 1);
   await harness.app.request(`${path}/a1`, { method: "DELETE" });
   expect(await wire.closed).not.toContain("\r\n0\r\n");
   const late = await harness.connect();
@@ -68,35 +68,35 @@ test("a long poll is aborted if a member that it has seen is deleted", async () 
 
 test("absolute URLs, doubled slashes, OPTIONS * and HTTP/1.0 without Host are served", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
-  const ask = async (request: string): Promise<string> => {
+  const path = await harness.createToken();
+  const send = async (request: string): Promise<string> => {
     const wire = await harness.connect();
     wire.write(`${request}\r\n\r\n`);
     return wire.closed;
   };
   const close = "Connection: close";
-  expect(await ask(`GET http://q.test${path}/_config/size HTTP/1.1\r\nHost: q.test\r\n${close}`)).toContain(
+  expect(await send(`GET http://q.test${path}/_config/size HTTP/1.1\r\nHost: q.test\r\n${close}`)).toContain(
     '"value":"3"',
   );
-  expect(await ask(`GET //${path}//_config//size// HTTP/1.1\r\nHost: q\r\n${close}`)).toContain(
+  expect(await send(`GET //${path}//_config//size// HTTP/1.1\r\nHost: q\r\n${close}`)).toContain(
     '"value":"3"',
   );
-  expect(await ask(`GET http://q.test:99/new HTTP/1.1\r\nHost: q.test:99\r\n${close}`)).toMatch(
+  expect(await send(`GET http://q.test:99/new HTTP/1.1\r\nHost: q.test:99\r\n${close}`)).toMatch(
     /\r\n\r\nhttp:\/\/q\.test:99\/[0-9a-f]{32}$/,
   );
-  expect(await ask(`OPTIONS * HTTP/1.1\r\nHost: q\r\n${close}`)).toMatch(
+  expect(await send(`OPTIONS * HTTP/1.1\r\nHost: q\r\n${close}`)).toMatch(
     /^HTTP\/1\.1 204 .*\r\nAllow: GET, HEAD, OPTIONS\r\n/s,
   );
-  expect(await ask("GET /health HTTP/1.0")).toMatch(/^HTTP\/1\.1 200 OK\r\n.*\r\n\r\nOK$/s);
-  expect(await ask("GET /new HTTP/1.0")).toMatch(new RegExp(`\\r\\n\\r\\n${harness.url}/[0-9a-f]{32}$`));
-  expect(await ask(`HEAD ${path} HTTP/1.1\r\nHost: q\r\n${close}`)).toMatch(
+  expect(await send("GET /health HTTP/1.0")).toMatch(/^HTTP\/1\.1 200 OK\r\n.*\r\n\r\nOK$/s);
+  expect(await send("GET /new HTTP/1.0")).toMatch(new RegExp(`\\r\\n\\r\\n${harness.url}/[0-9a-f]{32}$`));
+  expect(await send(`HEAD ${path} HTTP/1.1\r\nHost: q\r\n${close}`)).toMatch(
     /^HTTP\/1\.1 200 OK\r\n.*x-etcd-index: \d+\r\n.*\r\n\r\n$/is,
   );
 });
 
 test("HEAD gets the same headers as GET, and no body, on every path", async () => {
   const harness = await openServer();
-  const token = await harness.newToken();
+  const token = await harness.createToken();
   await harness.put(`${token}/a1`, M1);
   const paths = [
     "/",
@@ -108,13 +108,13 @@ test("HEAD gets the same headers as GET, and no body, on every path", async () =
     `${token}/_config/size`,
   ];
   for (const path of [...paths, `${token}/a1`, `${token}/b2`, `${token}?status`, "/nothing", "/%"]) {
-    const ask = async (method: string): Promise<string> => {
+    const send = async (method: string): Promise<string> => {
       const wire = await harness.connect();
       wire.write(`${method} ${path} HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n`);
       return (await wire.closed).replace(/\r\nDate: [^\r]+/, "");
     };
-    const [headers, body] = (await ask("GET")).split("\r\n\r\n");
-    const [inHead, inBody] = (await ask("HEAD")).split("\r\n\r\n");
+    const [headers, body] = (await send("GET")).split("\r\n\r\n");
+    const [inHead, inBody] = (await send("HEAD")).split("\r\n\r\n");
     expect([path, inHead?.split("\r\n").toSorted()]).toEqual([path, headers?.split("\r\n").toSorted()]);
     expect(headers).toContain(`\r\nContent-Length: ${body?.length}`);
     expect(inBody).toBe("");
@@ -167,7 +167,7 @@ test.each([
   const harness = await openServer();
   const wire = await harness.connect();
   wire.write(bytes);
-  const answer = await wire.until(/\r\n\r\n.*\}/s);
+  const answer = await wire.waitFor(/\r\n\r\n.*\}/s);
   expect(answer.split("\r\n", 1)[0]).toBe(`HTTP/1.1 ${status}`);
   const body: unknown = JSON.parse(answer.slice(answer.indexOf("\r\n\r\n")));
   expect(body).toMatchObject({ errorCode: 209, index: 1, cause });
@@ -191,38 +191,41 @@ test("CONNECT gets 405, and a client that resets during CONNECT does not harm th
 
 test("an oversized body gets 413 before it is fully read, with or without Content-Length", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const head = `PUT ${path}/abc HTTP/1.1\r\nHost: q\r\nContent-Type: application/x-www-form-urlencoded\r\n`;
   const declared = await harness.connect();
   declared.write(`${head}Content-Length: 1000000000\r\n\r\nvalue=`);
-  expect(await declared.until(/\r\n\r\n.*\}/s)).toMatch(/^HTTP\/1\.1 413 .*"errorCode":210/s);
+  expect(await declared.waitFor(/\r\n\r\n.*\}/s)).toMatch(/^HTTP\/1\.1 413 .*"errorCode":210/s);
   const chunked = await harness.connect();
   chunked.write(`${head}Transfer-Encoding: chunked\r\n\r\n`);
   for (let n = 0; n < 20; n++) chunked.write(`1000\r\n${"x".repeat(4096)}\r\n`);
-  expect(await chunked.until(/\r\n\r\n.*\}/s)).toMatch(/^HTTP\/1\.1 413 .*"errorCode":210/s);
+  expect(await chunked.waitFor(/\r\n\r\n.*\}/s)).toMatch(/^HTTP\/1\.1 413 .*"errorCode":210/s);
   await chunked.closed;
 });
 
 test("a registration with a chunked body succeeds", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const wire = await harness.connect();
   wire.write(`PUT ${path}/abc HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n`);
   for (const part of ["value=m1%3", "Dhttp%3A%2F%2F", "10.0.0.1%3A2380"])
     wire.write(`${part.length.toString(16)}\r\n${part}\r\n`);
   wire.write("0\r\n\r\n");
-  expect(await wire.until(/\}$/)).toMatch(/^HTTP\/1\.1 201 Created\r\n.*m1=http:\/\/10\.0\.0\.1:2380/s);
+  expect(await wire.waitFor(/\}$/)).toMatch(/^HTTP\/1\.1 201 Created\r\n.*m1=http:\/\/10\.0\.0\.1:2380/s);
 });
 
 test("pipelined requests are answered in their order", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const wire = await harness.connect();
   const get = (below: string): string => `GET ${path}${below} HTTP/1.1\r\nHost: q\r\n\r\n`;
   wire.write(
-    registration(`${path}/a1`, M1) + registration(`${path}/a2`, M2) + get("/_config") + get("/_config/size"),
+    formatRegistration(`${path}/a1`, M1) +
+      formatRegistration(`${path}/a2`, M2) +
+      get("/_config") +
+      get("/_config/size"),
   );
-  const text = await wire.until(/"node":\{"key":"[^"]+_config\/size","value":"3".*\}\}$/s);
+  const text = await wire.waitFor(/"node":\{"key":"[^"]+_config\/size","value":"3".*\}\}$/s);
   const actions = [...text.matchAll(/\{"action":"(\w+)","node":\{"key":"[^"]+\/([^"/]+)"/g)];
   expect(actions.map(([, action, key]) => `${action} ${key}`)).toEqual([
     "create a1",
@@ -233,9 +236,9 @@ test("pipelined requests are answered in their order", async () => {
 });
 
 test("32 unanswered requests may be pipelined, and a 33rd closes the connection", async () => {
-  const slow = slowRegistrations();
+  const slow = holdRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
-  const path = await harness.newToken("?size=3");
+  const path = await harness.createToken("?size=3");
   const get = `GET ${path}/_config/size HTTP/1.1\r\nHost: q\r\n\r\n`;
   const patient = await harness.connect();
   for (let round = 1; round <= 3; round++) {
@@ -243,7 +246,7 @@ test("32 unanswered requests may be pipelined, and a 33rd closes the connection"
     await expect.poll(() => patient.text().split('"value":"3"').length - 1, { interval: 5 }).toBe(32 * round);
   }
   const hasty = await harness.connect();
-  hasty.write(registration(`${path}/a1`, M1) + get.repeat(31));
+  hasty.write(formatRegistration(`${path}/a1`, M1) + get.repeat(31));
   await slow.arrived;
   expect(hasty.text()).toBe("");
   hasty.write(get);
@@ -255,11 +258,11 @@ test("32 unanswered requests may be pipelined, and a 33rd closes the connection"
 test.each(["closed", "reset", "half-closed"])(
   "a registration's response counts as lost if the connection was %s before it was sent",
   async (how) => {
-    const slow = slowRegistrations();
+    const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
-    const path = await harness.newToken("?size=1");
+    const path = await harness.createToken("?size=1");
     const wire = await harness.connect();
-    wire.write(registration(`${path}/a1`, M1));
+    wire.write(formatRegistration(`${path}/a1`, M1));
     await slow.arrived;
     // This test is about a server that sees the connection end before it responds, so wait for that.
     const seen = new Promise((resolve) => {
@@ -277,13 +280,13 @@ test.each(["closed", "reset", "half-closed"])(
 );
 
 test("a registration's response does not count as lost if the client resets after receiving it", async () => {
-  const slow = slowRegistrations();
+  const slow = holdRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
-  const path = await harness.newToken("?size=1");
+  const path = await harness.createToken("?size=1");
   slow.release();
   const wire = await harness.connect();
-  wire.write(registration(`${path}/a1`, M1));
-  await wire.until(/\}\}$/);
+  wire.write(formatRegistration(`${path}/a1`, M1));
+  await wire.waitFor(/\}\}$/);
   wire.socket.resetAndDestroy();
   await wire.closed;
   expect((await harness.put(`${path}/a1`, M1)).status).toBe(412);
@@ -292,7 +295,7 @@ test("a registration's response does not count as lost if the client resets afte
 
 test("a connection that breaks inside a registration's body stores nothing", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const wire = await harness.connect();
   wire.write(`PUT ${path}/a1 HTTP/1.1\r\nHost: q\r\nContent-Length: 100\r\n\r\nvalue=m1%3Dhttp`);
   expect((await harness.app.request(path)).headers.get("x-etcd-index")).toBe("2");
@@ -303,18 +306,18 @@ test("a connection that breaks inside a registration's body stores nothing", asy
 });
 
 test("shutdown ends long polls, answers requests in flight, and refuses new connections", async () => {
-  const slow = slowRegistrations();
+  const slow = holdRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const poll = await harness.connect();
   poll.write(`GET ${path}?wait=true&waitIndex=9 HTTP/1.1\r\nHost: q\r\n\r\n`);
-  await poll.until(/\r\n\r\n/);
-  await untilWaiting(harness, 1);
+  await poll.waitFor(/\r\n\r\n/);
+  await waitForPolls(harness, 1);
   const idle = await harness.connect();
   idle.write("GET /version HTTP/1.1\r\nHost: q\r\n\r\n");
-  await idle.until(/\}$/);
+  await idle.waitFor(/\}$/);
   const put = await harness.connect();
-  put.write(registration(`${path}/a1`, M1));
+  put.write(formatRegistration(`${path}/a1`, M1));
   await slow.arrived;
 
   const closed = harness.server.close(10_000);
@@ -327,11 +330,11 @@ test("shutdown ends long polls, answers requests in flight, and refuses new conn
 });
 
 test("shutdown aborts requests that are still in flight at the deadline", async () => {
-  const slow = slowRegistrations();
+  const slow = holdRegistrations();
   const harness = await openServer({ wrap: slow.wrap });
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const put = await harness.connect();
-  put.write(registration(`${path}/a1`, M1));
+  put.write(formatRegistration(`${path}/a1`, M1));
   await slow.arrived;
   await harness.server.close(20);
   expect(await put.closed).toBe("");
@@ -357,7 +360,7 @@ test("a listen error says that the port is in use, or that the address is not lo
 
 test("when one of several listen addresses fails, none is left open", async () => {
   const harness = await openServer();
-  const port = await freePort();
+  const port = await getFreePort();
   await expect(
     HttpServer.start({
       app: harness.app,
@@ -398,7 +401,7 @@ test("several addresses serve one registry, including IPv6", async () => {
 
 test("a request with Expect: 100-continue gets the interim response and succeeds", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   const status = await new Promise<number | undefined>((resolve, reject) => {
     const request = httpRequest(`${harness.url}${path}/a1`, {
       method: "PUT",

@@ -6,7 +6,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { descriptor, registration } from "../support/signed-messages.ts";
-import { discoveryConfig, FaceClient, utf8 } from "../v3/client.ts";
+import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { openServer } from "./socket.ts";
 
 async function open(exists: boolean) {
@@ -52,18 +52,18 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
 
 test.for([true, false])("no v3 request lists or changes a signed token (exists: %s)", async (exists) => {
   const { url, key, token, expectUnchanged } = await open(exists);
-  const client = new FaceClient(url);
+  const client = new V3TestClient(url);
   for (const name of [token, `https:/example.com/${token}`, `quorate:/${key.reveal()}@example.com`]) {
     const folder = `/_etcd/registry/${name}`;
     const members = { key: utf8(`${folder}/members/`), rangeEnd: utf8(`${folder}/members0`) };
     const watching = client.watch();
     watching.send({ createRequest: newWatchCreateRequest(members) });
-    for (const refusal of [
-      await client.refusal(client.put(`${folder}/_config/size`, "1")),
-      await client.refusal(client.put(`${folder}/members/b2`, "b=http://10.0.0.2:2380")),
+    for (const rejection of [
+      await client.catchStatus(client.put(`${folder}/_config/size`, "1")),
+      await client.catchStatus(client.put(`${folder}/members/b2`, "b=http://10.0.0.2:2380")),
       (await watching.next()).cancelReason,
     ])
-      expect(refusal).toMatch(/^(?:7 )?this is a signed token[^@]*quorate join[^@]*$/);
+      expect(rejection).toMatch(/^(?:7 )?this is a signed token[^@]*quorate join[^@]*$/);
     expect((await client.range(members)).kvs).toEqual([]);
   }
   await expectUnchanged();
@@ -74,7 +74,7 @@ test("a v3 member gets an error that names quorate join, and then stops", async 
   onTestFinished,
 }) => {
   const { url, token } = await open(true);
-  const rpc = await openDiscoveryRpc(discoveryConfig(url, token));
+  const rpc = await openDiscoveryRpc(buildDiscoveryConfig(url, token));
   onTestFinished(() => rpc.close());
   const reasons: string[] = [];
   const registered = registerV3(

@@ -6,13 +6,13 @@ import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts
 import { TokenKey } from "#wire/signed/token-key.ts";
 import {
   announcement,
-  checked,
   DAY_MS,
   descriptor,
   registration,
   report,
+  reportWithHealth,
 } from "../support/signed-messages.ts";
-import { connectionFrom, type Harness, openHarness } from "./harness.ts";
+import { fakeConnection, type Harness, openHarness } from "./harness.ts";
 
 const KEY = new TokenKey();
 const A = "https://a.example.com";
@@ -42,7 +42,7 @@ function connect(service: Harness, origin: string) {
 
 function send({ app }: Harness, origin: string, body: string | undefined): Promise<Response> | Response {
   const request = body === undefined ? {} : { method: "POST", body };
-  return app.request(`${origin}/${KEY.token}?signed`, request, connectionFrom("10.0.0.1"));
+  return app.request(`${origin}/${KEY.token}?signed`, request, fakeConnection("10.0.0.1"));
 }
 
 /** Sends the messages again, with the Host header that they were signed for. @returns the statuses. */
@@ -79,7 +79,7 @@ test("a former service that relays the new one's challenge still cannot pass on 
   await token.post(report(service.clock.now, 1));
   await expect(connect(service, A).token.post(deletion)).rejects.toThrow(`put ${B} into the join URL`);
   await token.post(deletion);
-  await expect(token.read()).rejects.toMatchObject({ code: "token_retired" });
+  await expect(token.read()).rejects.toMatchObject({ code: "token_deleted" });
 });
 
 test("machines may use any name of a service, and its public URL can always delete", async () => {
@@ -169,7 +169,7 @@ test.for([-365 * DAY_MS, -900_000, 900_000, 365 * DAY_MS])(
     const service = await openHarness();
     const time = service.clock.now + offMs;
     const { token } = connect(service, A);
-    await token.post(checked(time, 1));
+    await token.post(reportWithHealth(time, 1));
     await token.post(announcement(time, 4, "no-quorum"));
     expect((await token.post(announcement(time, 4))).announcements).toMatchObject([{ kind: "waiting" }]);
     expect(await (await service.app.request(`/${KEY.token}?status`)).json()).toMatchObject({

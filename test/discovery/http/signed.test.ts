@@ -2,12 +2,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { bearer } from "#client/http/token-service.ts";
-import { clusterRecords } from "#discovery/dns/cluster-records.ts";
-import { tokenSummary } from "#discovery/http/token-summary.ts";
+import { toBearerHeader } from "#client/http/token-service.ts";
+import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
+import { summarizeToken } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
@@ -17,16 +17,16 @@ import {
   member,
   registration,
   report,
-  signAsStranger,
+  signWithForeignKey,
 } from "../support/signed-messages.ts";
-import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
+import { fakeConnection, type HarnessOptions, openHarness } from "./harness.ts";
 
 const LONG_AGO_MS = CLOCK_SKEW_MAX_MS + 1;
 const TEAM = "t".repeat(16);
 const ADMIN = "a".repeat(16);
 
 function keyFiles() {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const files = { newKeyFile: join(folder, "new"), adminKeyFile: join(folder, "admin") };
   writeFileSync(files.newKeyFile, `team ${TEAM}`);
   writeFileSync(files.adminKeyFile, `ops ${ADMIN}`);
@@ -38,7 +38,7 @@ async function open(options: HarnessOptions = {}) {
   const { app } = harness;
   const key = new TokenKey();
   const path = `/${key.token}`;
-  const answerOf = async (response: Response) => ({
+  const readResponse = async (response: Response) => ({
     status: response.status,
     ...((await response.json()) as Partial<SignedState> & { cause?: string }),
   });
@@ -47,11 +47,11 @@ async function open(options: HarnessOptions = {}) {
     { to = key, from = "10.0.0.1", credential = "" } = {},
   ) => {
     const body = JSON.stringify("signature" in message ? message : to.sign(message));
-    const request = { method: "POST", body, headers: bearer(credential || undefined) };
-    return answerOf(await app.request(`/${to.token}?signed`, request, connectionFrom(from)));
+    const request = { method: "POST", body, headers: toBearerHeader(credential || undefined) };
+    return readResponse(await app.request(`/${to.token}?signed`, request, fakeConnection(from)));
   };
   const send = async (...request: Parameters<typeof post>) => (await post(...request)).status;
-  const read = async () => answerOf(await app.request(`${path}?signed`));
+  const read = async () => readResponse(await app.request(`${path}?signed`));
   const status = async () => (await (await app.request(`${path}?status`)).json()) as TokenStatus;
   return { ...harness, key, path, post, send, read, status, now: harness.clock.now };
 }
@@ -146,7 +146,7 @@ test("forged, foreign and malformed messages create nothing", async () => {
 test("an attacker cannot delete a token by posting to the URL of a token of their own", async () => {
   const { app, key, send, read, now } = await open();
   await send(descriptor(now));
-  const { ownToken, envelope } = signAsStranger(key.token, { purpose: "deletion", time: now });
+  const { ownToken, envelope } = signWithForeignKey(key.token, { purpose: "deletion", time: now });
   const response = await app.request(`/${ownToken}?signed`, {
     method: "POST",
     body: JSON.stringify(envelope),
@@ -180,12 +180,12 @@ test("if several tokens claim a domain at once, only one gets it", async () => {
   const { app, send, now } = await open({ allowedDomains: ["example.com"] });
   const a = new TokenKey();
   const b = new TokenKey();
-  const ask = (to: TokenKey) => send(descriptor(now, { domain: "example.com" }), { to });
-  const answers = await Promise.all([ask(a), ask(a), ask(b), ask(b)]);
+  const claimDomain = (to: TokenKey) => send(descriptor(now, { domain: "example.com" }), { to });
+  const answers = await Promise.all([claimDomain(a), claimDomain(a), claimDomain(b), claimDomain(b)]);
   expect(["200,200,403,403", "403,403,200,200"]).toContain(answers.join());
   expect((await app.request("/new?domain=example.com")).status).toBe(409);
   await send({ purpose: "deletion", time: now }, { to: answers[0] === 200 ? a : b });
-  expect(await ask(answers[0] === 200 ? b : a)).toBe(200);
+  expect(await claimDomain(answers[0] === 200 ? b : a)).toBe(200);
 });
 
 test("a token claims the domain in its report once that is free, with a current descriptor and a creation key", async () => {
@@ -278,9 +278,9 @@ test.for([{}, { domain: "example.com" }])(
 
 test("a report may have two members more than --max-size", async () => {
   const { send, now } = await open({ maxSize: 3 });
-  const reportOf = (length: number) =>
+  const reportWithMembers = (length: number) =>
     report(now, 1, { members: Array.from({ length }, (_, n) => member(n)) });
-  expect([await send(reportOf(6)), await send(reportOf(5))]).toEqual([400, 200]);
+  expect([await send(reportWithMembers(6)), await send(reportWithMembers(5))]).toEqual([400, 200]);
 });
 
 test("--rate-limit counts only the messages that create a token, so a neighbour cannot block reports", async () => {
@@ -322,14 +322,14 @@ test("with --new-key, only a message that creates the token needs the key, and n
   for (const message of [descriptor(now), registration(now, 1), report(now, 1)])
     expect(await send(message)).toBe(200);
   expect(await discovery.find(key.token as Token)).toMatchObject({ cluster: { createdBy: "team" } });
-  expect((await app.request(path, { method: "DELETE", headers: bearer(TEAM) })).status).toBe(401);
+  expect((await app.request(path, { method: "DELETE", headers: toBearerHeader(TEAM) })).status).toBe(401);
   expect(await send({ purpose: "deletion", time: now })).toBe(200);
 });
 
 test("an admin key shows, extends and deletes a signed token, and a replay does not undo the deletion", async () => {
   const { app, path, send, now } = await open({ access: { adminKeyFile: keyFiles().adminKeyFile } });
   const admin = (method: string, query = "") =>
-    app.request(`/admin/tokens${path}${query}`, { method, headers: bearer(ADMIN) });
+    app.request(`/admin/tokens${path}${query}`, { method, headers: toBearerHeader(ADMIN) });
   await send(descriptor(now + 60_000));
   expect(await (await admin("PATCH", "?extend=24h")).json()).toMatchObject({
     url: `http://localhost${path}`,
@@ -388,7 +388,7 @@ test("a signed token does not claim to wait for founders after its founding wind
 
 test("a signed token's DNS name finds it again after a deletion and an adoption", async () => {
   const { key, send, discovery, clock, now } = await open();
-  const find = async () => (await discovery.findByLabel(hashedLabelOf(key.token) ?? ""))?.size;
+  const find = async () => (await discovery.findByLabel(computeHashedLabel(key.token) ?? ""))?.size;
   await send(descriptor(now));
   expect([await find(), await discovery.findByLabel(key.token)]).toEqual([3, undefined]);
   await send({ purpose: "deletion", time: now });
@@ -412,12 +412,12 @@ test("the page, the admin list and DNS show the members of the latest report", a
   expect(page).not.toContain("10.0.0.1:");
   const found = await discovery.find(key.token as Token);
   if (found.type !== "live") throw new Error("the token is gone");
-  expect(tokenSummary(found.cluster, discovery.systemNow())).toMatchObject({
+  expect(summarizeToken(found.cluster, discovery.systemNow())).toMatchObject({
     registered: 2,
     size: 3,
     problem: "no member has reported the cluster's health",
   });
-  const records = clusterRecords(found.cluster, {
+  const records = buildClusterRecords(found.cluster, {
     origin: "z",
     labels: "name",
     taken: new Set(),

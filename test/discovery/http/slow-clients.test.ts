@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
+import { createEchoMethods, ECHO } from "#test/wire/grpc/support/echo.ts";
 import {
   call,
   data,
@@ -44,7 +44,7 @@ async function serve(): Promise<
     if (path === "/never") await once(request.signal, "abort");
     return new Response(path === "/large" ? LARGE : "small");
   };
-  const methods = new Map([...echoMethods(), [`${ECHO}/Large`, unary(same, same, () => LARGE)]]);
+  const methods = new Map([...createEchoMethods(), [`${ECHO}/Large`, unary(same, same, () => LARGE)]]);
   const server = await openServer({}, { budget, app: { fetch }, grpcMethods: methods });
   return { ...server, budget, dropped, paths };
 }
@@ -81,7 +81,7 @@ test("answered requests no longer count against the slow-client budget", async (
   const wire = await connect();
   for (let count = 1; count <= 5; count++) {
     wire.write(`GET / HTTP/1.1\r\nHost: q\r\nX: ${FILLER.slice(0, 6000)}\r\n\r\n`);
-    await wire.until(new RegExp(`(small.*){${count}}`, "s"));
+    await wire.waitFor(new RegExp(`(small.*){${count}}`, "s"));
   }
   wire.write("GET /");
   await expect.poll(() => budget.bytes).toBe("GET /".length);
@@ -97,7 +97,7 @@ test("reconnecting does not renew a client's allowance of resets, and its other 
   ]);
   const send = async (): Promise<unknown> => {
     const client = await RawClient.connect(port, flood);
-    return client.until(({ streamId, type }) => streamId === 999 && type === "data");
+    return client.waitForFrame(({ streamId, type }) => streamId === 999 && type === "data");
   };
   for (let round = 0; round < 30; round++) await send().catch(() => undefined);
   paths.length = 0;

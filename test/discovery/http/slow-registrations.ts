@@ -2,7 +2,7 @@
 import type { Discovery } from "#discovery/service/service.ts";
 
 /** Holds registrations back until `release` is called, and records which responses were lost. */
-export function slowRegistrations(): {
+export function holdRegistrations(): {
   readonly wrap: (discovery: Discovery) => Discovery;
   readonly release: () => void;
   readonly arrived: Promise<void>;
@@ -28,10 +28,10 @@ export function slowRegistrations(): {
             return result;
           };
         }
-        if (name === "responseLost") {
-          return (...told: Parameters<Discovery["responseLost"]>) => {
-            lost.push(`${told[1]} ${told[2]}`);
-            target.responseLost(...told);
+        if (name === "recordLostResponse") {
+          return (...args: Parameters<Discovery["recordLostResponse"]>) => {
+            lost.push(`${args[1]} ${args[2]}`);
+            target.recordLostResponse(...args);
           };
         }
         const value: unknown = Reflect.get(target, name);

@@ -63,7 +63,7 @@ export interface Wire {
   readonly text: () => string;
   readonly write: (text: string) => void;
   /** Resolves with all received text as soon as it matches. Rejects if the connection closes first. */
-  readonly until: (pattern: RegExp) => Promise<string>;
+  readonly waitFor: (pattern: RegExp) => Promise<string>;
   /** Resolves with all received text when the server has closed the connection. */
   readonly closed: Promise<string>;
 }
@@ -83,7 +83,7 @@ export async function openWire(port: number, tls?: ConnectionOptions): Promise<W
   socket.setEncoding("latin1");
   socket.on("data", (chunk: string) => {
     text += chunk;
-    for (const look of looks) look();
+    for (const check of looks) check();
   });
   socket.on("error", () => undefined);
   const closed = new Promise<string>((resolve) => {
@@ -93,15 +93,15 @@ export async function openWire(port: number, tls?: ConnectionOptions): Promise<W
     socket,
     text: () => text,
     write: (out) => socket.write(out),
-    until: (pattern) =>
+    waitFor: (pattern) =>
       new Promise((resolve, reject) => {
-        const look = (): void => {
+        const check = (): void => {
           if (!pattern.test(text)) return;
-          looks.delete(look);
+          looks.delete(check);
           resolve(text);
         };
-        looks.add(look);
-        look();
+        looks.add(check);
+        check();
         void closed.then(() => reject(new Error(`closed before ${String(pattern)}: ${text}`)));
       }),
     closed,
@@ -109,7 +109,7 @@ export async function openWire(port: number, tls?: ConnectionOptions): Promise<W
 }
 
 /** Formats the PUT request with which etcd registers a member. */
-export function registration(path: string, value: string): string {
+export function formatRegistration(path: string, value: string): string {
   const body = `value=${encodeURIComponent(value)}`;
   return `PUT ${path}?prevExist=false HTTP/1.1\r\nHost: q\r\nContent-Length: ${body.length}\r\nContent-Type: application/x-www-form-urlencoded\r\n\r\n${body}`;
 }

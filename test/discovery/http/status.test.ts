@@ -1,13 +1,13 @@
 /** A token's status as JSON (`?status`), and its DNS name (`?domain`). */
 import { expect, test } from "vitest";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { connectionFrom, type HarnessOptions, openHarness } from "./harness.ts";
+import { fakeConnection, type HarnessOptions, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
 
 test("the status follows a token from empty to complete, and lists a proxy", async () => {
-  const { app, clock, newToken, put } = await openHarness({ tokenTtlMs: 3_600_000 });
-  const path = await newToken("?size=2");
+  const { app, clock, createToken, put } = await openHarness({ tokenTtlMs: 3_600_000 });
+  const path = await createToken("?size=2");
   const status = async (): Promise<TokenStatus> =>
     (await (await app.request(path, ACCEPT)).json()) as TokenStatus;
 
@@ -27,7 +27,7 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
   });
 
   clock.now += 60_000;
-  await put(`${path}/a1`, "m1=http://10.0.0.1:2380,m1=http://10.0.0.1:7001", connectionFrom("10.0.0.1"));
+  await put(`${path}/a1`, "m1=http://10.0.0.1:2380,m1=http://10.0.0.1:7001", fakeConnection("10.0.0.1"));
   expect(await status()).toMatchObject({
     state: "waiting",
     summary: "1 of 2 members registered",
@@ -66,8 +66,8 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
 });
 
 test("the status is served only for ?status or its Accept type, so etcd never gets it", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   const type = async (query: string, accept?: string): Promise<string | null> =>
     (
       await app.request(path + query, accept === undefined ? {} : { headers: { Accept: accept } })
@@ -83,8 +83,8 @@ test("the status is served only for ?status or its Accept type, so etcd never ge
 });
 
 test("a declared member counts as registered, but is not listed as waiting", async () => {
-  const { app, newToken } = await openHarness({ allowedDomains: ["example.com"] });
-  const path = await newToken("?size=3&member=a%3Dhttp://10.0.0.1:2380&domain=e.example.com");
+  const { app, createToken } = await openHarness({ allowedDomains: ["example.com"] });
+  const path = await createToken("?size=3&member=a%3Dhttp://10.0.0.1:2380&domain=e.example.com");
   const status = (await (await app.request(`${path}?status`)).json()) as TokenStatus;
   expect(status).toMatchObject({ registered: 1, missing: 2, waiting: [], domain: "e.example.com" });
   expect(status.members[0]).not.toHaveProperty("from");
@@ -92,8 +92,8 @@ test("a declared member counts as registered, but is not listed as waiting", asy
 });
 
 test.for(["*/*", "text/html"])("?domain is one line of plain text for Accept: %s", async (Accept) => {
-  const { app, newToken } = await openHarness({ domainOf: () => "some.zone.test" });
-  const path = await newToken();
+  const { app, createToken } = await openHarness({ getDomain: () => "some.zone.test" });
+  const path = await createToken();
   const response = await app.request(`${path}?domain`, { headers: { Accept } });
   expect(response.headers.get("content-type")).toMatch(/^text\/plain/);
   expect(await response.text()).toBe("some.zone.test\n");
@@ -102,12 +102,12 @@ test.for(["*/*", "text/html"])("?domain is one line of plain text for Accept: %s
 
 test.for<[string, HarnessOptions, string, RegExp]>([
   ["a service without DNS", {}, "TOKEN", /^this service does not serve DNS; start it with --listen-dns\n$/],
-  ["a token without a name", { domainOf: () => undefined }, "TOKEN", /^this token has no name in the DNS/],
-  ["an unknown token", { domainOf: () => "a.test" }, `/${"0".repeat(32)}`, /^[^{].*\/new\?size=3/],
-  ["a key below a token", { domainOf: () => "a.test" }, "TOKEN/_config/size", /the discovery URL itself/],
+  ["a token without a name", { getDomain: () => undefined }, "TOKEN", /^this token has no name in the DNS/],
+  ["an unknown token", { getDomain: () => "a.test" }, `/${"0".repeat(32)}`, /^[^{].*\/new\?size=3/],
+  ["a key below a token", { getDomain: () => "a.test" }, "TOKEN/_config/size", /the discovery URL itself/],
 ])("?domain explains its 404 for %s", async ([, options, path, text]) => {
-  const { app, newToken } = await openHarness(options);
-  const url = `${path.replace("TOKEN", await newToken())}?domain`;
+  const { app, createToken } = await openHarness(options);
+  const url = `${path.replace("TOKEN", await createToken())}?domain`;
   const response = await app.request(url, { headers: { Accept: "text/html" } });
   expect([response.status, await response.text()]).toEqual([404, expect.stringMatching(text)]);
 });

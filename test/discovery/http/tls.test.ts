@@ -19,7 +19,7 @@ async function open(
 }
 
 /** Opens a new connection, and returns the common name of the server's certificate. */
-async function shownName(harness: ServerHarness, authority: TestAuthority): Promise<string> {
+async function fetchCommonName(harness: ServerHarness, authority: TestAuthority): Promise<string> {
   const wire = await harness.connect({ ca: readFileSync(authority.caFile) });
   const { CN } = (wire.socket as TLSSocket).getPeerCertificate().subject;
   return String(CN);
@@ -32,7 +32,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const harness = await openServer({}, { tls });
     const wire = await harness.connect({ ca: readFileSync(authority.caFile) });
     wire.write("GET /new HTTP/1.1\r\nHost: d.test:8087\r\n\r\n");
-    expect(await wire.until(/https:\S+\/[0-9a-f]{32}$/)).toMatch(
+    expect(await wire.waitFor(/https:\S+\/[0-9a-f]{32}$/)).toMatch(
       /\r\n\r\nhttps:\/\/d\.test:8087\/[0-9a-f]{32}$/,
     );
     expect(harness.url).toMatch(/^https:/);
@@ -45,18 +45,18 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const { tls, lines } = await open(one);
     const harness = await openServer({}, { tls });
     const old = await harness.connect({ ca: readFileSync(authority.caFile) });
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
     // The key is replaced after the certificate. In between, the two do not match, so the old pair stays in use.
     renameSync(two.certFile, one.certFile);
-    expect(await shownName(harness, authority)).toBe("one");
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
     expect(lines.filter((line) => line.includes("the old ones stay in use"))).toHaveLength(1);
     renameSync(two.keyFile, one.keyFile);
-    expect(await shownName(harness, authority)).toBe("two");
+    expect(await fetchCommonName(harness, authority)).toBe("two");
     old.write("GET /version HTTP/1.1\r\nHost: q\r\n\r\n");
-    expect(await old.until(/\}$/)).toContain("200 OK");
+    expect(await old.waitFor(/\}$/)).toContain("200 OK");
     const before = lines.length;
-    expect(await shownName(harness, authority)).toBe("two");
+    expect(await fetchCommonName(harness, authority)).toBe("two");
     expect(lines).toHaveLength(before);
   });
 
@@ -74,10 +74,10 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     symlinkSync("..data/tls.key", at("tls.key"));
     const { tls } = await open({ certFile: at("tls.crt"), keyFile: at("tls.key") });
     const harness = await openServer({}, { tls });
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
     symlinkSync("data-two", at("..data.new"));
     renameSync(at("..data.new"), at("..data"));
-    expect(await shownName(harness, authority)).toBe("two");
+    expect(await fetchCommonName(harness, authority)).toBe("two");
   });
 
   test("a missing or invalid certificate file leaves the old certificate in use", async () => {
@@ -86,18 +86,18 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const { tls, lines } = await open(one);
     const harness = await openServer({}, { tls });
     renameSync(one.certFile, `${one.certFile}.away`);
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
     writeFileSync(one.certFile, "nonsense");
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
     expect(lines.filter((line) => line.includes('"level":"error"'))).toHaveLength(2);
   });
 
   test("--client-cert-auth accepts only clients with a certificate from the trusted CA", async () => {
     const authority = makeAuthority();
-    const stranger = makeAuthority();
+    const otherCa = makeAuthority();
     const { tls } = await open({ ...authority.issue("server"), trustedCaFile: authority.caFile });
     const harness = await openServer({}, { tls });
-    const ask = async (issued: Issued | undefined): Promise<string> => {
+    const requestAs = async (issued: Issued | undefined): Promise<string> => {
       const own =
         issued === undefined
           ? {}
@@ -106,9 +106,9 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
       wire.write("GET /version HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
       return wire.closed;
     };
-    expect(await ask(authority.issue("client"))).toContain("200 OK");
-    expect(await ask(undefined)).toBe("");
-    expect(await ask(stranger.issue("client"))).toBe("");
+    expect(await requestAs(authority.issue("client"))).toContain("200 OK");
+    expect(await requestAs(undefined)).toBe("");
+    expect(await requestAs(otherCa.issue("client"))).toBe("");
   });
 
   test("plain HTTP on the TLS port closes only that connection", async () => {
@@ -118,7 +118,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const plain = await harness.connect();
     plain.write("GET /version HTTP/1.1\r\nHost: q\r\n\r\n");
     await plain.closed;
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
   });
 
   test("a certificate and a key that do not match are rejected at the start", async () => {
@@ -149,7 +149,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const { tls, lines } = await open(one);
     const harness = await openServer({}, { tls });
     writeFileSync(one.certFile, "");
-    expect(await shownName(harness, authority)).toBe("one");
+    expect(await fetchCommonName(harness, authority)).toBe("one");
     expect(lines.join("")).toContain("the old ones stay in use");
   });
 

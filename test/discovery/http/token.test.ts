@@ -1,8 +1,8 @@
 /** `/TOKEN` and the paths below it: etcd's v2 keys API as its discovery client uses it, including errors. */
 import { expect, test } from "vitest";
 import { fetchHead } from "#discovery/http/head.ts";
-import { byStore } from "#test/support/test-store.ts";
-import { connectionFrom, form, json, openHarness, refusal } from "./harness.ts";
+import { selectByStore } from "#test/support/test-store.ts";
+import { fakeConnection, form, openHarness, readJson, readRejection } from "./harness.ts";
 
 const UNKNOWN = "/0123456789abcdef0123456789abcdef";
 const M1 = "m1=http://10.0.0.1:2380";
@@ -10,8 +10,8 @@ const M2 = "m2=http://10.0.0.2:2380";
 const M3 = "m3=http://10.0.0.3:2380";
 
 test("a new token is an empty directory with a size", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken("?size=5");
+  const { app, createToken } = await openHarness();
+  const path = await createToken("?size=5");
   const response = await app.request(path);
   expect(response.status).toBe(200);
   expect(response.headers.get("content-type")).toBe("application/json");
@@ -20,22 +20,24 @@ test("a new token is an empty directory with a size", async () => {
     `{"action":"get","node":{"key":"${path}","dir":true,"modifiedIndex":2,"createdIndex":2}}`,
   );
   const size = { key: `${path}/_config/size`, value: "5", modifiedIndex: 2, createdIndex: 2 };
-  expect(await json(app.request(`${path}/_config/size`))).toEqual({ action: "get", node: size });
-  expect((await json(app.request(`${path}/_config`))).node?.nodes).toEqual([size]);
+  expect(await readJson(app.request(`${path}/_config/size`))).toEqual({ action: "get", node: size });
+  expect((await readJson(app.request(`${path}/_config`))).node?.nodes).toEqual([size]);
 });
 
 test("a registration creates a key, and keys are listed in registration order unless sorted", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
   const response = await put(`${path}/ff?prevExist=false`, M1);
   expect(response.status).toBe(201);
   expect(response.headers.get("x-etcd-index")).toBe("3");
   const node = { key: `${path}/ff`, value: M1, modifiedIndex: 3, createdIndex: 3 };
-  expect(await json(response)).toEqual({ action: "create", node });
+  expect(await readJson(response)).toEqual({ action: "create", node });
   await put(`${path}/0a?prevExist=false`, M2);
-  expect((await json(app.request(`${path}/ff`))).node).toEqual(node);
+  expect((await readJson(app.request(`${path}/ff`))).node).toEqual(node);
   const keys = async (query: string): Promise<string[]> =>
-    ((await json(app.request(path + query))).node?.nodes ?? []).map(({ key }) => key.slice(path.length + 1));
+    ((await readJson(app.request(path + query))).node?.nodes ?? []).map(({ key }) =>
+      key.slice(path.length + 1),
+    );
   expect(await keys("?quorum=false&recursive=false&sorted=false")).toEqual(["ff", "0a"]);
   expect(await keys("?sorted=true")).toEqual(["0a", "ff"]);
   expect((await app.request(path)).headers.get("x-etcd-index")).toBe("4");
@@ -44,46 +46,51 @@ test("a registration creates a key, and keys are listed in registration order un
 test.each(["/", "//", "?x=1", "/?quorum=true&recursive=true&sorted=1&x=%zz", "#fragment"])(
   "a token's path with the suffix %j returns the same directory",
   async (suffix) => {
-    const { app, newToken } = await openHarness();
-    const path = await newToken();
-    const plain = await json(app.request(path));
-    expect(await json(app.request(path + suffix))).toEqual(plain);
-    expect(await json(app.request(`http://h/${path}${suffix}`))).toEqual(plain);
+    const { app, createToken } = await openHarness();
+    const path = await createToken();
+    const plain = await readJson(app.request(path));
+    expect(await readJson(app.request(path + suffix))).toEqual(plain);
+    expect(await readJson(app.request(`http://h/${path}${suffix}`))).toEqual(plain);
   },
 );
 
 test("slashes may be doubled everywhere, also in a registration", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
   expect((await put(`http://h/${path}//ab//`, M1)).status).toBe(201);
-  expect((await json(app.request(`http://h//${path}//_config//size/`))).node?.value).toBe("3");
-  expect((await json(app.request(`${path}/%61b`))).node?.key).toBe(`${path}/ab`);
+  expect((await readJson(app.request(`http://h//${path}//_config//size/`))).node?.value).toBe("3");
+  expect((await readJson(app.request(`${path}/%61b`))).node?.key).toBe(`${path}/ab`);
 });
 
 test("HEAD on a token responds like GET, and never waits", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   for (const query of ["", "?wait=true&waitIndex=99"]) {
     const response = await fetchHead(app, new Request(`http://q${path}${query}`, { method: "HEAD" }));
     expect([response.status, response.headers.get("x-etcd-index")]).toEqual([200, "2"]);
     // The app returns the body so that Content-Length is right. Node omits it from a HEAD response.
-    expect((await json(response)).node?.key).toBe(path);
+    expect((await readJson(response)).node?.key).toBe(path);
   }
   expect((await app.request(UNKNOWN, { method: "HEAD" })).status).toBe(404);
 });
 
 test("the advice for a missing token uses --public-url", async () => {
   const { app } = await openHarness({ publicUrl: "https://example.com/discovery" });
-  const { cause } = await refusal(app.request(UNKNOWN));
+  const { cause } = await readRejection(app.request(UNKNOWN));
   expect(cause).toContain('curl "https://example.com/discovery/new?size=3"');
 });
 
 test("every unknown token or path gets the same 404 error", async () => {
-  const { app, newToken, put } = await openHarness();
-  await newToken();
+  const { app, createToken, put } = await openHarness();
+  await createToken();
   const cause =
     'no such token: it was never created here, or expired long ago; get a new one: curl "http://localhost/new?size=3"';
-  const miss = { errorCode: 100, message: "Key not found", cause, index: byStore({ sqlite: 2, etcd: 1 }) };
+  const miss = {
+    errorCode: 100,
+    message: "Key not found",
+    cause,
+    index: selectByStore({ sqlite: 2, etcd: 1 }),
+  };
   const paths = [
     UNKNOWN,
     `${UNKNOWN}/`,
@@ -105,18 +112,18 @@ test("every unknown token or path gets the same 404 error", async () => {
       404,
       String(miss.index),
     ]);
-    expect(await json(response)).toEqual(miss);
+    expect(await readJson(response)).toEqual(miss);
   }
-  expect(await refusal(put(`${UNKNOWN}/abc`, M1))).toEqual({ status: 404, errorCode: 100, cause });
-  expect(await refusal(app.request(`${UNKNOWN}/abc`, { method: "DELETE" }))).toMatchObject({
+  expect(await readRejection(put(`${UNKNOWN}/abc`, M1))).toEqual({ status: 404, errorCode: 100, cause });
+  expect(await readRejection(app.request(`${UNKNOWN}/abc`, { method: "DELETE" }))).toMatchObject({
     status: 404,
     cause,
   });
 });
 
 test("a missing key below an existing token gets 404 with the key as the cause", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   for (const [below, method] of [
     ["/abc", "GET"],
     ["/XYZ", "GET"],
@@ -126,7 +133,7 @@ test("a missing key below an existing token gets 404 with the key as the cause",
     ["/_config/other", "DELETE"],
   ] as const) {
     const key = path + below.replace("?wait=true", "");
-    expect(await refusal(app.request(path + below, { method }))).toEqual({
+    expect(await readRejection(app.request(path + below, { method }))).toEqual({
       status: 404,
       errorCode: 100,
       cause: key,
@@ -135,50 +142,61 @@ test("a missing key below an existing token gets 404 with the key as the cause",
 });
 
 test("the error for an expired or deleted token says when that happened", async () => {
-  const { app, newToken, clock, put } = await openHarness({ tokenTtlMs: 3_600_000 });
-  const path = await newToken();
-  const other = await newToken();
+  const { app, createToken, clock, put } = await openHarness({ tokenTtlMs: 3_600_000 });
+  const path = await createToken();
+  const other = await createToken();
   expect((await app.request(other, { method: "DELETE" })).status).toBe(200);
-  expect((await refusal(app.request(other))).cause).toContain(
+  expect((await readRejection(app.request(other))).cause).toContain(
     "this token was deleted at 2026-01-02T03:04:05.000Z",
   );
   clock.now += 3_600_000;
   for (const request of [app.request(path), app.request(`${path}/_config/size`), put(`${path}/abc`, M1)]) {
-    const { status, errorCode, cause } = await refusal(request);
+    const { status, errorCode, cause } = await readRejection(request);
     expect([status, errorCode]).toEqual([404, 100]);
     expect(cause).toContain("this token expired at 2026-01-02T04:04:05.000Z");
   }
 });
 
 test("a repeated registration succeeds until the token is complete, and then gets error 105", async () => {
-  const { newToken, put } = await openHarness();
-  const path = await newToken("?size=2");
-  const first = await json(put(`${path}/a1?prevExist=false`, M1));
+  const { createToken, put } = await openHarness();
+  const path = await createToken("?size=2");
+  const first = await readJson(put(`${path}/a1?prevExist=false`, M1));
   const again = await put(`${path}/a1?prevExist=false`, M1);
   expect(again.status).toBe(201);
-  expect(await json(again)).toEqual(first);
-  const other = await refusal(put(`${path}/a1?prevExist=false`, M2));
+  expect(await readJson(again)).toEqual(first);
+  const other = await readRejection(put(`${path}/a1?prevExist=false`, M2));
   expect(other).toMatchObject({ status: 412, errorCode: 105 });
   expect(other.cause).toContain("m1");
   expect((await put(`${path}/a2?prevExist=false`, M2)).status).toBe(201);
-  expect(await refusal(put(`${path}/a1?prevExist=false`, M1))).toMatchObject({ status: 412, errorCode: 105 });
+  expect(await readRejection(put(`${path}/a1?prevExist=false`, M1))).toMatchObject({
+    status: 412,
+    errorCode: 105,
+  });
   expect((await put(`${path}/a3?prevExist=false`, M3)).status).toBe(201);
 });
 
 test("prevExist is optional, may be in the body, and requires an existing member if it is true", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
-  expect(await refusal(put(`${path}/a1?prevExist=true`, M1))).toMatchObject({ status: 404, errorCode: 100 });
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
+  expect(await readRejection(put(`${path}/a1?prevExist=true`, M1))).toMatchObject({
+    status: 404,
+    errorCode: 100,
+  });
   expect((await put(`${path}/a1`, M1)).status).toBe(201);
   expect((await put(`${path}/a1?prevExist=true`, M1)).status).toBe(201);
-  expect(await refusal(put(`${path}/a1?prevExist=true`, M2))).toMatchObject({ status: 412, errorCode: 105 });
-  expect(await refusal(put(`${path}/a1?prevExist=maybe`, M1))).toEqual({
+  expect(await readRejection(put(`${path}/a1?prevExist=true`, M2))).toMatchObject({
+    status: 412,
+    errorCode: 105,
+  });
+  expect(await readRejection(put(`${path}/a1?prevExist=maybe`, M1))).toEqual({
     status: 400,
     errorCode: 209,
     cause: 'prevExist is "maybe"; expected true or false',
   });
   const body = form({ value: M2, prevExist: "true" });
-  expect(await refusal(app.request(`${path}/b2`, { method: "PUT", body }))).toMatchObject({ status: 404 });
+  expect(await readRejection(app.request(`${path}/b2`, { method: "PUT", body }))).toMatchObject({
+    status: 404,
+  });
   expect((await app.request(`${path}/b2?value=${encodeURIComponent(M2)}`, { method: "PUT" })).status).toBe(
     201,
   );
@@ -190,16 +208,16 @@ test.each([
   ["m1=ftp://10.0.0.1:2380", 209, "ftp"],
   ["m1=http://10.0.0.1", 209, "10.0.0.1"],
 ])("the value %j is rejected with errorCode %d", async (value, errorCode, words) => {
-  const { newToken, put } = await openHarness();
-  const path = await newToken();
-  const answer = await refusal(put(`${path}/abc?prevExist=false`, value));
+  const { createToken, put } = await openHarness();
+  const path = await createToken();
+  const answer = await readRejection(put(`${path}/abc?prevExist=false`, value));
   expect([answer.status, answer.errorCode]).toEqual([400, errorCode]);
   expect(answer.cause).toContain(words);
 });
 
 test.each(["ABC", "xyz", "00112233445566778", "a.b"])("%s is rejected as a member id", async (id) => {
-  const { newToken, put } = await openHarness();
-  const answer = await refusal(put(`${await newToken()}/${id}`, M1));
+  const { createToken, put } = await openHarness();
+  const answer = await readRejection(put(`${await createToken()}/${id}`, M1));
   expect(answer).toEqual({
     status: 400,
     errorCode: 209,
@@ -210,9 +228,12 @@ test.each(["ABC", "xyz", "00112233445566778", "a.b"])("%s is rejected as a membe
 test.each(["ttl=5", "prevValue=x", "prevIndex=3", "dir=true", "refresh=true"])(
   "a registration with the unsupported parameter %s is rejected",
   async (parameter) => {
-    const { app, newToken, put } = await openHarness();
-    const path = await newToken();
-    expect(await refusal(put(`${path}/abc?${parameter}`, M1))).toMatchObject({ status: 400, errorCode: 209 });
+    const { app, createToken, put } = await openHarness();
+    const path = await createToken();
+    expect(await readRejection(put(`${path}/abc?${parameter}`, M1))).toMatchObject({
+      status: 400,
+      errorCode: 209,
+    });
     const body = `value=${encodeURIComponent(M1)}&${parameter}`;
     const headers = { "Content-Type": "application/x-www-form-urlencoded" };
     expect((await app.request(`${path}/abc`, { method: "PUT", body, headers })).status).toBe(400);
@@ -220,44 +241,44 @@ test.each(["ttl=5", "prevValue=x", "prevIndex=3", "dir=true", "refresh=true"])(
 );
 
 test("a registration beyond the token's size is accepted and listed", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken("?size=1");
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=1");
   await put(`${path}/a1`, M1);
   expect((await put(`${path}/a2`, M2)).status).toBe(201);
-  expect((await json(app.request(path))).node?.nodes).toHaveLength(2);
+  expect((await readJson(app.request(path))).node?.nodes).toHaveLength(2);
 });
 
 test("a member can be deleted until the token is complete", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken("?size=2");
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=2");
   await put(`${path}/a1`, M1);
   const response = await app.request(`${path}/a1`, { method: "DELETE" });
   expect([response.status, response.headers.get("x-etcd-index")]).toEqual([200, "4"]);
-  expect(await json(response)).toEqual({
+  expect(await readJson(response)).toEqual({
     action: "delete",
     node: { key: `${path}/a1`, modifiedIndex: 4, createdIndex: 3 },
     prevNode: { key: `${path}/a1`, value: M1, modifiedIndex: 3, createdIndex: 3 },
   });
-  expect(await refusal(app.request(`${path}/a1`, { method: "DELETE" }))).toMatchObject({ status: 404 });
+  expect(await readRejection(app.request(`${path}/a1`, { method: "DELETE" }))).toMatchObject({ status: 404 });
   await put(`${path}/a1`, M1);
   await put(`${path}/a2`, M2);
-  expect(await refusal(app.request(`${path}/a1`, { method: "DELETE" }))).toMatchObject({
+  expect(await readRejection(app.request(`${path}/a1`, { method: "DELETE" }))).toMatchObject({
     status: 403,
     errorCode: 107,
   });
 });
 
 test("by default, deleting a token needs only its URL", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
-  const answer = await json(app.request(path, { method: "DELETE" }));
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
+  const answer = await readJson(app.request(path, { method: "DELETE" }));
   expect(answer).toMatchObject({ action: "delete", node: { key: path, dir: true, createdIndex: 2 } });
   expect((await app.request(path)).status).toBe(404);
 });
 
 test("a token's size and directories cannot be changed", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
   for (const request of [
     put(`${path}/_config/size`, "5"),
     put(path, "5"),
@@ -265,55 +286,58 @@ test("a token's size and directories cannot be changed", async () => {
     app.request(`${path}/_config/size`, { method: "DELETE" }),
     app.request(`${path}/_config`, { method: "DELETE" }),
   ]) {
-    expect(await refusal(request)).toMatchObject({ status: 403, errorCode: 107 });
+    expect(await readRejection(request)).toMatchObject({ status: 403, errorCode: 107 });
   }
 });
 
 test("unsupported methods get 405 with Allow and a JSON error", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   for (const method of ["POST", "PATCH", "TRACER"]) {
     const response = await app.request(`${path}/abc`, { method });
     expect([response.status, response.headers.get("allow")]).toEqual([
       405,
       "GET, PUT, DELETE, HEAD, OPTIONS",
     ]);
-    expect(await json(response)).toMatchObject({ errorCode: 0, message: "Method Not Allowed" });
+    expect(await readJson(response)).toMatchObject({ errorCode: 0, message: "Method Not Allowed" });
   }
   const options = await app.request(path, { method: "OPTIONS" });
   expect([options.status, options.headers.get("allow")]).toEqual([204, "GET, PUT, DELETE, HEAD, OPTIONS"]);
 });
 
 test("an invalid, oversized or compressed body, or a badly escaped path, gets a JSON error", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   const put = async (body: string, type = "application/x-www-form-urlencoded"): Promise<Response> =>
     app.request(`${path}/abc`, { method: "PUT", body, headers: { "Content-Type": type } });
-  expect(await refusal(put("{}", "application/json"))).toMatchObject({ status: 400, errorCode: 210 });
-  expect(await refusal(put("value=%g0"))).toMatchObject({ status: 400, errorCode: 210 });
-  expect(await refusal(put(`value=${"x".repeat(65_536)}`))).toMatchObject({ status: 413, errorCode: 210 });
+  expect(await readRejection(put("{}", "application/json"))).toMatchObject({ status: 400, errorCode: 210 });
+  expect(await readRejection(put("value=%g0"))).toMatchObject({ status: 400, errorCode: 210 });
+  expect(await readRejection(put(`value=${"x".repeat(65_536)}`))).toMatchObject({
+    status: 413,
+    errorCode: 210,
+  });
   const compressed = await app.request(`${path}/abc`, {
     method: "PUT",
     body: "\x1f\x8b",
     headers: { "Content-Encoding": "gzip", "Content-Type": "application/x-www-form-urlencoded" },
   });
-  expect(await refusal(compressed)).toMatchObject({
+  expect(await readRejection(compressed)).toMatchObject({
     status: 400,
     errorCode: 210,
     cause: 'the body is encoded ("gzip"); send it without Content-Encoding',
   });
-  expect(await refusal(app.request(`${path}/%zz`))).toMatchObject({ status: 400, errorCode: 209 });
-  expect(await refusal(app.request(`${path}/%c0%80`))).toMatchObject({ status: 400, errorCode: 209 });
+  expect(await readRejection(app.request(`${path}/%zz`))).toMatchObject({ status: 400, errorCode: 209 });
+  expect(await readRejection(app.request(`${path}/%c0%80`))).toMatchObject({ status: 400, errorCode: 209 });
 });
 
 test.each(["wait", "sorted"])("the parameter %s is parsed as a Go boolean", async (name) => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   for (const no of ["false", "0", "f", "F", "FALSE", "False"]) {
     expect((await app.request(`${path}?${name}=${no}`)).status).toBe(200);
   }
   for (const bad of ["yes", "", "2"]) {
-    expect(await refusal(app.request(`${path}?${name}=${bad}`))).toMatchObject({
+    expect(await readRejection(app.request(`${path}?${name}=${bad}`))).toMatchObject({
       status: 400,
       errorCode: 209,
     });
@@ -322,7 +346,7 @@ test.each(["wait", "sorted"])("the parameter %s is parsed as a Go boolean", asyn
 
 test("the handler passes the member's address and candidate discovery URLs to register()", async () => {
   const asked: { from: string; discoveryUrls: readonly string[] }[] = [];
-  const { newToken, put } = await openHarness({
+  const { createToken, put } = await openHarness({
     publicUrl: "https://d.example.com",
     wrap: (discovery) =>
       new Proxy(discovery, {
@@ -338,8 +362,8 @@ test("the handler passes the member's address and candidate discovery URLs to re
         },
       }),
   });
-  const path = await newToken();
-  const env = connectionFrom("::ffff:10.1.2.3", { host: "Disc:8087" });
+  const path = await createToken();
+  const env = fakeConnection("::ffff:10.1.2.3", { host: "Disc:8087" });
   expect((await put(`${path}/abc?prevExist=false&x=1`, M1, env)).status).toBe(201);
   expect(asked[0]?.from).toBe("10.1.2.3");
   expect(asked[0]?.discoveryUrls).toEqual([
@@ -353,8 +377,8 @@ test("the handler passes the member's address and candidate discovery URLs to re
 });
 
 test("a registration's warnings are sent in an ASCII-only header", async () => {
-  const { newToken, put } = await openHarness();
-  const path = await newToken("?size=2");
+  const { createToken, put } = await openHarness();
+  const path = await createToken("?size=2");
   const response = await put(`${path}/abc`, "mé1=http://10.0.0.1:2380");
   const warning = response.headers.get("x-quorate-warning") ?? "";
   expect(warning).toContain("an even size adds no fault tolerance");

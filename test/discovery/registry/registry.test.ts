@@ -1,38 +1,38 @@
 /** The contract of `Registry`, which runs once for each store. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Decide, ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
-import { keyOfToken } from "#discovery/registry/token-key.ts";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import { tokenToKey } from "#discovery/registry/token-key.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
-  deletionOf,
   isCluster,
   type RegistrationPlan,
-  refuseGone,
   registerMember,
+  rejectMissingToken,
+  toDeletionTombstone,
 } from "#discovery/rules/cluster-rules.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { byStore, openTestRegistry, STORE } from "#test/support/test-store.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { openTestRegistry, STORE, selectByStore } from "#test/support/test-store.ts";
 import {
+  awaitRejection,
   BASE_URL,
+  buildLongValue,
+  collectAll,
+  getNodeUrl,
   HOUR_MS,
-  listOf,
-  longValueOf,
   NOW,
-  rejectionOf,
   request,
   rules,
   TOKEN,
-  urlOf,
 } from "../support/make.ts";
 
 const CUSTOM = "discovery/a" as Token;
 let minted = 0;
 
 /** `peer` is a second front end. A registry that cannot be shared is its own peer. */
-async function open(folder = temporaryFolder()) {
+async function open(folder = createTemporaryFolder()) {
   const registry = await openTestRegistry(folder);
   const peer = STORE === "etcd" ? await openTestRegistry(folder) : registry;
   const opened = [...new Set([registry, peer])];
@@ -47,7 +47,7 @@ async function open(folder = temporaryFolder()) {
   return { registry, peer, restart };
 }
 
-function mint(registry: Registry, wanted: Partial<CreateRequest> = {}, now = NOW): Promise<Cluster> {
+function mint(registry: Registry, wanted: Partial<CreateRequest> = {}, now = NOW): Promise<TokenCluster> {
   const token = String(++minted).padStart(32, "0") as Token;
   return registry.insert((nextIndex) =>
     createCluster(rules(), token, { size: 3, baseUrl: BASE_URL, ...wanted }, { now, nextIndex }),
@@ -63,7 +63,7 @@ function createCustom(registry: Registry, token = CUSTOM) {
 
 function register(registry: Registry, token: Token, n: number, changes: Partial<RegisterRequest> = {}) {
   return registry.update(token, (state, nextIndex) => {
-    const plan = registerMember(isCluster(state) ? state : refuseGone(state), request(n, changes), {
+    const plan = registerMember(isCluster(state) ? state : rejectMissingToken(state), request(n, changes), {
       now: NOW,
       nextIndex,
     });
@@ -71,8 +71,8 @@ function register(registry: Registry, token: Token, n: number, changes: Partial<
   });
 }
 
-function retire(registry: Registry, token: Token) {
-  const tombstone = deletionOf(rules(), { token }, NOW);
+function deleteToken(registry: Registry, token: Token) {
+  const tombstone = toDeletionTombstone(rules(), { token }, NOW);
   return registry.update(token, () => ({ result: tombstone, states: [tombstone], events: 1 }));
 }
 
@@ -81,15 +81,15 @@ async function sweep<T>(
   work: (tokens: ExpiredTokens) => Promise<T>,
 ): Promise<T | undefined> {
   let result: T | undefined;
-  await registry.housekeep(async (tokens) => void (result = await work(tokens)));
+  await registry.runHousekeeping(async (tokens) => void (result = await work(tokens)));
   return result;
 }
 
-async function stateOf(registry: Registry, token: Token): Promise<unknown> {
+async function readState(registry: Registry, token: Token): Promise<unknown> {
   return (await registry.read(token, "current")).state;
 }
 
-function upTo(length: number): number[] {
+function range(length: number): number[] {
   return Array.from({ length }, (_, n) => n);
 }
 
@@ -100,14 +100,21 @@ describe("reading the registry", () => {
     registry.checkReady();
     await registry.checkWritable();
     expect(await registry.read(TOKEN, "current")).toEqual({ state: undefined, index: 1 });
-    expect([registry.index, registry.baseIndex, await registry.savedTime()]).toEqual([index, 1, undefined]);
-    expect(await listOf(registry.all())).toEqual([]);
+    expect([registry.index, registry.baseIndex, await registry.readSavedTime()]).toEqual([
+      index,
+      1,
+      undefined,
+    ]);
+    expect(await collectAll(registry.all())).toEqual([]);
   });
 
   test("in current mode includes every acknowledged change, and the next event has a higher index", async () => {
     const { registry, peer } = await open();
-    const { token } = await mint(registry, { declared: [{ name: "first", peerUrl: urlOf(99) }], size: 1 });
-    for (const n of upTo(3)) {
+    const { token } = await mint(registry, {
+      declared: [{ name: "first", peerUrl: getNodeUrl(99) }],
+      size: 1,
+    });
+    for (const n of range(3)) {
       const before = await peer.read(token, "current");
       const { result, index } = await register(registry, token, n);
       expect(result.member.createdIndex).toBeGreaterThan(before.index);
@@ -119,17 +126,17 @@ describe("reading the registry", () => {
     const { registry, restart } = await open();
     const { token } = await mint(registry, { domain: "example.com", clientPort: 4001, srvName: "blue" });
     await createCustom(registry);
-    const tombstone = (await retire(registry, CUSTOM)).result;
+    const tombstone = (await deleteToken(registry, CUSTOM)).result;
     const { result, index } = await register(registry, token, 1, {
-      value: `é😀'"\\=${urlOf(1)}`,
+      value: `é😀'"\\=${getNodeUrl(1)}`,
       connection: "c",
     });
     await registry.saveTime(NOW);
     const again = await restart();
     expect(await again.read(token, "watched")).toEqual({ state: result.cluster, index });
-    expect(await stateOf(again, CUSTOM)).toEqual(tombstone);
+    expect(await readState(again, CUSTOM)).toEqual(tombstone);
     expect(await again.stats()).toMatchObject({ clusters: 1, members: 1 });
-    expect([again.index, await again.savedTime(), await again.ownerOf("example.com")]).toEqual([
+    expect([again.index, await again.readSavedTime(), await again.findDomainOwner("example.com")]).toEqual([
       registry.index,
       NOW,
       token,
@@ -141,25 +148,25 @@ describe("reading the registry", () => {
     const tokens = ["a", "A", "a/b", "a0", "../meta", "é", "\uFEFFa", "😀", "%_", "a\0b"] as Token[];
     await Promise.all(tokens.map((token) => createCustom(registry, token)));
     for (const listed of [
-      await listOf(peer.all()),
-      await sweep(peer, (due) => due.expired(NOW + HOUR_MS, 50)),
+      await collectAll(peer.all()),
+      await sweep(peer, (due) => due.listExpired(NOW + HOUR_MS, 50)),
     ])
       expect(listed?.map(({ token }) => token).toSorted()).toEqual(tokens.toSorted());
   });
 
   test("lists all clusters from one snapshot, without tombstones", async () => {
     const { registry, peer } = await open();
-    await retire(registry, (await mint(registry)).token);
-    const made = await Promise.all(upTo(212).map(() => mint(registry)));
-    const byKey = made.toSorted((a, b) => keyOfToken(a.token).localeCompare(keyOfToken(b.token)));
-    const many = byStore({ sqlite: made, etcd: byKey });
-    const [changed, deleted] = many.slice(-2) as [Cluster, Cluster];
-    const seen: Cluster[] = [];
+    await deleteToken(registry, (await mint(registry)).token);
+    const made = await Promise.all(range(212).map(() => mint(registry)));
+    const byKey = made.toSorted((a, b) => tokenToKey(a.token).localeCompare(tokenToKey(b.token)));
+    const many = selectByStore({ sqlite: made, etcd: byKey });
+    const [changed, deleted] = many.slice(-2) as [TokenCluster, TokenCluster];
+    const seen: TokenCluster[] = [];
     for await (const cluster of peer.all())
       if (seen.push(cluster) === 1)
         await Promise.all([
           register(registry, changed.token, 1),
-          retire(registry, deleted.token),
+          deleteToken(registry, deleted.token),
           mint(registry),
         ]);
     expect(seen).toEqual(many);
@@ -172,13 +179,13 @@ describe("updating the registry", () => {
     const { token, createdIndex } = await mint(registry);
     const ranks = await Promise.all(
       [registry, peer].map((each, side) =>
-        Promise.all(upTo(10).map(async (n) => (await register(each, token, 10 * side + n)).result.rank)),
+        Promise.all(range(10).map(async (n) => (await register(each, token, 10 * side + n)).result.rank)),
       ),
     );
     for (const own of ranks) expect(own).toEqual(own.toSorted((a, b) => a - b));
-    expect(new Set(ranks.flat())).toEqual(new Set(upTo(20)));
-    expect(await stateOf(peer, token)).toMatchObject({
-      members: upTo(20).map((n) => ({ createdIndex: createdIndex + 1 + n })),
+    expect(new Set(ranks.flat())).toEqual(new Set(range(20)));
+    expect(await readState(peer, token)).toMatchObject({
+      members: range(20).map((n) => ({ createdIndex: createdIndex + 1 + n })),
     });
   });
 
@@ -188,7 +195,7 @@ describe("updating the registry", () => {
     expect(
       await Promise.all([
         register(registry, token, 1),
-        rejectionOf(register(registry, token, 2, { value: `m1=${urlOf(2)}` })),
+        awaitRejection(register(registry, token, 2, { value: `m1=${getNodeUrl(2)}` })),
         register(registry, token, 1),
         register(registry, token, 3),
       ]),
@@ -202,27 +209,29 @@ describe("updating the registry", () => {
 
   test("with megabytes of concurrent changes stores them all before settled() resolves", async () => {
     const { registry, peer } = await open();
-    const clusters = await Promise.all(upTo(6).map(() => mint(registry, { size: 1 })));
+    const clusters = await Promise.all(range(6).map(() => mint(registry, { size: 1 })));
     const updates = clusters.flatMap(({ token }) =>
-      upTo(25).map((n) => register(registry, token, n, { value: longValueOf(n) })),
+      range(25).map((n) => register(registry, token, n, { value: buildLongValue(n) })),
     );
     await registry.settled();
-    expect((await listOf(peer.all())).map(({ members }) => members.length)).toEqual(clusters.map(() => 25));
+    expect((await collectAll(peer.all())).map(({ members }) => members.length)).toEqual(
+      clusters.map(() => 25),
+    );
     await Promise.all(updates);
   });
 
   test("notifies listeners once and in order, with a growing serial that all front ends share", async () => {
     const { registry, peer } = await open();
-    const heard: unknown[] = [];
+    const notified: unknown[] = [];
     const serials = [peer.index];
-    peer.listeners.add(({ before, after }, index) => heard.push([before, after, index]));
+    peer.listeners.add(({ before, after }, index) => notified.push([before, after, index]));
     registry.listeners.add(() => serials.push(registry.index));
     const empty = await mint(registry);
     const { cluster } = (await register(registry, empty.token, 1)).result;
     await register(registry, empty.token, 1);
-    await retire(registry, empty.token);
+    await deleteToken(registry, empty.token);
     await expect
-      .poll(() => heard)
+      .poll(() => notified)
       .toEqual([
         [undefined, empty, 2],
         [empty, cluster, 3],
@@ -241,22 +250,25 @@ describe("a domain", () => {
       [registry, peer, registry].map((each) => mint(each, { domain })),
     );
     expect(outcomes.filter(({ status }) => status === "rejected")).toMatchObject(
-      upTo(2).map(() => ({ reason: { code: "domain_taken" } })),
+      range(2).map(() => ({ reason: { code: "domain_taken" } })),
     );
-    const owner = (await peer.ownerOf(domain)) ?? TOKEN;
-    expect(await listOf(peer.all())).toMatchObject([{ token: owner }]);
-    await retire(registry, owner);
-    expect(await peer.ownerOf(domain)).toBeUndefined();
-    expect((await mint(peer, { domain })).token).toBe(await registry.ownerOf(domain));
+    const owner = (await peer.findDomainOwner(domain)) ?? TOKEN;
+    expect(await collectAll(peer.all())).toMatchObject([{ token: owner }]);
+    await deleteToken(registry, owner);
+    expect(await peer.findDomainOwner(domain)).toBeUndefined();
+    expect((await mint(peer, { domain })).token).toBe(await registry.findDomainOwner(domain));
   });
 
   test("is below another domain only at a label boundary", async () => {
     const { registry, peer } = await open();
     await mint(registry, { domain: "a.b-c.example.com" });
     for (const above of ["com", "b-c.example.com"])
-      expect([await peer.domainBelow(above), await peer.ownerOf(above)]).toEqual([true, undefined]);
+      expect([await peer.hasDomainBelow(above), await peer.findDomainOwner(above)]).toEqual([
+        true,
+        undefined,
+      ]);
     for (const other of ["a.b-c.example.com", "b.example.com", "c.example.com"])
-      expect(await peer.domainBelow(other)).toBe(false);
+      expect(await peer.hasDomainBelow(other)).toBe(false);
   });
 });
 
@@ -269,7 +281,7 @@ test.for([
     const { registry, peer } = await open();
     const { token } = await mint(registry);
     const decide: Decide<RegistrationPlan> = (state, nextIndex) => {
-      const plan = registerMember(state as Cluster, request(1, { token }), { now: NOW, nextIndex });
+      const plan = registerMember(state as TokenCluster, request(1, { token }), { now: NOW, nextIndex });
       return { result: plan, states: [plan.cluster], events: 1 };
     };
     await registry.register(token, decide, stopping);
@@ -285,7 +297,7 @@ describe("housekeeping", () => {
     const old = await mint(registry);
     await mint(registry, { domain: "example.com" });
     const expired = (ms: number, limit: number) =>
-      sweep(registry, (due) => due.expired(NOW + HOUR_MS + ms, limit));
+      sweep(registry, (due) => due.listExpired(NOW + HOUR_MS + ms, limit));
     expect([await expired(-1, 9), await expired(0, 9), await expired(1, 1), await expired(1, 9)]).toEqual([
       [],
       [old],
@@ -297,7 +309,7 @@ describe("housekeeping", () => {
   test("removes due tombstones up to the limit, and keeps a token that was created again", async () => {
     const { registry, restart } = await open();
     const tokens = [CUSTOM, "b", "c", "d"] as Token[];
-    for (const step of [createCustom, retire])
+    for (const step of [createCustom, deleteToken])
       await Promise.all(tokens.map((token) => step(registry, token)));
     const { result } = await createCustom(registry);
     const forget = (ms: number) => sweep(registry, (due) => due.forget(NOW + HOUR_MS + ms, 2));
@@ -305,7 +317,7 @@ describe("housekeeping", () => {
     // A store may keep the replaced tombstone until now.
     expect(await forget(0)).toBeOneOf([1, 2]);
     const again = await restart();
-    expect(await Promise.all(tokens.map((token) => stateOf(again, token)))).toEqual([
+    expect(await Promise.all(tokens.map((token) => readState(again, token)))).toEqual([
       result,
       undefined,
       undefined,
@@ -316,7 +328,7 @@ describe("housekeeping", () => {
   test("removes a custom token's tombstone without letting its indexes be reused", async () => {
     const { registry, restart } = await open();
     await createCustom(registry);
-    const { index } = await retire(registry, CUSTOM);
+    const { index } = await deleteToken(registry, CUSTOM);
     expect(await sweep(registry, (due) => due.forget(NOW + HOUR_MS, 1))).toBe(1);
     expect((await createCustom(await restart())).result.createdIndex).toBeGreaterThan(index);
   });

@@ -1,10 +1,10 @@
 /** A reader that fetches many pages sees a consistent snapshot, whatever is registered meanwhile. */
 import { expect, test } from "vitest";
-import { snapshotOf } from "#discovery/registry/snapshot.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import { readSnapshot } from "#discovery/registry/snapshot.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 
-const show = (cluster: Cluster): string => `${cluster.token}:${cluster.members.length}`;
+const show = (cluster: TokenCluster): string => `${cluster.token}:${cluster.members.length}`;
 
 /** Reads all clusters, and calls `change` just before the cluster `at` is read. */
 async function read(registry: FakeDiscovery, at: string, change: () => void): Promise<string[]> {
@@ -13,13 +13,13 @@ async function read(registry: FakeDiscovery, at: string, change: () => void): Pr
     if (next.token === at && left-- > 0) change();
   };
   const seen: string[] = [];
-  for await (const cluster of snapshotOf(registry)) seen.push(show(cluster));
+  for await (const cluster of readSnapshot(registry)) seen.push(show(cluster));
   return seen;
 }
 
 function threeClusters(): FakeDiscovery {
   const registry = new FakeDiscovery();
-  for (const token of ["a", "b", "c"]) registry.textbook(token, 2);
+  for (const token of ["a", "b", "c"]) registry.createExample(token, 2);
   return registry;
 }
 
@@ -41,7 +41,7 @@ test("a snapshot shows a cluster as it was before the first of several later cha
   const change = (): void => {
     registry.register("c", "late=http://10.0.1.99:2380");
     registry.register("c", "later=http://10.0.1.98:2380");
-    registry.retire("c");
+    registry.delete("c");
   };
   expect(await read(registry, "b", change)).toEqual(["a:2", "b:2", "c:2"]);
 });
@@ -60,30 +60,30 @@ test("a snapshot omits clusters that are created during the read", async () => {
   const change = (): void => {
     registry.create("d", { size: 1 });
     registry.create("e", { size: 1 });
-    registry.retire("e");
+    registry.delete("e");
   };
   expect(await read(registry, "b", change)).toEqual(["a:2", "b:2", "c:2"]);
 });
 
 test("a snapshot includes a cluster that is deleted before the read reaches it", async () => {
   const registry = threeClusters();
-  expect(await read(registry, "a", () => registry.retire("b"))).toEqual(["a:2", "c:2", "b:2"]);
+  expect(await read(registry, "a", () => registry.delete("b"))).toEqual(["a:2", "c:2", "b:2"]);
 });
 
 test("a snapshot shows only the old owner of a domain that changes hands during the read", async () => {
   const registry = new FakeDiscovery();
-  registry.textbook("a", 1);
-  registry.textbook("old", 3, "example.com");
+  registry.createExample("a", 1);
+  registry.createExample("old", 3, "example.com");
   const change = (): void => {
-    registry.retire("old");
-    registry.textbook("new", 2, "example.com");
+    registry.delete("old");
+    registry.createExample("new", 2, "example.com");
   };
   expect(await read(registry, "old", change)).toEqual(["a:1", "old:3"]);
 });
 
 test("a snapshot removes its listener when the reader stops early", async () => {
   const registry = threeClusters();
-  for await (const cluster of snapshotOf(registry)) {
+  for await (const cluster of readSnapshot(registry)) {
     expect(show(cluster)).toBe("a:2");
     expect(registry.listeners).toBe(1);
     break;

@@ -3,32 +3,37 @@
  * service.
  */
 import { expect, test } from "vitest";
-import type { Cluster } from "#discovery/rules/cluster.ts";
-import { type Outcome, type Rules, stateAt, type TokenState } from "#discovery/rules/cluster-rules.ts";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import {
+  applyExpiry,
+  type RuleOutcome,
+  type Rules,
+  type StoredTokenState,
+} from "#discovery/rules/cluster-rules.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import {
-  clusterIdOf,
-  currentMembers,
-  initialCluster,
-  vacanciesOf,
+  buildInitialClusterValue,
+  countVacancies,
+  findClusterId,
+  listCurrentMembers,
 } from "#discovery/rules/signed/current-members.ts";
-import { warningsOf } from "#discovery/rules/warnings.ts";
-import { foundingToken } from "#wire/signed/founding-token.ts";
-import { REPORT_INTERVAL_MS } from "#wire/signed/judge-health.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
+import { REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
+import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
 import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
-import { HOUR_MS, NOW, refusalOf, rules } from "../support/make.ts";
+import { catchRejection, HOUR_MS, NOW, rules } from "../support/make.ts";
 import {
   announcement,
-  checked,
   DAY_MS,
   descriptor,
-  down,
   member,
   registration,
   report,
+  reportWithHealth,
+  withUnreachable,
 } from "../support/signed-messages.ts";
 
 const TOKEN = "a".repeat(48);
@@ -37,29 +42,29 @@ const from = "10.0.0.1";
 class SignedToken {
   now = NOW;
   rules: Rules;
-  state: TokenState;
+  state: StoredTokenState;
   #index = 2;
 
   constructor(changes: Partial<Rules> = {}) {
     this.rules = rules({ tokenTtlMs: DAY_MS, ...changes });
   }
 
-  get cluster(): Cluster {
-    return this.state as Cluster;
+  get cluster(): TokenCluster {
+    return this.state as TokenCluster;
   }
 
-  send(unsigned: Unsigned): Outcome {
+  send(unsigned: Unsigned): RuleOutcome {
     const envelope = { key: "", signature: "", message: JSON.stringify({ ...unsigned, token: TOKEN }) };
     const request = { message: parseMessage(envelope.message), envelope, from, creator: () => ({ from }) };
     const moment = { now: this.now, systemNow: this.now, nextIndex: this.#index++ };
-    const outcome = acceptMessage(this.rules, stateAt(this.rules, this.state, this.now), request, moment);
+    const outcome = acceptMessage(this.rules, applyExpiry(this.rules, this.state, this.now), request, moment);
     this.state = outcome.state;
     return outcome;
   }
 
   /** Sends a message that must be rejected, and returns the error code. */
   reject(unsigned: Unsigned): string {
-    return refusalOf(() => this.send(unsigned)).code;
+    return catchRejection(() => this.send(unsigned)).code;
   }
 }
 
@@ -69,10 +74,10 @@ test("only a change of the members, the size or the healthy members uses an inde
     descriptor(NOW),
     registration(NOW, 1),
     registration(NOW + 1, 1),
-    checked(NOW, 1),
-    checked(NOW, 2),
-    checked(NOW, 3, down(2)),
-    { ...checked(NOW, 4, down(2)), size: 5 },
+    reportWithHealth(NOW, 1),
+    reportWithHealth(NOW, 2),
+    reportWithHealth(NOW, 3, withUnreachable(2)),
+    { ...reportWithHealth(NOW, 4, withUnreachable(2)), size: 5 },
     report(NOW, 5, { size: 5 }),
     announcement(NOW, 1),
     { purpose: "deletion", time: NOW },
@@ -183,7 +188,7 @@ test("a report from a clock that is ahead cannot revive a deleted token, even wi
   token.send(ahead);
   token.send({ purpose: "deletion", time: NOW });
   token.now += 2 * CLOCK_SKEW_MAX_MS;
-  expect(token.reject(ahead)).toBe("token_retired");
+  expect(token.reject(ahead)).toBe("token_deleted");
   token.now += 1;
   expect(token.reject(ahead)).toBe("wrong_clock");
 });
@@ -193,16 +198,16 @@ test("a complete token shows its founders with the IDs that they compute from al
   const founders = [1, 2].map((n) => registration(NOW, n));
   token.send(descriptor(NOW, { size: 2 }));
   token.send(registration(NOW, 1));
-  expect([initialCluster(token.cluster), clusterIdOf(token.cluster), vacanciesOf(token.cluster)]).toEqual([
-    undefined,
-    undefined,
-    1,
-  ]);
+  expect([
+    buildInitialClusterValue(token.cluster),
+    findClusterId(token.cluster),
+    countVacancies(token.cluster),
+  ]).toEqual([undefined, undefined, 1]);
   token.send(registration(NOW, 2));
-  expect(currentMembers(token.cluster)).toEqual(
+  expect(listCurrentMembers(token.cluster)).toEqual(
     founders.map(({ name, peerUrls }) => {
       return {
-        id: memberIdOf(peerUrls, foundingToken(TOKEN, founders)),
+        id: computeDiscoveryMemberId(peerUrls, deriveFoundingToken(TOKEN, founders)),
         name,
         peerUrls,
         clientUrls: [],
@@ -217,17 +222,17 @@ test("--initial-cluster names a reported voter by its ID if its name is empty, t
   const names = ["m", "m", "", "x=y", "x,y"];
   const members = [...names.map((name, at) => member(at + 1, { name })), member(6, { isLearner: true })];
   token.send(report(NOW, 1, { members }));
-  expect(initialCluster(token.cluster)?.replaceAll(/=[^,]+/g, "")).toBe("m,a2,a3,a4,a5");
-  expect(vacanciesOf(token.cluster)).toBe(0);
+  expect(buildInitialClusterValue(token.cluster)?.replaceAll(/=[^,]+/g, "")).toBe("m,a2,a3,a4,a5");
+  expect(countVacancies(token.cluster)).toBe(0);
 });
 
 test("the warnings of a running cluster follow its report, and do not mistake unstarted members for namesakes", () => {
   const token = new SignedToken();
   const members = [member(1), member(2, { name: "" }), member(3, { name: "" })];
   token.send(report(NOW, 1, { members, domain: "example.com" }));
-  expect(warningsOf(token.cluster)).toEqual([]);
-  token.send({ ...checked(NOW, 2, { healingFault: "the fault" }), size: 4 });
-  expect(warningsOf(token.cluster)).toEqual(
+  expect(listTokenWarnings(token.cluster)).toEqual([]);
+  token.send({ ...reportWithHealth(NOW, 2, { healingFault: "the fault" }), size: 4 });
+  expect(listTokenWarnings(token.cluster)).toEqual(
     ["the fault", "4 members"].map((text) => expect.stringContaining(text) as string),
   );
 });

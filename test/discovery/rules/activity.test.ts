@@ -3,14 +3,14 @@ import { expect, test } from "vitest";
 import {
   addCounts,
   addUptime,
-  bucketsOf,
-  durationClassOf,
+  computeBuckets,
+  computeMedianMs,
   HOUR_MS,
   type Interval,
   joinIntervals,
-  medianMsOf,
   parseHour,
   parseUptime,
+  toDurationClass,
 } from "#discovery/rules/activity.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { NOW } from "../support/make.ts";
@@ -82,7 +82,7 @@ test("an hour is a gap only if it has no record and lies wholly before the recor
     [18.5 * HOUR_MS, 18.6 * HOUR_MS],
     [20 * HOUR_MS, 22 * HOUR_MS],
   ] as const;
-  const buckets = runToEnd(bucketsOf({ hours, since: 18 * HOUR_MS, outages, now: 23 * HOUR_MS }, "day"));
+  const buckets = runToEnd(computeBuckets({ hours, since: 18 * HOUR_MS, outages, now: 23 * HOUR_MS }, "day"));
   expect(buckets.slice(17).map(({ from, ...rest }) => [from / HOUR_MS, rest])).toEqual([
     [17, {}],
     [18, { counts: {} }],
@@ -106,7 +106,7 @@ test("the median duration is within 5% of the exact one", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1000, max: 400 * HOUR_MS }), { minLength: 1 }), (all) => {
       const exact = all.toSorted((a, b) => a - b)[Math.ceil(all.length / 2) - 1] ?? 0;
-      const median = medianMsOf(addCounts(all.map((ms) => ({ [durationClassOf(ms)]: 1 })))) ?? 0;
+      const median = computeMedianMs(addCounts(all.map((ms) => ({ [toDurationClass(ms)]: 1 })))) ?? 0;
       expect(Math.abs(median / exact - 1)).toBeLessThan(0.05);
     }),
   );
@@ -126,5 +126,5 @@ test("a damaged record is ignored or yields only numbers", () => {
 });
 
 test("without any duration, there is no median", () => {
-  expect(medianMsOf({ created: 1 })).toBeUndefined();
+  expect(computeMedianMs({ created: 1 })).toBeUndefined();
 });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { checkDomain } from "#discovery/rules/check-domain.ts";
-import { refusalOf } from "../support/make.ts";
+import { catchRejection } from "../support/make.ts";
 
 test("a domain needs to be within one of the allowed domains, so none is allowed by default", () => {
   expect(checkDomain(["example.org", "example.com"], "A.example.com.")).toBe("a.example.com");
-  expect(refusalOf(() => checkDomain([], "example.com")).code).toBe("domain_not_allowed");
+  expect(catchRejection(() => checkDomain([], "example.com")).code).toBe("domain_not_allowed");
 });

@@ -1,11 +1,16 @@
 /** Compares the rules with a simple reference model, on random requests. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Cluster, isSealed, type MemberId, votersOf } from "#discovery/rules/cluster.ts";
+import {
+  isSealed,
+  listRegisteredVoters,
+  type MemberId,
+  type TokenCluster,
+} from "#discovery/rules/cluster.ts";
 import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
-import { answerFromHistory } from "#discovery/rules/poll-answer.ts";
+import { findPollResult } from "#discovery/rules/poll-result.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
-import { initialCluster } from "#discovery/rules/signed/current-members.ts";
+import { buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { NOW, newCluster, request } from "../support/make.ts";
@@ -83,11 +88,11 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant("lose" as const), id: few }) },
 );
 
-function idOf(n: number): MemberId {
+function toMemberId(n: number): MemberId {
   return `${n}${n}` as MemberId;
 }
 
-function codeOf(work: () => string): string {
+function tryStep(work: () => string): string {
   try {
     return work();
   } catch (error) {
@@ -96,7 +101,7 @@ function codeOf(work: () => string): string {
   }
 }
 
-function checkInvariants(cluster: Cluster, model: Model): void {
+function checkInvariants(cluster: TokenCluster, model: Model): void {
   const indexes = cluster.members.map((member) => member.createdIndex);
   expect(indexes).toEqual(model.nodes.map((node) => node.index));
   expect(indexes).toEqual(indexes.toSorted((a, b) => a - b));
@@ -105,12 +110,14 @@ function checkInvariants(cluster: Cluster, model: Model): void {
   expect(cluster.members.map(({ answered }) => answered)).toEqual(
     model.nodes.map(({ answered }) => answered),
   );
-  const voters = votersOf(cluster);
+  const voters = listRegisteredVoters(cluster);
   expect(new Set(voters.map(({ name }) => name)).size).toBe(voters.length);
   expect(new Set(voters.flatMap(({ peerUrls }) => peerUrls)).size).toBe(voters.length);
   expect(voters.length).toBeLessThanOrEqual(cluster.size);
   expect(cluster.sealedIndex).toBe(model.sealed ? voters[cluster.size - 1]?.createdIndex : undefined);
-  expect(initialCluster(cluster)).toBe(model.sealed ? voters.map(({ value }) => value).join(",") : undefined);
+  expect(buildInitialClusterValue(cluster)).toBe(
+    model.sealed ? voters.map(({ value }) => value).join(",") : undefined,
+  );
   expect(model.sealed || cluster.members.length < cluster.size).toBe(true);
 }
 
@@ -124,23 +131,28 @@ test("the rules agree with the model on any sequence of requests", () => {
         const before = cluster;
         const copy = structuredClone(before);
         const url = next.type === "register" ? `http://10.0.0.${next.url}:2380` : "";
-        const got = codeOf(() => {
+        const got = tryStep(() => {
           const moment = { now: NOW, nextIndex: index + 1 };
           switch (next.type) {
             case "register": {
               const value = `m${next.name}=${url}`;
-              const wanted = request(1, { id: idOf(next.id), value, from: "10.0.0.9", discoveryUrls: [] });
+              const wanted = request(1, {
+                id: toMemberId(next.id),
+                value,
+                from: "10.0.0.9",
+                discoveryUrls: [],
+              });
               const plan = registerMember(cluster, wanted, moment);
               cluster = plan.cluster;
               if (plan.created) index++;
               return `${plan.created ? "created" : "repeated"} ${plan.member.createdIndex} ${plan.rank}`;
             }
             case "remove":
-              cluster = removeMember(cluster, idOf(next.id), moment).cluster;
+              cluster = removeMember(cluster, toMemberId(next.id), moment).cluster;
               index++;
               return "removed";
             case "lose": {
-              const member = cluster.members.find(({ id }) => id === idOf(next.id));
+              const member = cluster.members.find(({ id }) => id === toMemberId(next.id));
               if (member !== undefined)
                 cluster = markResponseLost(cluster, member.id, member.createdIndex) ?? cluster;
               return "lost";
@@ -150,7 +162,7 @@ test("the rules agree with the model on any sequence of requests", () => {
           }
         });
         expect(got).toBe(
-          model.step(next.type, idOf(next.id), next.type === "register" ? `m${next.name}` : "", url),
+          model.step(next.type, toMemberId(next.id), next.type === "register" ? `m${next.name}` : "", url),
         );
         expect(before).toEqual(copy);
         expect(index).toBe(model.index);
@@ -181,7 +193,7 @@ test("a client that reads and then long-polls ends up with exactly the current m
             waitIndex = index + 1;
             return true;
           }
-          const answer = answerFromHistory(cluster, undefined, waitIndex);
+          const answer = findPollResult(cluster, undefined, waitIndex);
           if (answer.type === "none") return false;
           if (answer.type === "stale") {
             seen = undefined;
@@ -200,11 +212,11 @@ test("a client that reads and then long-polls ends up with exactly the current m
           const n = events.next().value;
           if (n === undefined || isSealed(cluster)) continue;
           // A registered node is deleted, and any other node registers.
-          const present = cluster.members.some(({ id }) => id === idOf(n));
+          const present = cluster.members.some(({ id }) => id === toMemberId(n));
           const moment = { now: NOW, nextIndex: index + 1 };
           cluster = present
-            ? removeMember(cluster, idOf(n), moment).cluster
-            : registerMember(cluster, request(n, { id: idOf(n), discoveryUrls: [] }), moment).cluster;
+            ? removeMember(cluster, toMemberId(n), moment).cluster
+            : registerMember(cluster, request(n, { id: toMemberId(n), discoveryUrls: [] }), moment).cluster;
           index++;
         }
         while (poll()) expect(waitIndex).toBeLessThanOrEqual(index + 1);

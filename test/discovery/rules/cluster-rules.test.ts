@@ -1,42 +1,42 @@
 /** One test for each rule in docs/reference/protocol.md. */
 import { describe, expect, test } from "vitest";
-import { type Cluster, isSealed, type MemberId, type Token } from "#discovery/rules/cluster.ts";
+import { isSealed, type MemberId, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import {
+  applyExpiry,
   createCustomCluster,
   EXTRAS_MAX,
   isCluster,
   isExpired,
   markResponseLost,
-  refuseGone,
   registerMember,
-  stateAt,
-  tombstoneOf,
+  rejectMissingToken,
+  toTombstoneAt,
   VALUES_LENGTH_MAX,
 } from "#discovery/rules/cluster-rules.ts";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
-import { initialCluster } from "#discovery/rules/signed/current-members.ts";
-import { warningsOf } from "#discovery/rules/warnings.ts";
+import { buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import {
-  addressOf,
   BASE_URL,
+  catchRejection,
+  getNextIndex,
+  getNodeAddress,
+  getNodeId,
+  getNodeUrl,
   HOUR_MS,
-  idOf,
   NOW,
   newCluster,
-  nextIndexOf,
-  refusalOf,
-  registered,
+  newCompleteCluster,
   request,
   rules,
-  sealed,
   TOKEN,
-  urlOf,
+  withRegistrations,
 } from "../support/make.ts";
 
-function register(cluster: Cluster, next: RegisterRequest) {
-  return registerMember(cluster, next, { now: NOW, nextIndex: nextIndexOf(cluster) });
+function register(cluster: TokenCluster, next: RegisterRequest) {
+  return registerMember(cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
 }
 
 describe("creating a token", () => {
@@ -56,7 +56,7 @@ describe("creating a token", () => {
   });
 
   test.each([0, -1, 101, 1.5, Number.NaN, Number.POSITIVE_INFINITY])("rejects size %d", (size) => {
-    const error = refusalOf(() => newCluster(size));
+    const error = catchRejection(() => newCluster(size));
     expect(error.code).toBe("size_out_of_range");
     expect(error.message).toContain("from 1 to 100");
   });
@@ -75,7 +75,7 @@ describe("creating a token", () => {
   test.each(["example.org", "badexample.com", "com.example", "x.example.co"])(
     "rejects a domain outside the allowed ones: %s",
     (domain) => {
-      const error = refusalOf(() => newCluster(3, { domain }));
+      const error = catchRejection(() => newCluster(3, { domain }));
       expect(error.code).toBe("domain_not_allowed");
       expect(error.message).toContain("--dns-allow-domain");
     },
@@ -84,17 +84,17 @@ describe("creating a token", () => {
   test.each(["", "example", "a..b.example.com", "a b.example.com"])(
     "rejects an invalid domain: %j",
     (domain) => {
-      expect(refusalOf(() => newCluster(3, { domain })).code).toBe("bad_domain");
+      expect(catchRejection(() => newCluster(3, { domain })).code).toBe("bad_domain");
     },
   );
 });
 
 describe("members declared at creation", () => {
-  const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: urlOf(n) }));
+  const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: getNodeUrl(n) }));
 
   test("have the ids that etcd will compute, and indexes of their own", () => {
     const { members, createdIndex } = newCluster(3, { declared });
-    expect(members.map(({ id }) => id)).toEqual([idOf(1), idOf(2), idOf(3)]);
+    expect(members.map(({ id }) => id)).toEqual([getNodeId(1), getNodeId(2), getNodeId(3)]);
     expect([createdIndex, ...members.map((member) => member.createdIndex)]).toEqual([2, 3, 4, 5]);
     expect(members.map(({ answered, from }) => [answered, from])).toEqual(declared.map(() => [false, ""]));
   });
@@ -110,49 +110,51 @@ describe("members declared at creation", () => {
 
   test("can each register once, even after the token is complete", () => {
     const cluster = newCluster(3, { declared });
-    const first = register(cluster, request(1, { value: `infra1=${urlOf(1)}` }));
+    const first = register(cluster, request(1, { value: `infra1=${getNodeUrl(1)}` }));
     expect(first).toMatchObject({ created: false, rank: 0, role: "member" });
-    expect(first.member).toMatchObject({ answered: true, from: addressOf(1), createdIndex: 3 });
-    const again = refusalOf(() => register(first.cluster, request(1, { value: `infra1=${urlOf(1)}` })));
+    expect(first.member).toMatchObject({ answered: true, from: getNodeAddress(1), createdIndex: 3 });
+    const again = catchRejection(() =>
+      register(first.cluster, request(1, { value: `infra1=${getNodeUrl(1)}` })),
+    );
     expect(again.code).toBe("member_exists");
   });
 
   test.each([
     [2, declared, "3 members were declared for a cluster of 2"],
     [3, [{ name: "a", peerUrl: "http://10.0.0.1" }], "has no port"],
-    [3, [{ name: "", peerUrl: urlOf(1) }], "no name"],
-    [3, [{ name: "a", peerUrl: `${urlOf(1)},a=${urlOf(2)}` }], "more than one peer URL"],
-  ])("are rejected for size %d and %j", (size, members, sentence) => {
-    const error = refusalOf(() => newCluster(size, { declared: members }));
+    [3, [{ name: "", peerUrl: getNodeUrl(1) }], "no name"],
+    [3, [{ name: "a", peerUrl: `${getNodeUrl(1)},a=${getNodeUrl(2)}` }], "more than one peer URL"],
+  ])("are rejected for size %d and %j", (size, members, reason) => {
+    const error = catchRejection(() => newCluster(size, { declared: members }));
     expect(error.code).toBe("bad_declaration");
-    expect(error.message).toContain(sentence);
+    expect(error.message).toContain(reason);
   });
 
   test("are rejected if two share a name or a URL", () => {
-    const one = { name: "a", peerUrl: urlOf(1) };
-    const two = { name: "b", peerUrl: urlOf(2) };
-    expect(refusalOf(() => newCluster(3, { declared: [one, { ...two, name: "a" }] })).code).toBe(
+    const one = { name: "a", peerUrl: getNodeUrl(1) };
+    const two = { name: "b", peerUrl: getNodeUrl(2) };
+    expect(catchRejection(() => newCluster(3, { declared: [one, { ...two, name: "a" }] })).code).toBe(
       "name_taken",
     );
-    expect(refusalOf(() => newCluster(3, { declared: [one, { ...two, peerUrl: urlOf(1) }] })).code).toBe(
-      "url_taken",
-    );
+    expect(
+      catchRejection(() => newCluster(3, { declared: [one, { ...two, peerUrl: getNodeUrl(1) }] })).code,
+    ).toBe("url_taken");
   });
 
   test("are rejected with advice if one is on loopback and another is not", () => {
     const members = [
       { name: "a", peerUrl: "http://localhost:2380" },
-      { name: "b", peerUrl: urlOf(1) },
+      { name: "b", peerUrl: getNodeUrl(1) },
     ];
-    const error = refusalOf(() => newCluster(3, { declared: members }));
+    const error = catchRejection(() => newCluster(3, { declared: members }));
     expect(error.code).toBe("loopback_url");
     expect(error.message).toContain("; declare it with an address that the others can reach");
   });
 
   test("need names that are host labels if the token has a domain", () => {
-    const members = [{ name: "infra_0", peerUrl: urlOf(1) }];
+    const members = [{ name: "infra_0", peerUrl: getNodeUrl(1) }];
     expect(newCluster(3, { declared: members }).members).toHaveLength(1);
-    const error = refusalOf(() => newCluster(3, { declared: members, domain: "example.com" }));
+    const error = catchRejection(() => newCluster(3, { declared: members, domain: "example.com" }));
     expect(error.code).toBe("bad_declaration");
     expect(error.message).toContain("example.com");
   });
@@ -160,7 +162,7 @@ describe("members declared at creation", () => {
 
 describe("a custom token", () => {
   const token = "discovery/my-cluster" as Token;
-  const make = (size: number, existing?: Cluster): Cluster =>
+  const make = (size: number, existing?: TokenCluster): TokenCluster =>
     createCustomCluster(rules(), token, size, existing, { now: NOW, nextIndex: 7 });
 
   test("is created with its size", () => {
@@ -179,59 +181,62 @@ describe("a custom token", () => {
   });
 
   test("cannot be created again with another size", () => {
-    expect(refusalOf(() => make(5, make(3))).code).toBe("size_fixed");
+    expect(catchRejection(() => make(5, make(3))).code).toBe("size_fixed");
   });
 
   test("rejects a size that is out of range", () => {
-    expect(refusalOf(() => make(0)).code).toBe("size_out_of_range");
+    expect(catchRejection(() => make(0)).code).toBe("size_out_of_range");
   });
 });
 
 describe("registering", () => {
   test("ranks members in order of creation, and the last member completes the token", () => {
-    const two = registered(newCluster(3), request(1), request(2));
+    const two = withRegistrations(newCluster(3), request(1), request(2));
     expect(isSealed(two)).toBe(false);
-    expect(initialCluster(two)).toBeUndefined();
+    expect(buildInitialClusterValue(two)).toBeUndefined();
     const third = register(two, request(3));
     expect(third).toMatchObject({ created: true, rank: 2, role: "member" });
     expect(third.cluster.sealedIndex).toBe(third.member.createdIndex);
-    expect(initialCluster(third.cluster)).toBe(
+    expect(buildInitialClusterValue(third.cluster)).toBe(
       "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380",
     );
   });
 
   test("after the token is complete records the node as a proxy", () => {
-    const extra = register(sealed(3), request(4));
+    const extra = register(newCompleteCluster(3), request(4));
     expect(extra).toMatchObject({ created: true, rank: 3, role: "proxy" });
-    expect(extra.cluster.sealedIndex).toBe(sealed(3).sealedIndex);
-    expect(initialCluster(extra.cluster)).toBe(initialCluster(sealed(3)));
+    expect(extra.cluster.sealedIndex).toBe(newCompleteCluster(3).sealedIndex);
+    expect(buildInitialClusterValue(extra.cluster)).toBe(buildInitialClusterValue(newCompleteCluster(3)));
   });
 
   test("as a proxy is rejected for a malformed value, but not for its name, URL or address", () => {
-    const cluster = sealed(3);
-    expect(register(cluster, request(4, { value: `m1=${urlOf(4)}` })).role).toBe("proxy");
-    expect(register(cluster, request(4, { value: `m4=${urlOf(1)}` })).role).toBe("proxy");
+    const cluster = newCompleteCluster(3);
+    expect(register(cluster, request(4, { value: `m1=${getNodeUrl(4)}` })).role).toBe("proxy");
+    expect(register(cluster, request(4, { value: `m4=${getNodeUrl(1)}` })).role).toBe("proxy");
     expect(register(cluster, request(4, { value: "m4=http://localhost:2380" })).role).toBe("proxy");
-    expect(refusalOf(() => register(cluster, request(4, { value: "m4" }))).code).toBe("value_malformed");
+    expect(catchRejection(() => register(cluster, request(4, { value: "m4" }))).code).toBe("value_malformed");
   });
 
   test("is rejected beyond the limit on the number of proxies", () => {
-    const cluster = sealed(1);
+    const cluster = newCompleteCluster(1);
     const extras = Array.from({ length: EXTRAS_MAX }, (_extra, at) => at + 2);
-    const full = registered(cluster, ...extras.map((n) => request(n)));
+    const full = withRegistrations(cluster, ...extras.map((n) => request(n)));
     expect(full.members).toHaveLength(1 + EXTRAS_MAX);
-    expect(refusalOf(() => register(full, request(5000))).code).toBe("too_many_members");
+    expect(catchRejection(() => register(full, request(5000))).code).toBe("too_many_members");
   });
 
   test("is rejected beyond the limit on the total length of values", () => {
-    const urlsOf = (n: number): string =>
+    const buildLongValue = (n: number): string =>
       Array.from({ length: 16 }, (_, at) => `m${n}=http://h${n}-${at}.${"x".repeat(60)}.example:2380`).join(
         ",",
       );
     let cluster = newCluster(100);
-    const fit = Math.floor(VALUES_LENGTH_MAX / urlsOf(100).length);
-    for (let n = 100; n < 100 + fit; n++) ({ cluster } = register(cluster, request(n, { value: urlsOf(n) })));
-    const { code, message } = refusalOf(() => register(cluster, request(999, { value: urlsOf(999) })));
+    const fit = Math.floor(VALUES_LENGTH_MAX / buildLongValue(100).length);
+    for (let n = 100; n < 100 + fit; n++)
+      ({ cluster } = register(cluster, request(n, { value: buildLongValue(n) })));
+    const { code, message } = catchRejection(() =>
+      register(cluster, request(999, { value: buildLongValue(999) })),
+    );
     expect([code, message]).toEqual([
       "too_many_members",
       expect.stringContaining(`more than ${VALUES_LENGTH_MAX}`),
@@ -240,7 +245,7 @@ describe("registering", () => {
 
   test("a malformed value is rejected and changes nothing", () => {
     const cluster = newCluster(3);
-    expect(refusalOf(() => register(cluster, request(1, { value: "http://10.0.0.1:2380" }))).code).toBe(
+    expect(catchRejection(() => register(cluster, request(1, { value: "http://10.0.0.1:2380" }))).code).toBe(
       "value_malformed",
     );
     expect(cluster).toEqual(newCluster(3));
@@ -249,7 +254,7 @@ describe("registering", () => {
 
 describe("registering the same id again", () => {
   test("with the same value before completion succeeds, with the original index and no change", () => {
-    const cluster = registered(newCluster(3), request(1), request(2));
+    const cluster = withRegistrations(newCluster(3), request(1), request(2));
     const again = register(cluster, request(1));
     expect(again).toMatchObject({ created: false, rank: 0, role: "member" });
     expect(again.member.createdIndex).toBe(3);
@@ -257,63 +262,65 @@ describe("registering the same id again", () => {
   });
 
   test("with the same value from another address succeeds before completion, as after a reboot", () => {
-    const cluster = registered(newCluster(3), request(1));
+    const cluster = withRegistrations(newCluster(3), request(1));
     expect(register(cluster, request(1, { from: "10.9.9.9" })).created).toBe(false);
   });
 
   test("with the same value after completion is rejected", () => {
-    const error = refusalOf(() => register(sealed(3), request(2)));
+    const error = catchRejection(() => register(newCompleteCluster(3), request(2)));
     expect(error.code).toBe("member_exists");
     expect(error.message).toContain('member "m2"');
     expect(error.message).toContain("from 10.0.0.2");
   });
 
   test("after completion succeeds once if the first response is known to be lost", () => {
-    const cluster = sealed(3);
+    const cluster = newCompleteCluster(3);
     const member = cluster.members[2];
-    const lost = markResponseLost(cluster, idOf(3), member?.createdIndex ?? 0);
+    const lost = markResponseLost(cluster, getNodeId(3), member?.createdIndex ?? 0);
     expect(lost).toBeDefined();
     const again = register(lost ?? cluster, request(3));
     expect(again).toMatchObject({ created: false, rank: 2, role: "member" });
     expect(again.member.createdIndex).toBe(member?.createdIndex);
-    expect(refusalOf(() => register(again.cluster, request(3))).code).toBe("member_exists");
+    expect(catchRejection(() => register(again.cluster, request(3))).code).toBe("member_exists");
   });
 
   test.each([
     ["a new member", newCluster(1)],
-    ["a declared member", newCluster(1, { declared: [{ name: "m1", peerUrl: urlOf(1) }] })],
+    ["a declared member", newCluster(1, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] })],
   ])("after completion succeeds for %s only on the same connection", (_who, empty) => {
-    const cluster = registered(empty, request(1, { connection: "a" }));
+    const cluster = withRegistrations(empty, request(1, { connection: "a" }));
     expect(register(cluster, request(1, { connection: "a" })).cluster).toBe(cluster);
     for (const connection of ["b", undefined])
-      expect(refusalOf(() => register(cluster, request(1, { connection }))).code).toBe("member_exists");
+      expect(catchRejection(() => register(cluster, request(1, { connection }))).code).toBe("member_exists");
   });
 
   test("is not enabled by a lost response to a different registration", () => {
-    const cluster = sealed(3);
-    expect(markResponseLost(cluster, idOf(3), 999)).toBeUndefined();
-    expect(markResponseLost(cluster, idOf(9), 3)).toBeUndefined();
+    const cluster = newCompleteCluster(3);
+    expect(markResponseLost(cluster, getNodeId(3), 999)).toBeUndefined();
+    expect(markResponseLost(cluster, getNodeId(9), 3)).toBeUndefined();
   });
 
   test("after completion is rejected if the lost response was already retried before", () => {
-    const first = registered(newCluster(2), request(1));
-    const lost = markResponseLost(first, idOf(1), 3) ?? first;
-    const complete = registered(lost, request(1), request(2));
-    expect(refusalOf(() => register(complete, request(1))).code).toBe("member_exists");
+    const first = withRegistrations(newCluster(2), request(1));
+    const lost = markResponseLost(first, getNodeId(1), 3) ?? first;
+    const complete = withRegistrations(lost, request(1), request(2));
+    expect(catchRejection(() => register(complete, request(1))).code).toBe("member_exists");
   });
 
   test.each([
-    ["before", registered(newCluster(3), request(1))],
-    ["after", sealed(3)],
+    ["before", withRegistrations(newCluster(3), request(1))],
+    ["after", newCompleteCluster(3)],
   ])("with another value %s completion is rejected, naming the member that has the id", (_when, cluster) => {
-    const error = refusalOf(() => register(cluster, request(1, { value: "other=http://10.0.0.1:2380" })));
+    const error = catchRejection(() =>
+      register(cluster, request(1, { value: "other=http://10.0.0.1:2380" })),
+    );
     expect(error.code).toBe("member_exists");
     expect(error.message).toContain('member "m1"');
     expect(error.message).toContain('"m1=http://10.0.0.1:2380"');
   });
 
   test("always succeeds for a proxy", () => {
-    const cluster = registered(sealed(3), request(4));
+    const cluster = withRegistrations(newCompleteCluster(3), request(4));
     const again = register(cluster, request(4));
     expect(again).toMatchObject({ created: false, rank: 3, role: "proxy" });
     expect(again.cluster).toBe(cluster);
@@ -321,10 +328,10 @@ describe("registering the same id again", () => {
 });
 
 describe("a new registration", () => {
-  const one = registered(newCluster(3), request(1));
+  const one = withRegistrations(newCluster(3), request(1));
 
   test("is rejected for another member's name, naming it and its holder once", () => {
-    const error = refusalOf(() => register(one, request(2, { value: `m1=${urlOf(2)}` })));
+    const error = catchRejection(() => register(one, request(2, { value: `m1=${getNodeUrl(2)}` })));
     expect(error.code).toBe("name_taken");
     expect(error.message).toBe(
       'the name "m1" is taken by http://10.0.0.1:2380; give each member a unique --name',
@@ -332,7 +339,7 @@ describe("a new registration", () => {
   });
 
   test.each(["http://10.0.0.1:2380", "HTTP://10.0.0.1:02380"])("is rejected for a taken URL: %s", (url) => {
-    const error = refusalOf(() => register(one, request(2, { value: `m2=${url}` })));
+    const error = catchRejection(() => register(one, request(2, { value: `m2=${url}` })));
     expect(error.code).toBe("url_taken");
     expect(error.message).toContain(url);
     expect(error.message).toContain('member "m1"');
@@ -341,25 +348,27 @@ describe("a new registration", () => {
   test.each(["http://localhost:2380", "http://127.0.0.1:2380", "http://0.0.0.0:2380", "http://[::]:2380"])(
     "is rejected for %s when another member advertises a routable address",
     (url) => {
-      const error = refusalOf(() => register(one, request(2, { value: `m2=${url}`, from: addressOf(1) })));
+      const error = catchRejection(() =>
+        register(one, request(2, { value: `m2=${url}`, from: getNodeAddress(1) })),
+      );
       expect(error.code).toBe("loopback_url");
       expect(error.message).toContain("advertises http://10.0.0.1:2380");
     },
   );
 
   test("is rejected for a loopback URL when another member is on another machine", () => {
-    const named = registered(newCluster(3), request(1, { value: "m1=http://node1.example:2380" }));
-    const error = refusalOf(() => register(named, request(2, { value: "m2=http://localhost:2380" })));
+    const named = withRegistrations(newCluster(3), request(1, { value: "m1=http://node1.example:2380" }));
+    const error = catchRejection(() => register(named, request(2, { value: "m2=http://localhost:2380" })));
     expect(error.code).toBe("loopback_url");
     expect(error.message).toContain("is on another machine");
   });
 
   test.each([
-    ["a routable address", `m2=${urlOf(2)}`],
+    ["a routable address", `m2=${getNodeUrl(2)}`],
     ["another machine's name", "m2=http://node2.example:2380"],
   ])("is rejected for %s when an earlier member advertises loopback", (_what, value) => {
-    const local = registered(newCluster(3), request(1, { value: "m1=http://localhost:2380" }));
-    const error = refusalOf(() => register(local, request(2, { value })));
+    const local = withRegistrations(newCluster(3), request(1, { value: "m1=http://localhost:2380" }));
+    const error = catchRejection(() => register(local, request(2, { value })));
     expect(error.code).toBe("loopback_url");
     expect(error.message).toContain('member "m1"');
     expect(error.message).toContain("delete that member");
@@ -369,12 +378,12 @@ describe("a new registration", () => {
     const requests = [1, 2, 3].map((n) =>
       request(n, { value: `m${n}=http://127.0.0.1:238${n}`, from: n === 1 ? "::1" : "127.0.0.1" }),
     );
-    expect(isSealed(registered(newCluster(3), ...requests))).toBe(true);
+    expect(isSealed(withRegistrations(newCluster(3), ...requests))).toBe(true);
   });
 
   test("is accepted for a loopback URL beside a member with a host name on the same machine", () => {
     const from = "127.0.0.1";
-    const cluster = registered(
+    const cluster = withRegistrations(
       newCluster(2),
       request(1, { value: "m1=http://node1.example:2380", from }),
       request(2, { value: "m2=http://127.0.0.2:2380", from }),
@@ -384,8 +393,8 @@ describe("a new registration", () => {
 
   test("is rejected for the default peer URL from a second machine, which yields the same id", () => {
     const value = "default=http://localhost:2380";
-    const first = registered(newCluster(3), request(1, { value, id: "abc" as MemberId }));
-    const error = refusalOf(() => register(first, request(2, { value, id: "abc" as MemberId })));
+    const first = withRegistrations(newCluster(3), request(1, { value, id: "abc" as MemberId }));
+    const error = catchRejection(() => register(first, request(2, { value, id: "abc" as MemberId })));
     expect(error.code).toBe("defaulted_url");
     expect(error.message).toContain("10.0.0.1 and 10.0.0.2 both advertise http://localhost:2380");
     expect(register(first, request(1, { value, id: "abc" as MemberId })).created).toBe(false);
@@ -393,8 +402,8 @@ describe("a new registration", () => {
 
   test("is rejected if its id shows that it spells the discovery URL differently", () => {
     const spelling = `${BASE_URL}/${TOKEN}/`;
-    const id = memberIdOf([urlOf(2)], spelling);
-    const error = refusalOf(() => register(one, request(2, { id, discoveryUrls: [spelling] })));
+    const id = computeDiscoveryMemberId([getNodeUrl(2)], spelling);
+    const error = catchRejection(() => register(one, request(2, { id, discoveryUrls: [spelling] })));
     expect(error.code).toBe("discovery_url_mismatch");
     expect(error.message).toContain(`not ${spelling};`);
     expect(error.message).toContain(`URL ${BASE_URL}/${TOKEN},`);
@@ -418,40 +427,40 @@ describe("a new registration", () => {
 
 describe("deleting a member", () => {
   test("before the token is complete frees its slot", () => {
-    const cluster = registered(newCluster(3), request(1), request(2));
-    const { cluster: after, member } = removeMember(cluster, idOf(1), { now: NOW, nextIndex: 5 });
+    const cluster = withRegistrations(newCluster(3), request(1), request(2));
+    const { cluster: after, member } = removeMember(cluster, getNodeId(1), { now: NOW, nextIndex: 5 });
     expect(member.name).toBe("m1");
     expect(after.members.map(({ name }) => name)).toEqual(["m2"]);
-    expect(after.removed).toEqual([{ id: idOf(1), createdIndex: 3, removedIndex: 5 }]);
+    expect(after.removed).toEqual([{ id: getNodeId(1), createdIndex: 3, removedIndex: 5 }]);
     const again = register(after, request(1));
     expect(again).toMatchObject({ created: true, rank: 1 });
     expect(again.member.createdIndex).toBe(6);
   });
 
   test("after the token is complete is rejected, even for a proxy", () => {
-    const cluster = registered(sealed(3), request(4));
+    const cluster = withRegistrations(newCompleteCluster(3), request(4));
     for (const n of [1, 4])
-      expect(refusalOf(() => removeMember(cluster, idOf(n), { now: NOW, nextIndex: 99 })).code).toBe(
-        "sealed",
-      );
+      expect(
+        catchRejection(() => removeMember(cluster, getNodeId(n), { now: NOW, nextIndex: 99 })).code,
+      ).toBe("sealed");
   });
 
   test("is rejected for an unknown id", () => {
-    expect(refusalOf(() => removeMember(newCluster(3), idOf(1), { now: NOW, nextIndex: 3 })).code).toBe(
-      "member_unknown",
-    );
+    expect(
+      catchRejection(() => removeMember(newCluster(3), getNodeId(1), { now: NOW, nextIndex: 3 })).code,
+    ).toBe("member_unknown");
   });
 
   test("is rejected beyond the limit on deletions per token", () => {
     const removed = Array.from({ length: REMOVALS_MAX }, (_removal, at) => ({
-      id: idOf(1),
+      id: getNodeId(1),
       createdIndex: 3 + 2 * at,
       removedIndex: 4 + 2 * at,
     }));
-    const cluster = registered({ ...newCluster(3), removed }, request(1));
-    expect(refusalOf(() => removeMember(cluster, idOf(1), { now: NOW, nextIndex: 9999 })).code).toBe(
-      "too_many_removals",
-    );
+    const cluster = withRegistrations({ ...newCluster(3), removed }, request(1));
+    expect(
+      catchRejection(() => removeMember(cluster, getNodeId(1), { now: NOW, nextIndex: 9999 })).code,
+    ).toBe("too_many_removals");
   });
 });
 
@@ -460,8 +469,8 @@ describe("a token", () => {
   const end = NOW + HOUR_MS;
 
   test("expires at the exact millisecond of its expiry time", () => {
-    expect(stateAt(rules(), cluster, end - 1)).toBe(cluster);
-    expect(stateAt(rules(), cluster, end)).toEqual({
+    expect(applyExpiry(rules(), cluster, end - 1)).toBe(cluster);
+    expect(applyExpiry(rules(), cluster, end)).toEqual({
       token: TOKEN,
       reason: "expired",
       at: end,
@@ -470,66 +479,73 @@ describe("a token", () => {
   });
 
   test("is remembered as expired for one more lifetime, whether or not it was collected", () => {
-    expect(isCluster(stateAt(rules(), cluster, end + HOUR_MS - 1))).toBe(false);
-    expect(stateAt(rules(), cluster, end + HOUR_MS - 1)).toBeDefined();
-    expect(stateAt(rules(), cluster, end + HOUR_MS)).toBeUndefined();
-    expect(stateAt(rules(), tombstoneOf(rules(), cluster, end), end + HOUR_MS)).toBeUndefined();
+    expect(isCluster(applyExpiry(rules(), cluster, end + HOUR_MS - 1))).toBe(false);
+    expect(applyExpiry(rules(), cluster, end + HOUR_MS - 1)).toBeDefined();
+    expect(applyExpiry(rules(), cluster, end + HOUR_MS)).toBeUndefined();
+    expect(applyExpiry(rules(), toTombstoneAt(rules(), cluster, end), end + HOUR_MS)).toBeUndefined();
   });
 
   test("that is deleted before it expires is remembered as deleted", () => {
-    expect(tombstoneOf(rules(), cluster, NOW + 5)).toMatchObject({ reason: "deleted", at: NOW + 5 });
+    expect(toTombstoneAt(rules(), cluster, NOW + 5)).toMatchObject({ reason: "deleted", at: NOW + 5 });
   });
 
   test("that is gone rejects a late member with the reason, and the time if it expired", () => {
-    const expired = refusalOf(() => refuseGone(tombstoneOf(rules(), cluster, end)));
+    const expired = catchRejection(() => rejectMissingToken(toTombstoneAt(rules(), cluster, end)));
     expect(expired.code).toBe("token_expired");
     expect(expired.message).toContain("2030-01-01T01:00:00.000Z");
-    expect(refusalOf(() => refuseGone(tombstoneOf(rules(), cluster, NOW))).code).toBe("token_retired");
-    expect(refusalOf(() => refuseGone(undefined)).code).toBe("token_unknown");
+    expect(catchRejection(() => rejectMissingToken(toTombstoneAt(rules(), cluster, NOW))).code).toBe(
+      "token_deleted",
+    );
+    expect(catchRejection(() => rejectMissingToken(undefined)).code).toBe("token_unknown");
   });
 });
 
 describe("mixing v2 and v3 discovery", () => {
   const v3 = (n: number, changes: Partial<RegisterRequest> = {}): RegisterRequest =>
-    request(n, { protocol: "v3", id: memberIdOf([urlOf(n)], TOKEN), discoveryUrls: [], ...changes });
+    request(n, {
+      protocol: "v3",
+      id: computeDiscoveryMemberId([getNodeUrl(n)], TOKEN),
+      discoveryUrls: [],
+      ...changes,
+    });
 
   test("rejects a member whose protocol differs from the earlier members'", () => {
-    const v2First = registered(newCluster(3), request(1));
-    expect(refusalOf(() => register(v2First, v3(2))).code).toBe("protocol_mismatch");
-    const v3First = registered(newCluster(3), v3(1));
-    expect(refusalOf(() => register(v3First, request(2))).code).toBe("protocol_mismatch");
+    const v2First = withRegistrations(newCluster(3), request(1));
+    expect(catchRejection(() => register(v2First, v3(2))).code).toBe("protocol_mismatch");
+    const v3First = withRegistrations(newCluster(3), v3(1));
+    expect(catchRejection(() => register(v3First, request(2))).code).toBe("protocol_mismatch");
   });
 
   test("rejects a registered member that returns with the other protocol", () => {
-    const cluster = registered(newCluster(3), request(1));
-    expect(refusalOf(() => register(cluster, v3(1))).code).toBe("protocol_mismatch");
+    const cluster = withRegistrations(newCluster(3), request(1));
+    expect(catchRejection(() => register(cluster, v3(1))).code).toBe("protocol_mismatch");
     expect(register(cluster, request(1)).created).toBe(false);
   });
 
   test("accepts a proxy with the other protocol", () => {
-    const cluster = registered(newCluster(1), v3(1));
+    const cluster = withRegistrations(newCluster(1), v3(1));
     expect(register(cluster, request(2))).toMatchObject({ created: true, role: "proxy" });
   });
 
   test("lets the first declared member that registers choose the protocol, and keep its rank", () => {
-    const declared = [1, 2].map((n) => ({ name: `m${n}`, peerUrl: urlOf(n) }));
+    const declared = [1, 2].map((n) => ({ name: `m${n}`, peerUrl: getNodeUrl(n) }));
     const cluster = newCluster(2, { declared });
     const { cluster: after, member, created, rank } = register(cluster, v3(1));
     expect({ created, rank }).toEqual({ created: false, rank: 0 });
     expect(member).toMatchObject({ id: v3(1).id, protocol: "v3", discoveryUrl: undefined, createdIndex: 3 });
-    expect(refusalOf(() => register(after, request(2))).code).toBe("protocol_mismatch");
+    expect(catchRejection(() => register(after, request(2))).code).toBe("protocol_mismatch");
     expect(register(after, v3(2)).member.protocol).toBe("v3");
-    expect(warningsOf(after).filter((text) => text.includes("discovery URL"))).toEqual([]);
+    expect(listTokenWarnings(after).filter((text) => text.includes("discovery URL"))).toEqual([]);
   });
 
   test("does not let a v3 member take the ID under which a declared member is stored", () => {
-    const cluster = newCluster(2, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
-    expect(refusalOf(() => register(cluster, v3(2, { id: idOf(1) }))).code).toBe("member_exists");
+    const cluster = newCluster(2, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] });
+    expect(catchRejection(() => register(cluster, v3(2, { id: getNodeId(1) }))).code).toBe("member_exists");
   });
 
   test("does not allow a v3 member to be deleted", () => {
-    const cluster = registered(newCluster(3), v3(1));
-    expect(refusalOf(() => removeMember(cluster, v3(1).id, { now: NOW, nextIndex: 9 })).code).toBe(
+    const cluster = withRegistrations(newCluster(3), v3(1));
+    expect(catchRejection(() => removeMember(cluster, v3(1).id, { now: NOW, nextIndex: 9 })).code).toBe(
       "waited_for",
     );
   });

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
-import { connectionNameOf } from "#discovery/rules/connection-name.ts";
+import { parseConnectionName } from "#discovery/rules/connection-name.ts";
 
 test("a missing, empty or overlong header names no connection, so two such requests never count as one retry", () => {
-  const names = [undefined, "", "x".repeat(129), "x".repeat(128)].map((header) => connectionNameOf(header));
+  const names = [undefined, "", "x".repeat(129), "x".repeat(128)].map((header) =>
+    parseConnectionName(header),
+  );
   expect(names).toEqual([undefined, undefined, undefined, "x".repeat(128)]);
 });

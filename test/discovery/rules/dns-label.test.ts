@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
-import { isHashedLabel, tokenOfPlainLabel } from "#discovery/rules/domain-name.ts";
+import { getDnsLabel } from "#discovery/rules/dns-label.ts";
+import { isHashedLabel, plainLabelToToken } from "#discovery/rules/domain-name.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 
 const minted = "0123456789abcdef0123456789abcdef";
@@ -14,7 +14,7 @@ describe("DNS labels of tokens", () => {
     [`${minted}01234567`, "dnsc6358aa8672001be3794a143248b8541"],
     [`${minted}0123456789abcdef`, "dns7264b3a0cf711c58cc4c4e68f523d2d6"],
   ])("are a fixed hash for the generated token %s", (token, label) => {
-    expect(dnsLabelOf({ token: token as Token })).toBe(label);
+    expect(getDnsLabel({ token: token as Token })).toBe(label);
     expect(isHashedLabel(label)).toBe(true);
     expect(label).not.toContain(tokenHash(token as Token));
   });
@@ -23,8 +23,8 @@ describe("DNS labels of tokens", () => {
     [{ token: minted as Token, isTokenLabel: true } as const, minted],
     [{ token: "discovery/my-cluster" as Token }, "my-cluster"],
   ])("map %j to %s and back", (cluster, label) => {
-    expect(dnsLabelOf(cluster)).toBe(label);
-    expect(tokenOfPlainLabel(label)).toBe(cluster.token);
+    expect(getDnsLabel(cluster)).toBe(label);
+    expect(plainLabelToToken(label)).toBe(cluster.token);
   });
 
   test.each([
@@ -38,11 +38,11 @@ describe("DNS labels of tokens", () => {
     ["_etcd/registry/a", "another folder"],
     ["discovery/", "no name"],
   ])("do not exist for %s: %s", (token) => {
-    expect(dnsLabelOf({ token: token as Token })).toBeUndefined();
+    expect(getDnsLabel({ token: token as Token })).toBeUndefined();
   });
 
   test("map to no token if they are not host labels", () => {
-    expect(tokenOfPlainLabel("a_b")).toBeUndefined();
-    expect(tokenOfPlainLabel("")).toBeUndefined();
+    expect(plainLabelToToken("a_b")).toBeUndefined();
+    expect(plainLabelToToken("")).toBeUndefined();
   });
 });

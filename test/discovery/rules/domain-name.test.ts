@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isWithin, normalDomain } from "#discovery/rules/domain-name.ts";
+import { isWithin, normalizeDomain } from "#discovery/rules/domain-name.ts";
 
 describe("a domain", () => {
   test.each([
@@ -15,7 +15,7 @@ describe("a domain", () => {
     [`${"a.".repeat(126)}ab`, undefined],
     ["*.example.com", undefined],
   ])("%j is normalized to %s", (text, domain) => {
-    expect(normalDomain(text)).toBe(domain);
+    expect(normalizeDomain(text)).toBe(domain);
   });
 
   test("is within itself and its parent domains, at label boundaries only", () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { checkLabel, checkSrvName } from "#discovery/rules/label.ts";
-import { refusalOf } from "../support/make.ts";
+import { catchRejection } from "../support/make.ts";
 
 test("a label may have 63 characters, and an empty one means none", () => {
   const longest = "A_./-".padEnd(63, "0");
@@ -8,7 +8,7 @@ test("a label may have 63 characters, and an empty one means none", () => {
 });
 
 test.for(["-a", "a b", "a\n", "a".repeat(64)])("the label %j is rejected", (label) => {
-  expect(refusalOf(() => checkLabel(label)).code).toBe("bad_label");
+  expect(catchRejection(() => checkLabel(label)).code).toBe("bad_label");
 });
 
 test("an SRV name is stored in lower case, and may have 46 characters", () => {
@@ -16,5 +16,5 @@ test("an SRV name is stored in lower case, and may have 46 characters", () => {
 });
 
 test.for(["ssl", "SSL", "-a", "a.b", "a".repeat(47)])("the SRV name %j is rejected", (name) => {
-  expect(refusalOf(() => checkSrvName(name)).code).toBe("bad_srv_name");
+  expect(catchRejection(() => checkSrvName(name)).code).toBe("bad_srv_name");
 });

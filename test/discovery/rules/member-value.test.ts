@@ -10,10 +10,10 @@ import {
   parseMemberValue,
   VALUE_LENGTH_MAX,
 } from "#discovery/rules/member-value.ts";
-import { canonicalUrl, parsePeerUrl, type Reach } from "#discovery/rules/peer-url.ts";
+import { parsePeerUrl, type Reach, toCanonicalUrl } from "#discovery/rules/peer-url.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { webUrl } from "#test/support/web-url.ts";
-import { refusalOf } from "../support/make.ts";
+import { catchRejection } from "../support/make.ts";
 
 test("NAME=URL is parsed into a name and one peer URL", () => {
   const { name, peerUrls } = parseMemberValue("infra0=http://10.0.1.10:2380");
@@ -29,7 +29,7 @@ test("several URLs keep their order", () => {
 });
 
 test("the first = ends the name", () => {
-  expect(refusalOf(() => parseMemberValue("a=b=http://10.0.0.1:1")).message).toContain(
+  expect(catchRejection(() => parseMemberValue("a=b=http://10.0.0.1:1")).message).toContain(
     '"b=http://10.0.0.1:1"',
   );
 });
@@ -79,10 +79,10 @@ describe("an invalid member value", () => {
       Array.from({ length: MEMBER_URLS_MAX + 1 }, (_url, port) => `m=http://10.0.0.1:${port + 1}`).join(","),
       `more than ${MEMBER_URLS_MAX}`,
     ],
-  ])("is rejected with the reason: %j", (value, sentence) => {
-    const error = refusalOf(() => parseMemberValue(value));
+  ])("is rejected with the reason: %j", (value, reason) => {
+    const error = catchRejection(() => parseMemberValue(value));
     expect(error.code).toBe("value_malformed");
-    expect(error.message).toContain(sentence);
+    expect(error.message).toContain(reason);
   });
 });
 
@@ -124,13 +124,13 @@ describe("the reach of a peer URL", () => {
   });
 });
 
-describe("canonicalUrl", () => {
+describe("toCanonicalUrl", () => {
   test.each([
     ["http://A.example:2380", "HTTP://a.EXAMPLE.:2380"],
     ["http://[2A00:0::1]:2380", "http://[2a00::1]:02380"],
     ["http://[::ffff:10.0.0.1]:1", "http://10.0.0.1:1"],
   ])("treats %s and %s as equal", (a, b) => {
-    expect(canonicalUrl(parsePeerUrl(a))).toBe(canonicalUrl(parsePeerUrl(b)));
+    expect(toCanonicalUrl(parsePeerUrl(a))).toBe(toCanonicalUrl(parsePeerUrl(b)));
   });
 
   test.each([
@@ -138,7 +138,7 @@ describe("canonicalUrl", () => {
     ["http://a:1", "http://a:2"],
     ["http://a:1", "http://b:1"],
   ])("treats %s and %s as different", (a, b) => {
-    expect(canonicalUrl(parsePeerUrl(a))).not.toBe(canonicalUrl(parsePeerUrl(b)));
+    expect(toCanonicalUrl(parsePeerUrl(a))).not.toBe(toCanonicalUrl(parsePeerUrl(b)));
   });
 });
 
@@ -175,7 +175,7 @@ test("an IPv6 address with a second zone is rejected, so that it cannot carry un
 
 test.for(["[::g]", "[fe80::1%eth0]", "[fe80::1%25]", "[fe80::1%25$a]", "[fe80::1%25a$]"])(
   "the IPv6 host %s is rejected",
-  (host) => expect(refusalOf(() => parsePeerUrl(`http://${host}:2380`)).code).toBe("value_malformed"),
+  (host) => expect(catchRejection(() => parsePeerUrl(`http://${host}:2380`)).code).toBe("value_malformed"),
 );
 
 test("an IPv6 host keeps its zone, so one address on two links is two hosts", () => {

@@ -1,21 +1,37 @@
 import { expect, onTestFinished, test } from "vitest";
-import { openRefusals, refusedRegistration, withRefusal } from "#discovery/rules/refused-registrations.ts";
+import {
+  listOpenRefusals,
+  toRefusedRegistration,
+  withRefusal,
+} from "#discovery/rules/refused-registrations.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { connectionFrom, refusal } from "../http/harness.ts";
+import { fakeConnection, readRejection } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
-import { NOW, newCluster, registered, rejectionOf, request, sealed, urlOf } from "../support/make.ts";
-import { FaceClient } from "../v3/client.ts";
+import {
+  awaitRejection,
+  getNodeUrl,
+  NOW,
+  newCluster,
+  newCompleteCluster,
+  request,
+  withRegistrations,
+} from "../support/make.ts";
+import { V3TestClient } from "../v3/client.ts";
 
 test("the status lists refused registrations of both protocols", async () => {
-  const { app, url, newToken, put, clock } = await openServer();
-  const path = await newToken();
+  const { app, url, createToken, put, clock } = await openServer();
+  const path = await createToken();
   await put(`${path}/a1`, "a=http://10.0.0.1:2380");
-  const { cause } = await refusal(put(`${path}/a2`, "a=http://10.0.0.2:2380", connectionFrom("10.0.0.2")));
-  await expect(new FaceClient(url).put(`/_etcd/registry${path}/members/a3`, "oops")).rejects.toThrow("oops");
+  const { cause } = await readRejection(
+    put(`${path}/a2`, "a=http://10.0.0.2:2380", fakeConnection("10.0.0.2")),
+  );
+  await expect(new V3TestClient(url).put(`/_etcd/registry${path}/members/a3`, "oops")).rejects.toThrow(
+    "oops",
+  );
   const time = new Date(clock.now).toISOString();
   expect(((await (await app.request(`${path}?status`)).json()) as TokenStatus).refusals).toEqual([
     { time, name: "a", address: "10.0.0.2", reason: cause },
@@ -24,7 +40,7 @@ test("the status lists refused registrations of both protocols", async () => {
 });
 
 test("a flood of refusals causes few writes, and the last ten survive a restart", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const open = async () => {
     const discovery = await createDiscovery({
       registry: await openTestRegistry(folder),
@@ -38,11 +54,11 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
   const { token } = await first.create({ size: 3, baseUrl: "http://d" });
   let writes = 0;
   first.onChange(() => writes++);
-  const refuse = (n: number) =>
-    rejectionOf(first.register(request(1, { token, value: `m${n}=${"x".repeat(900)}` })));
-  for (let n = 0; n < 5; n++) await refuse(0);
+  const registerInvalid = (n: number) =>
+    awaitRejection(first.register(request(1, { token, value: `m${n}=${"x".repeat(900)}` })));
+  for (let n = 0; n < 5; n++) await registerInvalid(0);
   expect(writes).toBe(1);
-  for (let n = 0; n < 300; n++) await refuse(n);
+  for (let n = 0; n < 300; n++) await registerInvalid(n);
   expect(writes).toBeLessThan(200);
   await first.close();
   const refusals = Array.from({ length: 10 }, (_, at) => ({ name: `m${290 + at}` }));
@@ -52,7 +68,7 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
 test("a recorded refusal has long text truncated and control characters replaced", () => {
   const hostile = request(1, { value: `\u001b${"n".repeat(9000)}=x` });
   expect([
-    refusedRegistration(hostile, new RefusedError("value_malformed", "r".repeat(9000)), NOW),
+    toRefusedRegistration(hostile, new RefusedError("value_malformed", "r".repeat(9000)), NOW),
   ]).toMatchObject([{ name: `\uFFFD${"n".repeat(254)}…`, reason: `${"r".repeat(1000)}…` }]);
 });
 
@@ -74,14 +90,14 @@ test("a member that returns to an earlier mistake gets that refusal last, and la
 
 test("a member's latest refusal stays open until it registers, or the cluster completes or reports", () => {
   const refusals = [refusedAt(-3, "m3"), refusedAt(-2, "m3"), refusedAt(-1, "m1"), refusedAt(0, "m2")];
-  const waiting = { ...registered(newCluster(3), request(1), request(2)), refusals };
-  expect(openRefusals(waiting)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
-  expect(openRefusals({ ...sealed(2), refusals })).toEqual([refusedAt(0, "m2")]);
-  expect(openRefusals({ ...waiting, signed: { registrations: [], reportedAt: NOW + 1 } })).toEqual([]);
+  const waiting = { ...withRegistrations(newCluster(3), request(1), request(2)), refusals };
+  expect(listOpenRefusals(waiting)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
+  expect(listOpenRefusals({ ...newCompleteCluster(2), refusals })).toEqual([refusedAt(0, "m2")]);
+  expect(listOpenRefusals({ ...waiting, signed: { registrations: [], reportedAt: NOW + 1 } })).toEqual([]);
 });
 
 test("a declared member that has not registered does not complete the cluster, so refusals stay open", () => {
-  const declared = newCluster(1, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
+  const declared = newCluster(1, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] });
   const refusals = [refusedAt(-1, "m2")];
-  expect(openRefusals({ ...declared, refusals })).toEqual(refusals);
+  expect(listOpenRefusals({ ...declared, refusals })).toEqual(refusals);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { tokenOfV3Name, v3NameOf } from "#discovery/rules/v3-name.ts";
+import { tokenToV3Name, v3NameToToken } from "#discovery/rules/v3-name.ts";
 import { TOKEN } from "../support/make.ts";
 
 const SIGNED = "a".repeat(48);
@@ -10,19 +10,19 @@ test.for([
   ["team/a", "_etcd/registry/team/a"],
   [`team/${SIGNED}`, `_etcd/registry/team/${SIGNED}`],
 ] as const)("the v3 name %s and the token %s map to each other", ([name, token]) => {
-  expect([tokenOfV3Name(name), v3NameOf(token as Token)]).toEqual([token, name]);
+  expect([v3NameToToken(name), tokenToV3Name(token as Token)]).toEqual([token, name]);
 });
 
 test.for([SIGNED, `http:/host/${SIGNED}`, `https://host/base/${SIGNED}`])(
   "the v3 name %s means the signed token",
-  (name) => expect(tokenOfV3Name(name)).toBe(SIGNED),
+  (name) => expect(v3NameToToken(name)).toBe(SIGNED),
 );
 
 test("a join URL as a v3 name never becomes a custom token that stores the secret", () => {
-  expect(tokenOfV3Name(`quorate:/${"5e".repeat(32)}@host`)).toBe("0".repeat(48));
+  expect(v3NameToToken(`quorate:/${"5e".repeat(32)}@host`)).toBe("0".repeat(48));
 });
 
 test.for(["discovery/a", "_etcd/registry/", `_etcd/registry/${TOKEN}`, `_etcd/registry/${SIGNED}`, SIGNED])(
   "the token %s has no v3 name",
-  (token) => expect(v3NameOf(token as Token)).toBeUndefined(),
+  (token) => expect(tokenToV3Name(token as Token)).toBeUndefined(),
 );

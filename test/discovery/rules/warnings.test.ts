@@ -1,20 +1,20 @@
 /** Risky configurations produce a warning, and sound ones do not. */
 import { describe, expect, test } from "vitest";
-import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
-import { warningsOf } from "#discovery/rules/warnings.ts";
-import { newCluster, registered, request, sealed } from "../support/make.ts";
+import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
+import { newCluster, newCompleteCluster, request, withRegistrations } from "../support/make.ts";
 
-function clusterOf(values: readonly string[], size = 3): Cluster {
-  return registered(
+function buildCluster(values: readonly string[], size = 3): TokenCluster {
+  return withRegistrations(
     newCluster(size),
     ...values.map((value, at) => request(at + 1, { value, from: "127.0.0.1", discoveryUrls: [] })),
   );
 }
 
 test("a sound cluster of 3, 5 or 7 members has no warnings", () => {
-  expect(warningsOf(sealed(3))).toEqual([]);
-  expect(warningsOf(sealed(5))).toEqual([]);
-  expect(warningsOf(sealed(7))).toEqual([]);
+  expect(listTokenWarnings(newCompleteCluster(3))).toEqual([]);
+  expect(listTokenWarnings(newCompleteCluster(5))).toEqual([]);
+  expect(listTokenWarnings(newCompleteCluster(7))).toEqual([]);
 });
 
 describe("a cluster size", () => {
@@ -23,10 +23,10 @@ describe("a cluster size", () => {
     [2, "2 members tolerate 0 failures, the same as 1; use 3"],
     [4, "4 members tolerate 1 failure, the same as 3; use 3 or 5"],
     [9, "wait for 5 of them"],
-  ])("of %d gets a warning", (size, sentence) => {
-    const warnings = warningsOf(newCluster(size));
+  ])("of %d gets a warning", (size, warning) => {
+    const warnings = listTokenWarnings(newCluster(size));
     expect(warnings).toHaveLength(1);
-    expect(warnings[0]).toContain(sentence);
+    expect(warnings[0]).toContain(warning);
   });
 });
 
@@ -50,10 +50,10 @@ describe("warnings about members", () => {
     ],
     ["the default name", ["default=http://a.example:1"], ['named "default"']],
     ["white space in a name", ["a b=http://a.example:1"], ["white space"]],
-  ])("report %s", (_what, values, sentences) => {
-    const warnings = warningsOf(clusterOf(values));
-    expect(warnings).toHaveLength(sentences.length);
-    for (const [at, sentence] of sentences.entries()) expect(warnings[at]).toContain(sentence);
+  ])("report %s", (_what, values, expectedWarnings) => {
+    const warnings = listTokenWarnings(buildCluster(values));
+    expect(warnings).toHaveLength(expectedWarnings.length);
+    for (const [at, warning] of expectedWarnings.entries()) expect(warnings[at]).toContain(warning);
   });
 
   test.each<[readonly string[], string]>([
@@ -62,47 +62,51 @@ describe("warnings about members", () => {
     [["a=https://10.0.0.1:1"], '"a" advertises IP addresses with https'],
     [["a=http://8.8.8.8:1"], '"a" advertises public addresses'],
     [["a=http://169.254.1.1:1", "b=http://169.254.1.2:1"], '"a", "b" advertise link-local'],
-  ])("use the right singular or plural for %j", (values, sentence) => {
-    expect(warningsOf(clusterOf(values))[0]).toContain(sentence);
+  ])("use the right singular or plural for %j", (values, warning) => {
+    expect(listTokenWarnings(buildCluster(values))[0]).toContain(warning);
   });
 
   test("report ids that do not match the other members' discovery URL", () => {
-    const one = registered(newCluster(3), request(1), request(2, { id: "beef" as MemberId }));
-    expect(warningsOf(one)).toEqual([
+    const one = withRegistrations(newCluster(3), request(1), request(2, { id: "beef" as MemberId }));
+    expect(listTokenWarnings(one)).toEqual([
       expect.stringMatching(/^the id of "m2" does not match .* unless it was .*, that member was started/),
     ]);
-    const two = registered(one, request(3, { id: "beef2" as MemberId }));
-    expect(warningsOf(two)).toEqual([
+    const two = withRegistrations(one, request(3, { id: "beef2" as MemberId }));
+    expect(listTokenWarnings(two)).toEqual([
       expect.stringMatching(/^the ids of "m2", "m3" do not match .* unless they were .*, those members were/),
     ]);
   });
 
   test("stop mentioning certificates once all members have registered", () => {
     const values = [1, 2, 3].map((n) => `m${n}=https://10.0.0.${n}:2380`);
-    expect(warningsOf(clusterOf(values.slice(0, 2)))).toEqual([expect.stringContaining("peer certificate")]);
-    expect(warningsOf(clusterOf(values))).toEqual([]);
+    expect(listTokenWarnings(buildCluster(values.slice(0, 2)))).toEqual([
+      expect.stringContaining("peer certificate"),
+    ]);
+    expect(listTokenWarnings(buildCluster(values))).toEqual([]);
   });
 
   test("ignore proxies", () => {
-    const cluster = registered(sealed(3), request(4, { value: "M1=https://8.8.8.8:1" }));
-    expect(warningsOf(cluster)).toEqual([]);
+    const cluster = withRegistrations(newCompleteCluster(3), request(4, { value: "M1=https://8.8.8.8:1" }));
+    expect(listTokenWarnings(cluster)).toEqual([]);
   });
 });
 
 test("a token that has no DNS name gets a warning", () => {
   const cluster = { ...newCluster(3), kind: "custom", token: "discovery/A" as Token } as const;
-  expect(warningsOf(cluster)).toEqual([expect.stringContaining("no name in the DNS")]);
+  expect(listTokenWarnings(cluster)).toEqual([expect.stringContaining("no name in the DNS")]);
 });
 
 test("a member name that is not a valid host label below the cluster's domain gets a warning", () => {
-  const one = registered(
+  const one = withRegistrations(
     newCluster(3, { domain: "example.com" }),
     request(1, { value: "infra_1=http://10.0.0.1:2380" }),
   );
-  expect(warningsOf(one)).toEqual([
+  expect(listTokenWarnings(one)).toEqual([
     '"infra_1" cannot be a host name below example.com: its address record uses its member ID',
   ]);
-  expect(warningsOf(registered(one, request(2, { value: "infra_2=http://10.0.0.2:2380" })))).toEqual([
+  expect(
+    listTokenWarnings(withRegistrations(one, request(2, { value: "infra_2=http://10.0.0.2:2380" }))),
+  ).toEqual([
     '"infra_1", "infra_2" cannot be host names below example.com: their address records use their member IDs',
   ]);
 });

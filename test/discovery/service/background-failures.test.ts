@@ -7,7 +7,7 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
 import { newCluster } from "../support/make.ts";
 
@@ -28,13 +28,13 @@ test.for([
   ["a bug", [{ level: "error" }]],
 ] as const)("a collection that fails because of %s logs %j", async ([cause, logged]) => {
   const { lines, logger } = openLog();
-  const registry = { housekeep: () => Promise.reject(ERRORS[cause]) };
+  const registry = { runHousekeeping: () => Promise.reject(ERRORS[cause]) };
   await new ExpiryCollector({
     registry,
     logger,
     now: () => 0,
     intervalMs: 0,
-    retire: () => Promise.resolve(),
+    deleteExpired: () => Promise.resolve(),
   }).collect();
   expect(lines).toMatchObject(logged);
 });
@@ -42,16 +42,19 @@ test.for([
 test("a collection logs how many tokens and tombstones it has deleted", async () => {
   const { lines, logger } = openLog();
   const batches = [[newCluster(3)]];
-  const tokens = { expired: () => Promise.resolve(batches.pop() ?? []), forget: () => Promise.resolve(1) };
-  const registry = { housekeep: (sweep: (expired: typeof tokens) => Promise<void>) => sweep(tokens) };
+  const tokens = {
+    listExpired: () => Promise.resolve(batches.pop() ?? []),
+    forget: () => Promise.resolve(1),
+  };
+  const registry = { runHousekeeping: (sweep: (expired: typeof tokens) => Promise<void>) => sweep(tokens) };
   await new ExpiryCollector({
     registry,
     logger,
     now: () => 0,
     intervalMs: 0,
-    retire: () => Promise.resolve(),
+    deleteExpired: () => Promise.resolve(),
   }).collect();
-  expect(lines).toMatchObject([{ retired: 1, forgotten: 1 }]);
+  expect(lines).toMatchObject([{ deleted: 1, forgotten: 1 }]);
 });
 
 test.for([
@@ -69,7 +72,7 @@ test("a service that cannot store the time logs that and continues, and closes i
 }) => {
   skip(STORE !== "sqlite", "the etcd client has timers of its own");
   const { lines, logger } = openLog();
-  const registry = await openTestRegistry(temporaryFolder());
+  const registry = await openTestRegistry(createTemporaryFolder());
   stopClock("setInterval", "clearInterval");
   const discovery = await createDiscovery({ registry, logger });
   onTestFinished(() => discovery.close());

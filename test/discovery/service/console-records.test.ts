@@ -6,11 +6,11 @@ import { openRegistry } from "#discovery/registry/open-registry.ts";
 import { recordBackup } from "#discovery/registry/record-backup.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { STORE, storeFlags } from "#test/support/test-store.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { getStoreFlags, STORE } from "#test/support/test-store.ts";
 
 async function open(folder: string, ...flags: string[]) {
-  const options = readServeOptions([...storeFlags(folder), ...flags], {}) as ServeOptions;
+  const options = readServeOptions([...getStoreFlags(folder), ...flags], {}) as ServeOptions;
   const logged: string[] = [];
   const store = await openRegistry(
     options,
@@ -27,7 +27,7 @@ async function open(folder: string, ...flags: string[]) {
 }
 
 test("a backup's time is recorded whether the service runs or not", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const { discovery, address, close } = await open(folder);
   expect((await discovery.activity.read()).lastBackupAt).toBeUndefined();
   await recordBackup(address, 1000);
@@ -39,7 +39,7 @@ test("a backup's time is recorded whether the service runs or not", async () => 
 
 test("front ends of one registry warn about each other's access flags", async ({ skip }) => {
   skip(STORE !== "etcd", "only etcd has several front ends");
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const strict = await open(folder, "--require-owner-key");
   const lax = await open(folder);
   await strict.discovery.saveTime();

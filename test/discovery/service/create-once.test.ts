@@ -1,18 +1,18 @@
 /** Idempotency keys across restarts and front ends, and after their token has expired or been deleted. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { idempotencyOf } from "#discovery/rules/idempotency.ts";
-import { storedBytes } from "#discovery/rules/storage/stored-size.ts";
+import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
+import { estimateStoredBytes } from "#discovery/rules/storage/stored-size.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
-import { HOUR_MS, NOW, rejectionOf } from "../support/make.ts";
+import { awaitRejection, HOUR_MS, NOW } from "../support/make.ts";
 
 const PLAIN = { size: 3, baseUrl: "http://quorate.test" };
-const REQUEST = { ...PLAIN, ...idempotencyOf("k".repeat(32), PLAIN).hashes };
+const REQUEST = { ...PLAIN, ...deriveIdempotency("k".repeat(32), PLAIN).hashes };
 
 function setUp() {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const clock = { now: NOW };
   const now = (): number => clock.now;
   const registries: Registry[] = [];
@@ -33,7 +33,7 @@ function setUp() {
 }
 
 test("the hashes of an idempotency key never change, because stored tokens depend on them", () => {
-  expect(idempotencyOf("k".repeat(32), PLAIN, "team")).toEqual({
+  expect(deriveIdempotency("k".repeat(32), PLAIN, "team")).toEqual({
     hashes: { idempotencyHash: "fa545764ba7170f2ea9040c798b0ddb4", parametersHash: "46ec37b65457ec89" },
     ownerKey: "00bad9ba247cdbd9c1d71f9bf93e01f7bfb06b93cf2859b7",
     isGuessable: true,
@@ -47,9 +47,9 @@ test("an idempotency key finds its token, and later its tombstone, after a resta
   await first.close();
   const second = await open();
   expect(await second.createOnce(REQUEST)).toEqual({ cluster, created: false });
-  await second.retire(cluster.token);
+  await second.deleteToken(cluster.token);
   await second.close();
-  expect((await rejectionOf((await open()).createOnce(REQUEST))).code).toBe("idempotency_key_spent");
+  expect((await awaitRejection((await open()).createOnce(REQUEST))).code).toBe("idempotency_key_spent");
 });
 
 test("an idempotency key whose tombstone was dropped creates a token with another URL", async () => {
@@ -57,7 +57,7 @@ test("an idempotency key whose tombstone was dropped creates a token with anothe
   const discovery = await open(10);
   const { cluster } = await discovery.createOnce(REQUEST);
   clock.now += 2 * HOUR_MS;
-  const findToken = () => registries[0]?.tokenOfIdempotencyHash(REQUEST.idempotencyHash ?? "");
+  const findToken = () => registries[0]?.findTokenByIdempotencyHash(REQUEST.idempotencyHash ?? "");
   await expect.poll(findToken, { interval: 5 }).toBeUndefined();
   const again = await discovery.createOnce(REQUEST);
   expect(again.created).toBe(true);
@@ -79,5 +79,5 @@ test("the creator of a token pays for the hashes of its idempotency key", async 
   const { cluster } = await discovery.createOnce(REQUEST);
   const entry = `/quorate/idempotency/${cluster.idempotencyHash}${cluster.token}`;
   const added = JSON.stringify(cluster).length - JSON.stringify(plain).length + entry.length;
-  expect(storedBytes(cluster) - storedBytes(plain)).toBeGreaterThanOrEqual(added);
+  expect(estimateStoredBytes(cluster) - estimateStoredBytes(plain)).toBeGreaterThanOrEqual(added);
 });

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { Report } from "#wire/signed/messages.ts";
-import { NOW, newCluster, sealed, TOKEN, urlOf } from "../support/make.ts";
+import { getNodeUrl, NOW, newCluster, newCompleteCluster, TOKEN } from "../support/make.ts";
 import { member, report } from "../support/signed-messages.ts";
 
 function open() {
@@ -12,19 +12,22 @@ function open() {
   return { lines, events: new EventLog(logger) };
 }
 
-function withReport(changes: Partial<Report>): Cluster {
+function withReport(changes: Partial<Report>): TokenCluster {
   const message = JSON.stringify({ ...report(NOW, 1, changes), token: "0".repeat(48) });
-  return { ...sealed(3), signed: { registrations: [], report: { key: "", signature: "", message } } };
+  return {
+    ...newCompleteCluster(3),
+    signed: { registrations: [], report: { key: "", signature: "", message } },
+  };
 }
 
 test("a flood of one kind of refusal is counted, and does not hide other kinds", () => {
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
   const { lines, events } = open();
-  for (let n = 0; n < 130; n++) events.refused("key refused", undefined, undefined, {});
-  events.refused("registration refused", undefined, undefined, {});
+  for (let n = 0; n < 130; n++) events.logRefusal("key refused", undefined, undefined, {});
+  events.logRefusal("registration refused", undefined, undefined, {});
   now.mockReturnValue(1000);
-  events.refused("key refused", undefined, undefined, {});
+  events.logRefusal("key refused", undefined, undefined, {});
   expect(lines.slice(100)).toMatchObject([
     { msg: "registration refused" },
     { msg: "key refused", skipped: 30 },
@@ -43,7 +46,7 @@ test.for([
   ],
 ] as const)("for the token %s, the reason %j is logged as %j", ([token, reason, logged]) => {
   const { lines, events } = open();
-  events.refused("registration refused", { token: token as Token }, undefined, { reason });
+  events.logRefusal("registration refused", { token: token as Token }, undefined, { reason });
   expect(lines).toMatchObject([{ reason: logged }]);
   expect(lines[0]).not.toHaveProperty("skipped");
 });
@@ -56,13 +59,13 @@ test.for<[Partial<Report>, object[]]>([
   [{ size: 5 }, [{ msg: "token resized", size: 5 }]],
 ])("a report that differs from the last in %j logs only that change", ([changes, logged]) => {
   const { lines, events } = open();
-  events.changed({ before: withReport({}), after: withReport(changes), ended: undefined }, undefined);
+  events.logChange({ before: withReport({}), after: withReport(changes), ended: undefined }, undefined);
   expect(lines).toMatchObject(logged);
 });
 
 test("a token whose members are all declared counts as completed, and one that a report restores does not", () => {
   const { events } = open();
-  events.created(newCluster(1, { declared: [{ name: "a", peerUrl: urlOf(1) }] }), undefined);
-  events.created(withReport({}), undefined);
+  events.logCreation(newCluster(1, { declared: [{ name: "a", peerUrl: getNodeUrl(1) }] }), undefined);
+  events.logCreation(withReport({}), undefined);
   expect(events.counts).toEqual({ created: 2, completed: 1 });
 });

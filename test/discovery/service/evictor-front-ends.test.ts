@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { Deployment, type FrontEnd } from "#test/sim/registry/deployment.ts";
-import { writesOf } from "#test/sim/registry/memory-etcd.ts";
+import { listWrites } from "#test/sim/registry/memory-etcd.ts";
 import { BASE_URL, HOUR_MS, request } from "../support/make.ts";
 
 /** Starts two front ends, and fills their registry with unused tokens that are an hour old. */
@@ -45,7 +45,7 @@ test("another front end finishes the eviction of one that dies half-way", async 
   const died = Promise.withResolvers<void>();
   a.registry.update = (token, decide) => {
     if (stored.length === 3) {
-      void Promise.all(stored).then(() => died.resolve(a.machine.life.abort()));
+      void Promise.all(stored).then(() => died.resolve(a.machine.lifetime.abort()));
       return new Promise(() => undefined);
     }
     const updated = update(token, decide);
@@ -68,7 +68,7 @@ test("a member that registers at another front end saves its token from an evict
   const { time, a, b, listEvicted } = await fill();
   const update = a.registry.update.bind(a.registry);
   const registrations: Promise<unknown>[] = [];
-  a.machine.plan = (txn) => (writesOf(txn).length > 0 ? { arrivesMs: 500 } : {});
+  a.machine.plan = (txn) => (listWrites(txn).length > 0 ? { arrivesMs: 500 } : {});
   a.registry.update = (token, decide) => {
     const from = `10.1.${registrations.length}.1`;
     registrations.push(time.sleep(100).then(() => b.discovery.register(request(1, { token, from }))));

@@ -2,29 +2,29 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { sumPurgeCounts } from "#wire/discovery/admin-api.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import { connectionFrom, form, openHarness } from "../http/harness.ts";
-import { BASE_URL, HOUR_MS, longValueOf, NOW, request } from "../support/make.ts";
+import { fakeConnection, form, openHarness } from "../http/harness.ts";
+import { BASE_URL, buildLongValue, HOUR_MS, NOW, request } from "../support/make.ts";
 import { DAY_MS, descriptor, report } from "../support/signed-messages.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
 const HONEST = "192.0.2.1";
 const OPERATOR = { from: "127.0.0.1", keyName: "ops" };
 
-const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", codeOf);
+const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCode);
 
 async function open(options: Partial<DiscoveryOptions> = {}) {
   const clock = { now: NOW };
   const now = (): number => clock.now;
-  const registry = await openTestRegistry(temporaryFolder());
+  const registry = await openTestRegistry(createTemporaryFolder());
   const settings = { registry, now, monotonicNow: now, storageBytesMax: 2 * MIB, gcIntervalMs: 0 };
   const discovery = await createDiscovery({ ...settings, ...options });
   onTestFinished(() => discovery.close());
@@ -37,8 +37,8 @@ async function open(options: Partial<DiscoveryOptions> = {}) {
       creator: () => ({ from }),
     });
   /** Fills the registry with unused tokens of 24 networks, and returns them. */
-  const flood = async (): Promise<Cluster[]> => {
-    const created: Cluster[] = [];
+  const flood = async (): Promise<TokenCluster[]> => {
+    const created: TokenCluster[] = [];
     for (let network = 0; network < 24; network++) {
       const attempts = Array.from({ length: 40 }, () => create(`198.51.${network}.1`).catch(() => []));
       created.push(...(await Promise.all(attempts)).flat());
@@ -63,7 +63,7 @@ test("eviction frees room from the heaviest networks, and keeps protected tokens
   const burdened = await create(HONEST, 1);
   await discovery.register(request(1, { token: burdened.token }));
   for (let n = 2; n < 7; n++)
-    await getOutcome(discovery.register(request(n, { token: burdened.token, value: longValueOf(n) })));
+    await getOutcome(discovery.register(request(n, { token: burdened.token, value: buildLongValue(n) })));
   const flooded = await flood();
   await discovery.evictor.evict();
   expect(discovery.evictor.evicted.tokens).toBe(0);
@@ -139,7 +139,7 @@ test("a purge previews, keeps protected tokens, and deletes the tombstones of si
   await send(key, { purpose: "deletion", time: NOW }, from);
   const custom = "discovery/a" as Token;
   await discovery.createCustom(custom, 3, { caller: { from } });
-  await discovery.retire(custom);
+  await discovery.deleteToken(custom);
   const [unused, other, keyed] = await Promise.all([create(from), create(HONEST), create(from, 3, "ops")]);
   clock.now += HOUR_MS;
   const fresh = await create(from);
@@ -194,7 +194,7 @@ test("a purge of a network finds the tokens that it has filled but not created",
     create(HONEST, 1, "ops"),
   ]);
   for (const { token } of [filled, keyed])
-    await discovery.register({ ...request(1, { token, value: longValueOf(1) }), from });
+    await discovery.register({ ...request(1, { token, value: buildLongValue(1) }), from });
   await discovery.register({ ...request(1, { token: touched.token }), from });
   const purge = async (includesProtected: boolean) => {
     const query = { networks: ["198.51.0.0/24"], includesProtected };
@@ -204,7 +204,7 @@ test("a purge of a network finds the tokens that it has filled but not created",
   expect(await purge(false)).toMatchObject({ tokens: 0, protected: 1 });
   const deleted = await purge(true);
   expect(deleted.tokens).toBe(1);
-  expect(deleted.bytes).toBeGreaterThan(longValueOf(1).length);
+  expect(deleted.bytes).toBeGreaterThan(buildLongValue(1).length);
   expect(await Promise.all([filled, touched, keyed].map(({ token }) => isLive(token)))).toEqual([
     false,
     true,
@@ -214,12 +214,12 @@ test("a purge of a network finds the tokens that it has filled but not created",
 
 test("an admin key creates tokens in a full registry, and the API and the console show who filled it and delete their tokens", async () => {
   const key = "admin-secret-0123456789";
-  const adminKeyFile = join(temporaryFolder(), "admin");
+  const adminKeyFile = join(createTemporaryFolder(), "admin");
   writeFileSync(adminKeyFile, `ops ${key}`);
   const { app } = await openHarness({ access: { adminKeyFile }, storageBytesMax: MIB });
   const origin = "https://quorate.test";
   const call = async (path: string, init: RequestInit = {}, from = HONEST) =>
-    app.request(origin + path, init, connectionFrom(from));
+    app.request(origin + path, init, fakeConnection(from));
   const admin = { headers: { Authorization: `Bearer ${key}` } };
   for (let network = 0; network < 60; network++)
     for (const size of [15, 1]) while ((await call(`/new?size=${size}`, {}, `198.51.${network}.1`)).ok);

@@ -5,14 +5,14 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { BASE_URL, HOUR_MS, NOW } from "../support/make.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const DAY_MS = 24 * HOUR_MS;
 
-async function start(jump = 0, folder = temporaryFolder()) {
+async function start(jump = 0, folder = createTemporaryFolder()) {
   const clock = { elapsed: 0, jump };
   const registry = await openTestRegistry(folder);
-  const collect = vi.spyOn(registry, "housekeep");
+  const collect = vi.spyOn(registry, "runHousekeeping");
   const logged: string[] = [];
   const discovery = await createDiscovery({
     logger: createLogger("info", (line) => logged.push(line)),
@@ -69,7 +69,7 @@ test("a token created during a backward clock jump gets its full lifetime", asyn
 });
 
 test("restarts with a wrong clock expire nothing", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const tokens: Token[] = [];
   for (const days of [0, 10, 10, -10, 0]) {
     const { discovery, create, survivesCollection } = await start(days * DAY_MS, folder);
@@ -80,7 +80,7 @@ test("restarts with a wrong clock expire nothing", async () => {
 });
 
 test("downtime is not logged as a clock jump, but a jump while running and a start in the past are", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const levels = async (atStart: number, later = atStart) => {
     const { discovery, clock, create, logged } = await start(atStart, folder);
     clock.jump = later;

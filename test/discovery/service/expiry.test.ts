@@ -8,17 +8,17 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { byStore, openTestRegistry } from "#test/support/test-store.ts";
+import { openTestRegistry, selectByStore } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
-import { BASE_URL, HOUR_MS, listOf, NOW, newCluster } from "../support/make.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
+import { BASE_URL, collectAll, HOUR_MS, NOW, newCluster } from "../support/make.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 /** Starts a service that collects expired tokens as often as timers allow. */
 async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock: { now: number } }> {
   const store = new HeldStore();
   const clock = { now: NOW };
   const discovery = await createDiscovery({
-    registry: await store.openIn(temporaryFolder()),
+    registry: await store.openIn(createTemporaryFolder()),
     now: () => clock.now,
     monotonicNow: () => clock.now,
     tokenTtlMs: HOUR_MS,
@@ -28,7 +28,7 @@ async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock:
   return { discovery, store, clock };
 }
 
-function gone(discovery: Discovery, count: number): Promise<ClusterChange[]> {
+function waitForDeletions(discovery: Discovery, count: number): Promise<ClusterChange[]> {
   const changes: ClusterChange[] = [];
   return new Promise((resolve) => {
     discovery.onChange((change) => {
@@ -44,7 +44,7 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   const made = await Promise.all(
     Array.from({ length: 180 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })),
   );
-  const collected = gone(discovery, 180);
+  const collected = waitForDeletions(discovery, 180);
   const index = discovery.index;
   const creations = store.batches.length;
   clock.now = NOW + HOUR_MS;
@@ -52,13 +52,13 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   const tokens = made.map(({ token }) => token);
   // Tokens that expire in the same millisecond are ordered by name in etcd.
   expect(changes.map(({ before }) => before?.token)).toEqual(
-    byStore({ sqlite: tokens, etcd: tokens.toSorted() }),
+    selectByStore({ sqlite: tokens, etcd: tokens.toSorted() }),
   );
   const slices = store.batches.slice(creations).map(({ changes: slice }) => slice.length);
   expect(Math.max(...slices)).toBeLessThanOrEqual(50);
   expect(discovery.index).toBeGreaterThan(index);
   expect(discovery.index).toEqual(
-    byStore<unknown>({ sqlite: index + made.length, etcd: expect.any(Number) }),
+    selectByStore<unknown>({ sqlite: index + made.length, etcd: expect.any(Number) }),
   );
   await expect.poll(() => discovery.stats()).toMatchObject({ clusters: 0 });
   expect(await discovery.find(made[0]?.token ?? ("" as Token))).toMatchObject({
@@ -70,21 +70,21 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
 test("the collector keeps a token that has not expired yet", async () => {
   const { discovery, clock } = await setUp();
   const old = await discovery.create({ size: 3, baseUrl: BASE_URL });
-  const collected = gone(discovery, 1);
+  const collected = waitForDeletions(discovery, 1);
   clock.now = NOW + 1;
   const young = await discovery.create({ size: 3, baseUrl: BASE_URL });
   clock.now = NOW + HOUR_MS;
   expect((await collected).map(({ before }) => before?.token)).toEqual([old.token]);
-  expect(await listOf(discovery.all())).toEqual([young]);
+  expect(await collectAll(discovery.all())).toEqual([young]);
 });
 
-function holding(tokens: ExpiredTokens): Pick<Registry, "housekeep"> {
-  return { housekeep: (work) => work(tokens) };
+function fakeRegistry(tokens: ExpiredTokens): Pick<Registry, "runHousekeeping"> {
+  return { runHousekeeping: (work) => work(tokens) };
 }
 
 test("the collector keeps a token that was extended after the collector had read it", async () => {
-  const registry = await openTestRegistry(temporaryFolder());
-  const housekeep = vi.spyOn(registry, "housekeep").mockResolvedValue();
+  const registry = await openTestRegistry(createTemporaryFolder());
+  const housekeep = vi.spyOn(registry, "runHousekeeping").mockResolvedValue();
   let time = NOW;
   const now = (): number => time;
   const discovery = await createDiscovery({
@@ -102,7 +102,7 @@ test("the collector keeps a token that was extended after the collector had read
   await expect.poll(() => housekeep.mock.lastCall, { interval: 1 }).toBeDefined();
   const batches = [[stale]];
   await housekeep.mock.lastCall?.[0]({
-    expired: () => Promise.resolve(batches.pop() ?? []),
+    listExpired: () => Promise.resolve(batches.pop() ?? []),
     forget: () => Promise.resolve(0),
   });
   expect([batches, (await discovery.find(stale.token)).type]).toEqual([[], "live"]);
@@ -119,8 +119,8 @@ describe("the expiry collector", () => {
       intervalMs: 0,
       now: () => NOW,
       logger: silentLogger,
-      registry: holding({
-        expired: (_now, limit) => Promise.resolve(clusters.slice(0, Math.min(left, limit))),
+      registry: fakeRegistry({
+        listExpired: (_now, limit) => Promise.resolve(clusters.slice(0, Math.min(left, limit))),
         forget: (_now, limit) => {
           const dropped = Math.min(tombstones, limit);
           tombstones -= dropped;
@@ -128,7 +128,7 @@ describe("the expiry collector", () => {
           return Promise.resolve(dropped);
         },
       }),
-      retire: () => {
+      deleteExpired: () => {
         left--;
         return Promise.resolve();
       },
@@ -146,11 +146,11 @@ describe("the expiry collector", () => {
       intervalMs: 0,
       now: () => NOW,
       logger: createLogger("info", (line) => lines.push(line)),
-      registry: holding({
-        expired: () => Promise.resolve(clusters.slice(0, left)),
+      registry: fakeRegistry({
+        listExpired: () => Promise.resolve(clusters.slice(0, left)),
         forget: () => Promise.resolve(0),
       }),
-      retire: () => {
+      deleteExpired: () => {
         if (!works) return Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
         left--;
         return Promise.resolve();
@@ -160,7 +160,7 @@ describe("the expiry collector", () => {
     expect(lines.join("")).toContain("the disk is full");
     works = true;
     await collector.collect();
-    expect(lines.at(-1)).toContain('"retired":1');
+    expect(lines.at(-1)).toContain('"deleted":1');
   });
 
   test("runs only once at a time, and stops after the current batch", async () => {
@@ -169,14 +169,14 @@ describe("the expiry collector", () => {
       intervalMs: 0,
       now: () => NOW,
       logger: silentLogger,
-      registry: holding({
-        expired: () => {
+      registry: fakeRegistry({
+        listExpired: () => {
           runs++;
           return Promise.resolve(clusters.slice(0, 50));
         },
         forget: () => Promise.resolve(0),
       }),
-      retire: () => Promise.resolve(),
+      deleteExpired: () => Promise.resolve(),
     });
     const both = [collector.collect(), collector.collect()];
     expect(both[0]).toBe(both[1]);

@@ -3,9 +3,9 @@ import { beforeEach, expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { type Intercept, openTestRegistry, STORE } from "#test/support/test-store.ts";
-import { HOUR_MS, idOf, NOW, rejectionOf, request } from "../support/make.ts";
+import { awaitRejection, getNodeId, HOUR_MS, NOW, request } from "../support/make.ts";
 
 const token = "discovery/a" as Token;
 
@@ -13,7 +13,7 @@ beforeEach(({ skip }) => skip(STORE !== "etcd", "only etcd has several front end
 
 /** The watch of `lagging` delivers nothing before `catchUp`. */
 async function openPair() {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const clock = { now: NOW };
   const gate = Promise.withResolvers<void>();
   const logged: string[] = [];
@@ -45,7 +45,7 @@ test.each(["deleted", "expired"])("a poll on a recreated token ignores the %s on
   const { current, lagging, clock, catchUp } = await openPair();
   await current.createCustom(token, 3);
   await lagging.find(token);
-  if (end === "deleted") await current.retire(token);
+  if (end === "deleted") await current.deleteToken(token);
   else clock.now += HOUR_MS;
   await current.createCustom(token, 3);
   const { index } = await lagging.find(token);
@@ -54,14 +54,14 @@ test.each(["deleted", "expired"])("a poll on a recreated token ignores the %s on
   await lagging.find(token);
   catchUp();
   await current.register(request(1, { token }));
-  expect(await poll).toMatchObject({ type: "event", member: { id: idOf(1) } });
+  expect(await poll).toMatchObject({ type: "event", member: { id: getNodeId(1) } });
 });
 
 test("every front end shows a refused registration once", async () => {
   const { current, lagging, catchUp } = await openPair();
   catchUp();
   await current.createCustom(token, 3);
-  const { message } = await rejectionOf(current.register(request(1, { token, value: "m1=nonsense" })));
+  const { message } = await awaitRejection(current.register(request(1, { token, value: "m1=nonsense" })));
   const expected = [{ time: NOW, name: "m1", address: "10.0.0.1", reason: message }];
   expect(await lagging.find(token)).toMatchObject({ cluster: { refusals: expected } });
   await current.register(request(1, { token }));
@@ -74,7 +74,7 @@ test("front ends that race for the same changes log each of them once", async ()
   const both = [current, lagging];
   await Promise.all(both.map((each) => each.createCustom(token, 1)));
   await Promise.allSettled(both.map((each) => each.register(request(1, { token }))));
-  await Promise.allSettled(both.map((each) => each.retire(token)));
+  await Promise.allSettled(both.map((each) => each.deleteToken(token)));
   for (const event of ["token created", "member registered", "token complete", "token deleted"])
     expect(logged.filter((line) => line.includes(`"${event}"`))).toHaveLength(1);
 });

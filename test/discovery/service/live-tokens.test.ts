@@ -1,22 +1,22 @@
 /** The search behind the admin API's list, over a registry with endless pages. */
 import { expect, test, vi } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { LiveTokens } from "#discovery/service/live-tokens.ts";
-import { tokenClock } from "#discovery/service/token-clock.ts";
+import { createTokenClock } from "#discovery/service/token-clock.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { NOW, newCluster, rules, TOKEN } from "../support/make.ts";
 
 /** Every page has the same cluster, and a cursor is the number of pages read. */
-function open(cluster: Cluster, pages = Number.POSITIVE_INFINITY) {
-  const page = vi.fn<Registry["page"]>(({ cursor = "0" }) => {
+function open(cluster: TokenCluster, pages = Number.POSITIVE_INFINITY) {
+  const page = vi.fn<Registry["readPage"]>(({ cursor = "0" }) => {
     const read = Number(cursor) + 1;
     return Promise.resolve({ clusters: [cluster], next: read < pages ? String(read) : undefined });
   });
   const registry = { page, cursorAfter: () => "after" } as unknown as Registry;
-  const clock = tokenClock(
+  const clock = createTokenClock(
     { systemNow: () => NOW + 1000, monotonicNow: () => 0, savedTime: undefined },
     silentLogger,
   );

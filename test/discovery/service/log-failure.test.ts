@@ -4,24 +4,24 @@ import { DnsServer } from "#discovery/dns/server.ts";
 import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
-import { queryFor, rcodeOf, TcpClient, UdpClient } from "../dns/support/ask.ts";
+import { encodeQuery, readRcode, TcpClient, UdpClient } from "../dns/support/ask.ts";
 import { openServer } from "../http/socket.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { TOKEN } from "../support/make.ts";
-import { FaceClient, utf8 } from "../v3/client.ts";
+import { utf8, V3TestClient } from "../v3/client.ts";
 
 const BUG = new InvariantError("planted");
 const STACK = /Error: planted.{1,10} at /;
 
 test("a failed assertion fails only its own HTTP or gRPC request", async () => {
-  const { app, url, discovery, newToken, logged } = await openServer();
-  const path = await newToken();
-  const client = new FaceClient(url);
+  const { app, url, discovery, createToken, logged } = await openServer();
+  const path = await createToken();
+  const client = new V3TestClient(url);
   const key = utf8(`/_etcd/registry${path}/_config/size`);
   const find = vi.spyOn(discovery, "find").mockRejectedValue(BUG);
   expect((await app.request(path)).status).toBe(503);
   expect(logged.join("")).toMatch(STACK);
-  expect(await client.refusal(client.range({ key }))).toBe("13 internal error");
+  expect(await client.catchStatus(client.range({ key }))).toBe("13 internal error");
   const watch = client.watch();
   watch.send({ createRequest: newWatchCreateRequest({ key }) });
   expect(await watch.ended).toBe("13 internal error");
@@ -63,13 +63,13 @@ test.each([0, 1])(
     });
     discovery.failure = BUG;
     const replies = [
-      await tcp.ask(queryFor("z", "SOA")),
-      await udp.ask(queryFor(`${TOKEN}.z`, "TXT")),
-      await tcp.ask(queryFor("z", "IXFR")),
+      await tcp.ask(encodeQuery("z", "SOA")),
+      await udp.ask(encodeQuery(`${TOKEN}.z`, "TXT")),
+      await tcp.ask(encodeQuery("z", "IXFR")),
     ];
-    expect(replies.map((reply) => reply && rcodeOf(reply))).toEqual([2, 2, 2]);
+    expect(replies.map((reply) => reply && readRcode(reply))).toEqual([2, 2, 2]);
     expect(logged.join("")).toMatch(STACK);
     index.mockRestore();
-    expect(rcodeOf(await udp.ask(queryFor("z", "SOA")))).toBe(0);
+    expect(readRcode(await udp.ask(encodeQuery("z", "SOA")))).toBe(0);
   },
 );

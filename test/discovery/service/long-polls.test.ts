@@ -5,11 +5,11 @@ import type { ChangeListener, SyncListeners } from "#discovery/registry/change-l
 import type { LiveTokens, TokenLookup } from "#discovery/service/live-tokens.ts";
 import { LongPolls, type WaitRequest } from "#discovery/service/long-polls.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { HOUR_MS, NOW, newCluster, registered, request, TOKEN } from "../support/make.ts";
+import { HOUR_MS, NOW, newCluster, request, TOKEN, withRegistrations } from "../support/make.ts";
 
 /** The token was created at index 2, and its first member gets index 3. */
 const EMPTY = newCluster(3);
-const JOINED = registered(EMPTY, request(1));
+const JOINED = withRegistrations(EMPTY, request(1));
 
 async function openPoll(changes: Partial<WaitRequest> = {}) {
   const tokens = {

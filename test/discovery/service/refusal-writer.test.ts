@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import type { Decide, Registry } from "#discovery/registry/registry.ts";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { RefusalWriter } from "#discovery/service/refusal-writer.ts";
 import type { StorageLimit } from "#discovery/service/storage-limit.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -8,9 +8,9 @@ import { NOW, newCluster } from "../support/make.ts";
 
 function open() {
   stopClock("setTimeout", "clearTimeout");
-  const stored = new Map<string, Cluster | undefined>();
+  const stored = new Map<string, TokenCluster | undefined>();
   const update = vi.fn<(token: Token, decide: Decide<unknown>) => Promise<void>>((token, decide) => {
-    for (const state of decide(stored.get(token), 9).states ?? []) stored.set(token, state as Cluster);
+    for (const state of decide(stored.get(token), 9).states ?? []) stored.set(token, state as TokenCluster);
     return Promise.resolve();
   });
   const bill = { pay: vi.fn<() => void>(), close: vi.fn<() => void>() };

@@ -5,8 +5,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
-import { keyOfToken } from "#discovery/registry/token-key.ts";
-import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
+import { tokenToKey } from "#discovery/registry/token-key.ts";
+import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { WaitOutcome, WaitRequest } from "#discovery/service/long-polls.ts";
 import type { Discovery } from "#discovery/service/service.ts";
@@ -14,29 +14,29 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { byStore, STORE } from "#test/support/test-store.ts";
+import { STORE, selectByStore } from "#test/support/test-store.ts";
 import type { Envelope } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { HeldStore } from "../support/held-store.ts";
 import {
-  addressOf,
+  awaitRejection,
   BASE_URL,
+  collectAll,
+  getNodeAddress,
+  getNodeId,
+  getNodeUrl,
   HOUR_MS,
-  idOf,
-  listOf,
   NOW,
-  rejectionOf,
   request,
-  urlOf,
 } from "../support/make.ts";
 import {
   descriptor,
-  signAsStranger,
   registration as signedRegistration,
+  signWithForeignKey,
 } from "../support/signed-messages.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
-import { labelOf } from "../support/token-label.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
+import { getTokenLabel } from "../support/token-label.ts";
 
 interface Setup {
   readonly discovery: Discovery;
@@ -47,7 +47,10 @@ interface Setup {
   readonly settled: () => Promise<void>;
 }
 
-async function setUp(options: Partial<DiscoveryOptions> = {}, folder = temporaryFolder()): Promise<Setup> {
+async function setUp(
+  options: Partial<DiscoveryOptions> = {},
+  folder = createTemporaryFolder(),
+): Promise<Setup> {
   const store = new HeldStore();
   const registry = await store.openIn(folder, options.logger);
   const clock = { now: NOW };
@@ -74,7 +77,7 @@ async function setUp(options: Partial<DiscoveryOptions> = {}, folder = temporary
   };
 }
 
-function create(discovery: Discovery, size = 3): Promise<Cluster> {
+function create(discovery: Discovery, size = 3): Promise<TokenCluster> {
   return discovery.create({ size, baseUrl: BASE_URL });
 }
 
@@ -94,7 +97,7 @@ function wait(discovery: Discovery, token: Token, changes: Partial<WaitRequest> 
 }
 
 /** Whether a promise has settled by the end of this turn. */
-async function settledNow(promise: Promise<unknown>): Promise<boolean> {
+async function isSettledNow(promise: Promise<unknown>): Promise<boolean> {
   let settled = false;
   const note = (): void => {
     settled = true;
@@ -110,7 +113,7 @@ function expectSharedIndex({ index }: Discovery, expected: number): void {
   expect(index).toBe(expected);
 }
 
-async function pollsOpened(discovery: Discovery, count = 1): Promise<void> {
+async function waitForPolls(discovery: Discovery, count = 1): Promise<void> {
   await expect.poll(() => discovery.waiting, { interval: 1 }).toBe(count);
 }
 
@@ -124,7 +127,7 @@ describe("batching", () => {
     const clusters = await Promise.all(Array.from({ length: 50 }, () => create(discovery)));
     expect(store.batches).toHaveLength(1);
     expect(clusters.map(({ createdIndex }) => createdIndex)).toEqual(
-      Array.from({ length: 50 }, (_c, at) => byStore({ sqlite: at + 2, etcd: 2 })),
+      Array.from({ length: 50 }, (_c, at) => selectByStore({ sqlite: at + 2, etcd: 2 })),
     );
     expect(new Set(clusters.map(({ token }) => token)).size).toBe(50);
     expectSharedIndex(discovery, 51);
@@ -140,13 +143,13 @@ describe("batching", () => {
     const { discovery, store } = await setUp();
     store.holding = true;
     const first = create(discovery);
-    await store.arrived(1);
+    await store.waitForBatch(1);
     const later = [create(discovery), create(discovery)];
-    expect(await settledNow(Promise.race(later))).toBe(false);
+    expect(await isSettledNow(Promise.race(later))).toBe(false);
     expect(store.batches).toHaveLength(1);
     store.release();
     await first;
-    await store.arrived(2);
+    await store.waitForBatch(2);
     store.release();
     await Promise.all(later);
     expect(store.batches.map(({ changes, index }) => [changes.length, index])).toEqual([
@@ -158,8 +161,8 @@ describe("batching", () => {
 
   test("commits nothing for a rejected request", async () => {
     const { discovery, store } = await setUp();
-    expect((await rejectionOf(create(discovery, 0))).code).toBe("size_out_of_range");
-    expect((await rejectionOf(joinAs(discovery, "a".repeat(32) as Token, 1))).code).toBe("token_unknown");
+    expect((await awaitRejection(create(discovery, 0))).code).toBe("size_out_of_range");
+    expect((await awaitRejection(joinAs(discovery, "a".repeat(32) as Token, 1))).code).toBe("token_unknown");
     expectSharedIndex(discovery, 1);
     expect(store.batches).toHaveLength(0);
   });
@@ -171,15 +174,18 @@ describe("durability:", () => {
     const { token } = await create(discovery);
     store.holding = true;
     const registration = joinAs(discovery, token, 1);
-    await store.arrived(2);
+    await store.waitForBatch(2);
     const before = await discovery.find(token);
     expect(before).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
     expectSharedIndex(discovery, 2);
-    expect(await settledNow(registration)).toBe(false);
+    expect(await isSettledNow(registration)).toBe(false);
     store.holding = false;
     store.release();
     expect(await registration).toMatchObject({ created: true, rank: 0, role: "member", index: 3 });
-    expect(await discovery.find(token)).toMatchObject({ index: 3, cluster: { members: [{ id: idOf(1) }] } });
+    expect(await discovery.find(token)).toMatchObject({
+      index: 3,
+      cluster: { members: [{ id: getNodeId(1) }] },
+    });
   });
 
   test("a repeated registration waits for the commit of the first", async () => {
@@ -188,8 +194,8 @@ describe("durability:", () => {
     store.holding = true;
     const first = joinAs(discovery, token, 1);
     const again = joinAs(discovery, token, 1);
-    await store.arrived(2);
-    expect(await settledNow(again)).toBe(false);
+    await store.waitForBatch(2);
+    expect(await isSettledNow(again)).toBe(false);
     store.holding = false;
     store.release();
     expect(await again).toMatchObject({ created: false, rank: 0 });
@@ -201,13 +207,13 @@ describe("durability:", () => {
     const { token } = await create(discovery);
     store.holding = true;
     const first = joinAs(discovery, token, 1);
-    const clash = discovery.register(request(2, { token, value: `m1=${urlOf(2)}`, discoveryUrls: [] }));
-    const refused = rejectionOf(clash);
-    await store.arrived(2);
-    expect(await settledNow(refused)).toBe(false);
+    const clash = discovery.register(request(2, { token, value: `m1=${getNodeUrl(2)}`, discoveryUrls: [] }));
+    const rejected = awaitRejection(clash);
+    await store.waitForBatch(2);
+    expect(await isSettledNow(rejected)).toBe(false);
     store.holding = false;
     store.release();
-    expect((await refused).code).toBe("name_taken");
+    expect((await rejected).code).toBe("name_taken");
     await first;
   });
 
@@ -231,7 +237,7 @@ describe("durability:", () => {
     const again = await setUp({}, folder);
     const all = await Promise.all([1, 2, 3, 4].map((n) => joinAs(again.discovery, token, n)));
     expect(all.map(({ rank }) => rank)).toEqual([0, 1, 2, 3]);
-    expect(again.store.loads).toEqual([keyOfToken(token)]);
+    expect(again.store.loads).toEqual([tokenToKey(token)]);
     expect(store.loads).toEqual([]);
   });
 
@@ -244,7 +250,7 @@ describe("durability:", () => {
       // With etcd, a second change records that the response was sent.
       if (STORE === "etcd") end();
       order.push(
-        `listener ${change.before?.members.length} ${change.after?.members.length} ${byStore({ sqlite: discovery.index, etcd: index })}`,
+        `listener ${change.before?.members.length} ${change.after?.members.length} ${selectByStore({ sqlite: discovery.index, etcd: index })}`,
       );
       const read = discovery
         .find(token)
@@ -254,7 +260,7 @@ describe("durability:", () => {
       reads.push(read);
     });
     const waiting = wait(discovery, token).then(() => order.push("waiter"));
-    await pollsOpened(discovery);
+    await waitForPolls(discovery);
     await Promise.all([joinAs(discovery, token, 1).then(() => order.push("caller")), waiting]);
     await Promise.all(reads);
     expect(order[0]).toBe("listener 0 1 3");
@@ -263,12 +269,12 @@ describe("durability:", () => {
 
   test("a listener that has unsubscribed gets no more changes", async () => {
     const { discovery } = await setUp();
-    const heard: ClusterChange[] = [];
-    const end = discovery.onChange((change) => heard.push(change));
+    const notified: ClusterChange[] = [];
+    const end = discovery.onChange((change) => notified.push(change));
     const cluster = await create(discovery);
     end();
     await joinAs(discovery, cluster.token, 1);
-    expect(heard).toEqual([{ token: cluster.token, before: undefined, after: cluster }]);
+    expect(notified).toEqual([{ token: cluster.token, before: undefined, after: cluster }]);
   });
 });
 
@@ -288,7 +294,7 @@ describe("a disk failure", () => {
     expect(await discovery.find(token)).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
     expect(await discovery.find("discovery/a" as Token)).toEqual({
       type: "unknown",
-      index: byStore({ sqlite: 2, etcd: 1 }),
+      index: selectByStore({ sqlite: 2, etcd: 1 }),
     });
 
     store.failure = undefined;
@@ -324,7 +330,7 @@ describe("a disk failure", () => {
     const { token } = await create(discovery, 1);
     store.holding = true;
     const first = joinAs(discovery, token, 1);
-    await store.arrived(2);
+    await store.waitForBatch(2);
     const extra = joinAs(discovery, token, 2);
     await nextTurn();
     store.failure = diskFull;
@@ -343,10 +349,10 @@ describe("a disk failure", () => {
     const waiting = wait(discovery, token);
     store.failure = diskFull;
     await Promise.allSettled([joinAs(discovery, token, 1)]);
-    expect(await settledNow(waiting)).toBe(false);
+    expect(await isSettledNow(waiting)).toBe(false);
     store.failure = undefined;
     await joinAs(discovery, token, 2);
-    expect(await waiting).toMatchObject({ type: "event", member: { id: idOf(2) } });
+    expect(await waiting).toMatchObject({ type: "event", member: { id: getNodeId(2) } });
   });
 
   test("during a token's creation leaves its domain free", async () => {
@@ -365,13 +371,13 @@ describe("a long poll", () => {
     const { token } = await create(discovery);
     for (const n of [1, 2, 3]) await joinAs(discovery, token, n);
     for (const [waitIndex, id] of [
-      [3, idOf(1)],
-      [4, idOf(2)],
-      [5, idOf(3)],
+      [3, getNodeId(1)],
+      [4, getNodeId(2)],
+      [5, getNodeId(3)],
     ] as const) {
       expect(await wait(discovery, token, { waitIndex })).toMatchObject({ type: "event", member: { id } });
     }
-    expect(await wait(discovery, token, { waitIndex: 4, id: idOf(2) })).toMatchObject({
+    expect(await wait(discovery, token, { waitIndex: 4, id: getNodeId(2) })).toMatchObject({
       member: { createdIndex: 4 },
     });
   });
@@ -383,7 +389,9 @@ describe("a long poll", () => {
     await discovery.close();
     const again = await setUp({}, folder);
     expectSharedIndex(again.discovery, 3);
-    expect(await wait(again.discovery, token, { waitIndex: 3 })).toMatchObject({ member: { id: idOf(1) } });
+    expect(await wait(again.discovery, token, { waitIndex: 3 })).toMatchObject({
+      member: { id: getNodeId(1) },
+    });
   });
 
   test("from a read's index misses no registration made since the read", async () => {
@@ -394,25 +402,25 @@ describe("a long poll", () => {
     await joinAs(discovery, token, 1);
     expect(await wait(discovery, token, { waitIndex: index + 1 })).toMatchObject({
       type: "event",
-      index: byStore({ sqlite: 4, etcd: 3 }),
+      index: selectByStore({ sqlite: 4, etcd: 3 }),
     });
   });
 
   test("is woken only by an event that matches its token, member and index", async () => {
     const { discovery } = await setUp();
     const [a, b] = await Promise.all([create(discovery), create(discovery)]);
-    const next = byStore({ sqlite: 4, etcd: 3 });
+    const next = selectByStore({ sqlite: 4, etcd: 3 });
     const polls = [wait(discovery, a.token), wait(discovery, a.token, { waitIndex: next })];
     const others = [
       wait(discovery, b.token),
-      wait(discovery, a.token, { id: idOf(2) }),
+      wait(discovery, a.token, { id: getNodeId(2) }),
       wait(discovery, a.token, { waitIndex: next + 1 }),
     ];
-    await pollsOpened(discovery, 5);
+    await waitForPolls(discovery, 5);
     await joinAs(discovery, a.token, 1);
     for (const outcome of await Promise.all(polls))
       expect(outcome).toMatchObject({ type: "event", index: next });
-    expect(await settledNow(Promise.race(others))).toBe(false);
+    expect(await isSettledNow(Promise.race(others))).toBe(false);
     expect(discovery.waiting).toBe(3);
   });
 
@@ -420,7 +428,7 @@ describe("a long poll", () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const first = wait(discovery, token);
-    await pollsOpened(discovery);
+    await waitForPolls(discovery);
     await Promise.all([1, 2, 3].map((n) => joinAs(discovery, token, n)));
     expect(await first).toMatchObject({ member: { createdIndex: 3 } });
     expect(await wait(discovery, token, { waitIndex: 4 })).toMatchObject({ member: { createdIndex: 4 } });
@@ -432,13 +440,13 @@ describe("a long poll", () => {
     const { token } = await create(discovery);
     const { member } = await joinAs(discovery, token, 1);
     const waiting = wait(discovery, token);
-    await pollsOpened(discovery);
+    await waitForPolls(discovery);
     await joinAs(discovery, token, 1);
-    discovery.responseLost(token, idOf(1), member.createdIndex);
-    await store.arrived(3);
+    discovery.recordLostResponse(token, getNodeId(1), member.createdIndex);
+    await store.waitForBatch(3);
     await settled();
     expect(await discovery.find(token)).toMatchObject({ index: 3 });
-    expect(await settledNow(waiting)).toBe(false);
+    expect(await isSettledNow(waiting)).toBe(false);
     expectSharedIndex(discovery, 3);
   });
 
@@ -447,11 +455,14 @@ describe("a long poll", () => {
     const { token } = await create(discovery);
     await joinAs(discovery, token, 1);
     const open = wait(discovery, token, { waitIndex: 4 });
-    await pollsOpened(discovery);
-    expect(await discovery.remove(token, idOf(1))).toMatchObject({ index: 4, member: { id: idOf(1) } });
+    await waitForPolls(discovery);
+    expect(await discovery.deleteMember(token, getNodeId(1))).toMatchObject({
+      index: 4,
+      member: { id: getNodeId(1) },
+    });
     expect(await open).toEqual({ type: "stale" });
     expect(await wait(discovery, token, { waitIndex: 4 })).toEqual({ type: "stale" });
-    expect(await settledNow(wait(discovery, token, { waitIndex: 5 }))).toBe(false);
+    expect(await isSettledNow(wait(discovery, token, { waitIndex: 5 }))).toBe(false);
   });
 
   test("that times out ends as quiet, and is released", async () => {
@@ -472,14 +483,14 @@ describe("a long poll", () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token);
-    await pollsOpened(discovery);
-    expect(await discovery.retire(token)).toMatchObject({ index: 3, cluster: { token } });
+    await waitForPolls(discovery);
+    expect(await discovery.deleteToken(token)).toMatchObject({ index: 3, cluster: { token } });
     expect(await waiting).toEqual({ type: "gone" });
     expect(await discovery.find(token)).toMatchObject({
       tombstone: { reason: "deleted", at: NOW },
       index: 3,
     });
-    expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("token_retired");
+    expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("token_deleted");
   });
 
   test("ends when its token expires, without waiting for the collector", async () => {
@@ -499,7 +510,7 @@ describe("a long poll", () => {
     const { token } = await create(discovery);
     const client = new AbortController();
     const waiting = wait(discovery, token, { signal: client.signal });
-    await pollsOpened(discovery);
+    await waitForPolls(discovery);
     expect(discovery.waiting).toBe(1);
     client.abort();
     expect(discovery.waiting).toBe(0);
@@ -526,9 +537,9 @@ describe("a long poll", () => {
 });
 
 test("a service that cannot read its registry at the start closes it", async () => {
-  const registry = await new HeldStore().openIn(temporaryFolder());
+  const registry = await new HeldStore().openIn(createTemporaryFolder());
   const close = vi.spyOn(registry, "close");
-  vi.spyOn(registry, "savedTime").mockRejectedValue(new Error("unreadable"));
+  vi.spyOn(registry, "readSavedTime").mockRejectedValue(new Error("unreadable"));
   await expect(createDiscovery({ registry })).rejects.toThrow("unreadable");
   expect(close).toHaveBeenCalledOnce();
 });
@@ -539,14 +550,14 @@ describe("token expiry", () => {
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 1;
     expect(await discovery.find(token)).toMatchObject({ type: "live" });
-    expect(await discovery.findByLabel(labelOf(token))).toBeDefined();
+    expect(await discovery.findByLabel(getTokenLabel(token))).toBeDefined();
     clock.now = NOW + HOUR_MS;
     expect(await discovery.find(token)).toMatchObject({ type: "gone", tombstone: { reason: "expired" } });
-    expect(await discovery.findByLabel(labelOf(token))).toBeUndefined();
-    expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("token_expired");
-    expect((await rejectionOf(discovery.remove(token, idOf(1)))).code).toBe("token_expired");
-    expect((await rejectionOf(discovery.retire(token))).code).toBe("token_expired");
-    expect(await listOf(discovery.all())).toEqual([]);
+    expect(await discovery.findByLabel(getTokenLabel(token))).toBeUndefined();
+    expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("token_expired");
+    expect((await awaitRejection(discovery.deleteMember(token, getNodeId(1)))).code).toBe("token_expired");
+    expect((await awaitRejection(discovery.deleteToken(token))).code).toBe("token_expired");
+    expect(await collectAll(discovery.all())).toEqual([]);
     clock.now = NOW + 2 * HOUR_MS;
     expect(await discovery.find(token)).toEqual({ type: "unknown", index: 2 });
     expect(store.batches).toHaveLength(1);
@@ -564,7 +575,7 @@ describe("token expiry", () => {
     const second = await discovery.createCustom(token, 5);
     expect(second).toMatchObject({ created: true, cluster: { size: 5, members: [], createdIndex: 4 } });
     expect(changes).toMatchObject([
-      { before: { size: 3, members: [{ id: idOf(1) }] }, after: undefined },
+      { before: { size: 3, members: [{ id: getNodeId(1) }] }, after: undefined },
       { before: undefined, after: { size: 5 } },
     ]);
     expect(first.created).toBe(true);
@@ -577,13 +588,13 @@ describe("a lost response", () => {
     const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery, 1);
     const { member } = await joinAs(discovery, token, 1);
-    expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("member_exists");
-    discovery.responseLost(token, idOf(1), member.createdIndex);
-    await store.arrived(3);
+    expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("member_exists");
+    discovery.recordLostResponse(token, getNodeId(1), member.createdIndex);
+    await store.waitForBatch(3);
     await discovery.close();
     const again = await setUp({}, folder);
     expect(await joinAs(again.discovery, token, 1)).toMatchObject({ created: false, rank: 0 });
-    expect((await rejectionOf(joinAs(again.discovery, token, 1))).code).toBe("member_exists");
+    expect((await awaitRejection(joinAs(again.discovery, token, 1))).code).toBe("member_exists");
   });
 
   test("that cannot be stored allows no retry, and the service continues", async () => {
@@ -592,11 +603,11 @@ describe("a lost response", () => {
     const { member } = await joinAs(discovery, token, 1);
     await settled();
     store.failure = diskFull;
-    discovery.responseLost(token, idOf(1), member.createdIndex);
-    await store.arrived(3);
+    discovery.recordLostResponse(token, getNodeId(1), member.createdIndex);
+    await store.waitForBatch(3);
     await settled();
     store.failure = undefined;
-    expect((await rejectionOf(joinAs(discovery, token, 1))).code).toBe("member_exists");
+    expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("member_exists");
   });
 });
 
@@ -604,15 +615,15 @@ describe("DNS data:", () => {
   test("a new token answers only to its hashed label, which nobody can use as a token, custom name or domain", async () => {
     const { discovery } = await setUp();
     const cluster = await create(discovery);
-    const label = labelOf(cluster.token);
+    const label = getTokenLabel(cluster.token);
     expect(await discovery.findByLabel(cluster.token)).toBeUndefined();
     for (const name of [label, label.slice("dns".length)])
       expect((await discovery.find(name as Token)).type).toBe("unknown");
     for (const name of [label, `discovery/${label}`]) await discovery.createCustom(name as Token, 1);
     const claim = discovery.create({ size: 1, baseUrl: BASE_URL, domain: `a.${label}.example.com` });
-    expect((await rejectionOf(claim)).code).toBe("bad_domain");
+    expect((await awaitRejection(claim)).code).toBe("bad_domain");
     expect(await discovery.findByLabel(label)).toEqual(cluster);
-    await discovery.retire(cluster.token);
+    await discovery.deleteToken(cluster.token);
     expect(await discovery.findByLabel(label)).toBeUndefined();
   });
 
@@ -621,14 +632,14 @@ describe("DNS data:", () => {
     const minted = await create(discovery);
     const custom = await discovery.createCustom("discovery/my-cluster" as Token, 3);
     const owner = await discovery.create({ size: 3, baseUrl: BASE_URL, domain: "a.example.com" });
-    expect(await discovery.findByLabel(labelOf(minted.token).toUpperCase())).toEqual(minted);
+    expect(await discovery.findByLabel(getTokenLabel(minted.token).toUpperCase())).toEqual(minted);
     expect(await discovery.findByLabel("My-Cluster")).toEqual(custom.cluster);
     expect(await discovery.findByLabel("other")).toBeUndefined();
     expect(await discovery.findByLabel("no label")).toBeUndefined();
     expect(await discovery.findByDomain("a.example.com")).toEqual(owner);
     expect(await discovery.findByDomain("example.com")).toBeUndefined();
-    expect(await discovery.domainBelow("example.com")).toBe(true);
-    expect(await discovery.domainBelow("a.example.com")).toBe(false);
+    expect(await discovery.hasDomainBelow("example.com")).toBe(true);
+    expect(await discovery.hasDomainBelow("a.example.com")).toBe(false);
   });
 
   test("a domain has one owner, even with concurrent claims, and is free after the owner is deleted", async () => {
@@ -636,34 +647,41 @@ describe("DNS data:", () => {
     const wanted = { size: 3, baseUrl: BASE_URL, domain: "example.com" };
     const outcomes = await Promise.allSettled([discovery.create(wanted), discovery.create(wanted)]);
     expect(outcomes.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
-    expect((await rejectionOf(discovery.create(wanted))).code).toBe("domain_taken");
+    expect((await awaitRejection(discovery.create(wanted))).code).toBe("domain_taken");
     const owner = await discovery.findByDomain("example.com");
-    await discovery.retire(owner?.token ?? ("" as Token));
+    await discovery.deleteToken(owner?.token ?? ("" as Token));
     expect((await discovery.create(wanted)).domain).toBe("example.com");
   });
 
   test("declared members exist from the token's creation, and each uses an index", async () => {
     const { discovery } = await setUp();
-    const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: urlOf(n) }));
+    const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: getNodeUrl(n) }));
     const cluster = await discovery.create({ size: 3, baseUrl: BASE_URL, declared });
     expect(cluster.sealedIndex).toBe(5);
     expectSharedIndex(discovery, 5);
-    expect((await create(discovery)).createdIndex).toBe(byStore({ sqlite: 6, etcd: 2 }));
+    expect((await create(discovery)).createdIndex).toBe(selectByStore({ sqlite: 6, etcd: 2 }));
     const { id } = cluster.members[0] ?? { id: "" as MemberId };
     const came = await discovery.register(
-      request(1, { token: cluster.token, id, value: `infra1=${urlOf(1)}`, discoveryUrls: [] }),
+      request(1, { token: cluster.token, id, value: `infra1=${getNodeUrl(1)}`, discoveryUrls: [] }),
     );
-    expect(came).toMatchObject({ created: false, rank: 0, member: { from: addressOf(1), answered: true } });
+    expect(came).toMatchObject({
+      created: false,
+      rank: 0,
+      member: { from: getNodeAddress(1), answered: true },
+    });
   });
 });
 
 test("all() lists every cluster across several pages", async () => {
   const { discovery } = await setUp();
   const made = await Promise.all(Array.from({ length: 450 }, () => create(discovery)));
-  const seen = await listOf(discovery.all());
+  const seen = await collectAll(discovery.all());
   const tokens = made.map(({ token }) => token);
   expect(seen.map(({ token }) => token)).toEqual(
-    byStore({ sqlite: tokens, etcd: tokens.toSorted((a, b) => keyOfToken(a).localeCompare(keyOfToken(b))) }),
+    selectByStore({
+      sqlite: tokens,
+      etcd: tokens.toSorted((a, b) => tokenToKey(a).localeCompare(tokenToKey(b))),
+    }),
   );
 });
 
@@ -678,14 +696,14 @@ describe("closing the service", () => {
     const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery);
     const waiting = wait(discovery, token, { waitIndex: 99 });
-    await pollsOpened(discovery);
+    await waitForPolls(discovery);
     store.holding = true;
     const registration = joinAs(discovery, token, 1);
-    await store.arrived(2);
+    await store.waitForBatch(2);
     const late = joinAs(discovery, token, 2);
     await nextTurn();
     const closing = discovery.close();
-    expect(await settledNow(closing)).toBe(false);
+    expect(await isSettledNow(closing)).toBe(false);
     store.holding = false;
     store.release();
     expect(await registration).toMatchObject({ created: true });
@@ -697,7 +715,7 @@ describe("closing the service", () => {
     await discovery.close();
     const again = await setUp({}, folder);
     expect(await again.discovery.find(token)).toMatchObject({
-      cluster: { members: [{ id: idOf(1) }, { id: idOf(2) }] },
+      cluster: { members: [{ id: getNodeId(1) }, { id: getNodeId(2) }] },
     });
   });
 });
@@ -721,7 +739,7 @@ test("a change that the store rejects fails only the later changes of the same t
     joinAs(discovery, a, 3),
     joinAs(discovery, b, 4),
   ];
-  await store.arrived(1);
+  await store.waitForBatch(1);
   const outcomes = Promise.allSettled([...batch, joinAs(discovery, a, 5), joinAs(discovery, b, 6)]);
   store.holding = false;
   store.release();
@@ -730,7 +748,7 @@ test("a change that the store rejects fails only the later changes of the same t
   );
   expect(accepted).toEqual(["m1", "m4", "m6"]);
   expect(await joinAs(discovery, a, 3)).toMatchObject({ created: true, rank: 1 });
-  expect(await listOf(discovery.all())).toMatchObject([
+  expect(await collectAll(discovery.all())).toMatchObject([
     { members: [{ name: "m1" }, { name: "m3" }] },
     { members: [{ name: "m4" }, { name: "m6" }] },
   ]);
@@ -740,7 +758,7 @@ test("walking all clusters yields to other requests between pages", async () => 
   const { discovery } = await setUp();
   await Promise.all(Array.from({ length: 250 }, () => create(discovery)));
   const other = nextTurn("other");
-  const walk = listOf(discovery.all()).then(() => "walk");
+  const walk = collectAll(discovery.all()).then(() => "walk");
   expect(await Promise.race([other, walk])).toBe("other");
   await walk;
 });
@@ -756,10 +774,10 @@ test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1
     };
     const victim = new TokenKey();
     const created = await accept(victim.token, victim.sign(descriptor(NOW)));
-    const { ownToken, envelope } = signAsStranger(victim.token, unsigned);
+    const { ownToken, envelope } = signWithForeignKey(victim.token, unsigned);
 
     for (const token of [victim.token, ownToken])
-      expect((await rejectionOf(accept(token, envelope))).code).toBe("bad_signature");
+      expect((await awaitRejection(accept(token, envelope))).code).toBe("bad_signature");
     expect(await discovery.find(victim.token as Token)).toEqual({
       type: "live",
       cluster: created.result.after,

@@ -1,27 +1,27 @@
 /** The exact bounds of `StorageLimit`, over a registry whose use the test sets. */
 import { expect, test } from "vitest";
 import { Usage } from "#discovery/registry/usage.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
-import { prepaidBytes, storedBytes } from "#discovery/rules/storage/stored-size.ts";
+import { estimateStoredBytes, getPrepaidBytes } from "#discovery/rules/storage/stored-size.ts";
 import {
-  type Bill,
-  type Cost,
-  payRegistration,
+  type ChangeCost,
+  chargeRegistration,
   StorageLimit,
   type StorageOptions,
+  type StorageReservation,
 } from "#discovery/service/storage-limit.ts";
-import { codeOf, RefusedError } from "#lib/errors.ts";
+import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { ClientTally } from "#lib/limits/client-tally.ts";
-import { idOf, NOW, newCluster, registered, request } from "../support/make.ts";
+import { getNodeId, NOW, newCluster, request, withRegistrations } from "../support/make.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const FROM = "192.0.2.1";
 const NEIGHBOUR = "192.0.2.2";
 const CLUSTER = newCluster(3, { caller: { from: FROM } });
-const PRICE = prepaidBytes(CLUSTER);
+const PRICE = getPrepaidBytes(CLUSTER);
 
 class FakeUsage extends Usage {
   keepsHistory = false;
@@ -38,7 +38,7 @@ class FakeUsage extends Usage {
     this.held.add(identifyClient(address), bytes);
   }
 
-  override wrote(address: string, bytes: number): void {
+  override recordWrite(address: string, bytes: number): void {
     this.written.push([address, bytes]);
   }
 }
@@ -47,13 +47,13 @@ function open(options: StorageOptions = {}) {
   const usage = new FakeUsage();
   const limit = new StorageLimit(usage, options);
   /** Charges a change. Returns "ok", or the code of the rejection. */
-  const charge = (before?: Cluster, after = CLUSTER, cost?: Cost, from = FROM): string => {
-    const bill = limit.billFor(from);
+  const charge = (before?: TokenCluster, after = CLUSTER, cost?: ChangeCost, from = FROM): string => {
+    const bill = limit.createReservation(from);
     try {
-      bill.pay(before, after, cost);
+      bill.charge(before, after, cost);
       return "ok";
     } catch (error) {
-      return codeOf(error);
+      return getErrorCode(error);
     } finally {
       bill.close();
     }
@@ -104,9 +104,9 @@ test("a client with a key has no share and can use the last sixteenth, but a pro
   const { usage, charge } = open({ storageBytesMax: MIB });
   usage.hold(FROM, MIB - 64 * KIB);
   const keyed = newCluster(1, { caller: { from: FROM, keyName: "ops" } });
-  const complete = registered(keyed, request(1));
+  const complete = withRegistrations(keyed, request(1));
   expect([charge(), charge(undefined, keyed)]).toEqual(["storage_full", "ok"]);
-  expect(charge(complete, registered(complete, request(2)))).toBe("storage_full");
+  expect(charge(complete, withRegistrations(complete, request(2)))).toBe("storage_full");
 });
 
 test("trusted clients have no shares, and only the store's measured size limits them", () => {
@@ -125,9 +125,9 @@ test("the service's own requests have no share", () => {
 
 test("a bill reserves its space once, however often its decision runs, and releases it when it closes", () => {
   const { usage, limit } = open({ storageBytesMax: MIB });
-  const bill = limit.billFor(FROM);
-  bill.pay(undefined, CLUSTER);
-  bill.pay(undefined, CLUSTER);
+  const bill = limit.createReservation(FROM);
+  bill.charge(undefined, CLUSTER);
+  bill.charge(undefined, CLUSTER);
   expect(limit.state.free).toBe(MIB - PRICE);
   bill.close();
   expect([limit.state.free, usage.written]).toEqual([MIB, []]);
@@ -136,20 +136,20 @@ test("a bill reserves its space once, however often its decision runs, and relea
 test("a store with history charges each version to its sender, but nothing for a rejected change", () => {
   const { usage, limit, charge } = open({ storageBytesMax: MIB });
   usage.keepsHistory = true;
-  const size = storedBytes(CLUSTER);
+  const size = estimateStoredBytes(CLUSTER);
   charge(CLUSTER, CLUSTER, { writes: 3 }, NEIGHBOUR);
-  const bill = limit.billFor(FROM);
-  bill.pay(CLUSTER, CLUSTER);
+  const bill = limit.createReservation(FROM);
+  bill.charge(CLUSTER, CLUSTER);
   expect(limit.state.free).toBe(MIB - size);
   usage.hold(FROM, MIB);
-  expect(() => bill.pay(CLUSTER, CLUSTER)).toThrow(RefusedError);
+  expect(() => bill.charge(CLUSTER, CLUSTER)).toThrow(RefusedError);
   bill.close();
   expect(usage.written).toEqual([[NEIGHBOUR, 3 * size]]);
 });
 
 test("a store with history takes prepaid changes up to 85 % of its capacity, and one without always does", () => {
   const { usage, limit, charge } = open();
-  const pay = () => charge(CLUSTER, registered(CLUSTER, request(1)), { isPrepaid: true });
+  const pay = () => charge(CLUSTER, withRegistrations(CLUSTER, request(1)), { isPrepaid: true });
   usage.space.used = 1000 * MIB;
   expect(pay()).toBe("ok");
   usage.keepsHistory = true;
@@ -164,7 +164,7 @@ test("a store with history takes prepaid changes up to 85 % of its capacity, and
 test("the history of a prepaid change is charged to the token's creator, whichever network sends it", () => {
   const { usage, charge } = open();
   usage.keepsHistory = true;
-  charge(CLUSTER, registered(CLUSTER, request(1)), { isPrepaid: true }, "198.51.100.1");
+  charge(CLUSTER, withRegistrations(CLUSTER, request(1)), { isPrepaid: true }, "198.51.100.1");
   expect(usage.written).toEqual([[FROM, expect.any(Number)]]);
 });
 
@@ -176,8 +176,8 @@ test("history that exceeds the limit stops neither clients with a key nor the bo
     ...CLUSTER,
     refusals: [{ time: NOW, name: "", address: FROM, reason: "x".repeat(2 * PRICE) }],
   };
-  const register = (cluster: Cluster) =>
-    charge(cluster, registered(cluster, request(1)), { isPrepaid: true });
+  const register = (cluster: TokenCluster) =>
+    charge(cluster, withRegistrations(cluster, request(1)), { isPrepaid: true });
   usage.keepsHistory = true;
   usage.versions.add(identifyClient("198.51.100.2"), 600 * MIB);
   usage.space.used = 600 * MIB;
@@ -211,7 +211,7 @@ test("a token above 1 MiB takes only changes that cost nobody anything", () => {
   const large = { ...CLUSTER, refusals: [refusal] };
   expect(charge(CLUSTER, large)).toBe("too_many_members");
   usage.keepsHistory = true;
-  expect(charge(large, registered(large, request(1)), { isPrepaid: true })).toBe("ok");
+  expect(charge(large, withRegistrations(large, request(1)), { isPrepaid: true })).toBe("ok");
   // The member is not charged for rewriting data that another client added.
   expect(usage.written).toEqual([[FROM, PRICE]]);
 });
@@ -219,11 +219,11 @@ test("a token above 1 MiB takes only changes that cost nobody anything", () => {
 test("a full registry rejects a new proxy, but lets a member repeat a registration whose response was lost", () => {
   const { usage, limit } = open({ storageBytesMax: 0 });
   usage.keepsHistory = true;
-  const pay = (cluster: Cluster, n: number, bill: Bill = limit.billFor(FROM)) =>
-    payRegistration(bill, cluster, registerMember(cluster, request(n), { now: NOW, nextIndex: 9 }));
+  const pay = (cluster: TokenCluster, n: number, bill: StorageReservation = limit.createReservation(FROM)) =>
+    chargeRegistration(bill, cluster, registerMember(cluster, request(n), { now: NOW, nextIndex: 9 }));
   const single = newCluster(1);
-  const complete = registered(single, request(1));
-  const lost = markResponseLost(complete, idOf(1), 3) ?? complete;
+  const complete = withRegistrations(single, request(1));
+  const lost = markResponseLost(complete, getNodeId(1), 3) ?? complete;
   expect([pay(single, 1), pay(lost, 1)]).toEqual([true, false]);
   expect(() => pay(complete, 2)).toThrow(expect.objectContaining({ code: "storage_full" }));
 });

@@ -4,31 +4,31 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { Deployment } from "#test/sim/registry/deployment.ts";
-import { writesOf } from "#test/sim/registry/memory-etcd.ts";
+import { listWrites } from "#test/sim/registry/memory-etcd.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import { BASE_URL, HOUR_MS, idOf, longValueOf, NOW, request } from "../support/make.ts";
+import { BASE_URL, buildLongValue, getNodeId, HOUR_MS, NOW, request } from "../support/make.ts";
 import {
   announcement,
   descriptor,
-  down,
   health,
   member,
   registration,
   report,
+  withUnreachable,
 } from "../support/signed-messages.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
 const token = "discovery/a" as Token;
 const from = "2001:db8::1";
 const caller = { from };
 
-const outcomeOf = (work: Promise<unknown>) => work.then(() => "ok", codeOf);
+const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCode);
 
 function create(discovery: Discovery, address: string, bytes = 0) {
   const declared =
@@ -50,12 +50,12 @@ async function fill(discovery: Discovery, ...addresses: readonly string[]): Prom
   for (const bytes of [16_000, 0])
     await Promise.all(
       addresses.map(async (address) => {
-        for (let n = 0; n < 1000 && (await outcomeOf(create(discovery, address, bytes))) === "ok"; n++);
+        for (let n = 0; n < 1000 && (await getOutcome(create(discovery, address, bytes))) === "ok"; n++);
       }),
     );
 }
 
-async function open(options: Partial<DiscoveryOptions> = {}, folder = temporaryFolder()) {
+async function open(options: Partial<DiscoveryOptions> = {}, folder = createTemporaryFolder()) {
   const clock = { now: NOW };
   const now = (): number => clock.now;
   const registry = await openTestRegistry(folder);
@@ -70,15 +70,15 @@ test.each([
   ["an IPv6 /48", (n: number) => `2001:db8:1:${n}::1`, "2001:db8:1:ff00::1", "2001:db8:2::1"],
 ])(
   "the addresses of %s have one share, and a quiet neighbour still gets a token",
-  async (_, addressOf, near, far) => {
+  async (_, getAddress, near, far) => {
     const { discovery, usage } = await open();
-    await fill(discovery, ...[1, 2, 3, 4, 5, 6].map(addressOf));
+    await fill(discovery, ...[1, 2, 3, 4, 5, 6].map(getAddress));
     expect(usage.total / (4 * MIB)).toSatisfy((part: number) => part > 0.09 && part < 0.13);
-    await expect(create(discovery, addressOf(1))).rejects.toMatchObject({
+    await expect(create(discovery, getAddress(1))).rejects.toMatchObject({
       code: "share_used",
       retryAfterSeconds: 60,
     });
-    expect([await outcomeOf(create(discovery, near)), await outcomeOf(create(discovery, far))]).toEqual([
+    expect([await getOutcome(create(discovery, near)), await getOutcome(create(discovery, far))]).toEqual([
       "ok",
       "ok",
     ]);
@@ -87,7 +87,7 @@ test.each([
 
 test("a network cannot exceed its share by using a new address for each token", async () => {
   const { discovery, usage } = await open({ storageBytesMax: MIB });
-  for (let n = 0; n < 100; n++) await outcomeOf(create(discovery, `2001:db8:1:${n}00::1`));
+  for (let n = 0; n < 100; n++) await getOutcome(create(discovery, `2001:db8:1:${n}00::1`));
   expect(usage.total).toBeLessThan(0.14 * MIB);
 });
 
@@ -104,15 +104,15 @@ test("in a full registry, existing tokens complete, report, announce and can be 
   await discovery.createCustom(token, 3, { caller });
   await fill(discovery, from);
   await fill(discovery, ...Array.from({ length: 40 }, (_, n) => `198.51.${n}.1`));
-  expect(await outcomeOf(create(discovery, "203.0.113.1"))).toBe("storage_full");
+  expect(await getOutcome(create(discovery, "203.0.113.1"))).toBe("storage_full");
 
   const register = (n: number) => discovery.register(request(n, { token, from }));
   await register(9);
-  await discovery.remove(token, idOf(9), caller);
+  await discovery.deleteMember(token, getNodeId(9), caller);
   for (const n of [1, 2, 3]) await send(discovery, key, registration(NOW, n));
   for (const n of [1, 2]) await register(n);
   const last = await register(3);
-  discovery.responseLost(token, last.member.id, last.member.createdIndex);
+  discovery.recordLostResponse(token, last.member.id, last.member.createdIndex);
   await register(3);
   const members = [1, 2, 3].map((n) => member(n));
   for (let hour = 0; hour < 6; hour++, clock.now += HOUR_MS)
@@ -123,7 +123,7 @@ test("in a full registry, existing tokens complete, report, announce and can be 
     await send(discovery, key, report(clock.now, sequence, { members }));
     clock.now += 5 * 60_000;
   }
-  await discovery.retire(token, caller);
+  await discovery.deleteToken(token, caller);
   await send(discovery, key, { purpose: "deletion", time: clock.now });
 });
 
@@ -135,24 +135,24 @@ test("proxies, refusals and deletions are charged to the client that causes them
   // The creator has prepaid one deletion for each slot, and the registrations before and after it.
   for (const n of [40, 41, 42]) {
     await discovery.register(request(n, { token: other.cluster.token, from }));
-    await discovery.remove(other.cluster.token, idOf(n), caller);
+    await discovery.deleteMember(other.cluster.token, getNodeId(n), caller);
   }
   const before = usage.get(identifyClient("192.0.2.1"), "address");
   for (let n = 2; n < 8; n++) {
     await discovery.register(request(n, { token: other.cluster.token, from }));
-    await discovery.remove(other.cluster.token, idOf(n), caller);
-    await outcomeOf(discovery.register(request(n, { token, from, value: `m${n}=nonsense` })));
+    await discovery.deleteMember(other.cluster.token, getNodeId(n), caller);
+    await getOutcome(discovery.register(request(n, { token, from, value: `m${n}=nonsense` })));
   }
   let outcome: string | undefined = "ok";
   for (let n = 2; n < 32 && outcome === "ok"; n++)
-    outcome = await outcomeOf(discovery.register(request(n, { token, from, value: longValueOf(n) })));
+    outcome = await getOutcome(discovery.register(request(n, { token, from, value: buildLongValue(n) })));
   expect([outcome, usage.get(identifyClient("192.0.2.1"), "address")]).toEqual(["share_used", before]);
 });
 
 test("a restart counts the same charges, including those for tombstones", async () => {
   const first = await open();
   await fill(first.discovery, "192.0.2.1");
-  await first.discovery.retire((await create(first.discovery, from)).token);
+  await first.discovery.deleteToken((await create(first.discovery, from)).token);
   await first.discovery.close();
   const { discovery, usage } = await open({}, first.folder);
   await expect.poll(() => usage.get(identifyClient(from), "network")).toBe(456);
@@ -178,7 +178,7 @@ test("a network gains no room by letting another one complete its tokens", async
     const created = await create(discovery, "192.0.2.1");
     for (const n of [1, 2, 3]) await discovery.register(request(n, { token: created.token, from }));
   };
-  while ((await outcomeOf(bootstrap())) === "ok");
+  while ((await getOutcome(bootstrap())) === "ok");
   expect(usage.total).toBeLessThan(0.125 * MIB);
 });
 
@@ -190,7 +190,7 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
   "custom tokens and deletions": async (discovery) => {
     const long = "é".repeat(500) as Token;
     await discovery.createCustom(long, 3, { caller });
-    await discovery.retire(long, caller);
+    await discovery.deleteToken(long, caller);
   },
   proxies: (discovery, n) => discovery.register(request(n, { token, from: `2001:db8::${n}` })),
   reports: (discovery, n) => {
@@ -199,19 +199,19 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
   },
   "health reports": (discovery, n) => {
     const members = Array.from({ length: 50 }, (_, at) => member(at));
-    return send(discovery, KEY, report(0, n, { members, health: health(n, down(n % 2)) }));
+    return send(discovery, KEY, report(0, n, { members, health: health(n, withUnreachable(n % 2)) }));
   },
   removals: async (discovery) => {
     await discovery.register(request(1, { token, from }));
-    await discovery.remove(token, idOf(1), caller);
+    await discovery.deleteMember(token, getNodeId(1), caller);
   },
   "lost responses": async (discovery) => {
-    const { member: lost } = await discovery.register(request(1, { token, from, value: longValueOf(1) }));
+    const { member: lost } = await discovery.register(request(1, { token, from, value: buildLongValue(1) }));
     await discovery.find(token);
-    discovery.responseLost(token, lost.id, lost.createdIndex);
+    discovery.recordLostResponse(token, lost.id, lost.createdIndex);
   },
   refusals: (discovery, n) =>
-    discovery.register(request(n, { token, from, value: n === 1 ? longValueOf(1) : `m${n}=nonsense` })),
+    discovery.register(request(n, { token, from, value: n === 1 ? buildLongValue(1) : `m${n}=nonsense` })),
 };
 
 test.each(Object.entries(ATTACKS))(
@@ -228,15 +228,15 @@ test.each(Object.entries(ATTACKS))(
     let bytes = 0;
     for (const { machine } of [a, b])
       machine.plan = (txn) => {
-        for (const write of writesOf(txn))
+        for (const write of listWrites(txn))
           if (write.type === "put") bytes += Buffer.byteLength(write.key + write.value);
         return {};
       };
     for (let n = 1; n <= 150; n++) {
-      await time.run(outcomeOf(attack((n % 2 === 0 ? a : b).discovery, n)));
+      await time.run(getOutcome(attack((n % 2 === 0 ? a : b).discovery, n)));
       await time.run(time.sleep(100));
     }
     expect(bytes / (4 * MIB)).toSatisfy((part: number) => part > 0.005 && part < 0.125);
-    expect(await time.run(outcomeOf(create(a.discovery, "10.0.0.1")))).toBe("ok");
+    expect(await time.run(getOutcome(create(a.discovery, "10.0.0.1")))).toBe("ok");
   },
 );

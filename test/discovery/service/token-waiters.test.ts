@@ -35,8 +35,8 @@ test("deleting a waiter, even twice, keeps the others on its token", () => {
   waiters.add(first);
   waiters.add(second);
   waiters.delete(first);
-  expect([...waiters.of(token)]).toEqual([second]);
+  expect([...waiters.getByToken(token)]).toEqual([second]);
   waiters.delete(second);
   waiters.delete(second);
-  expect([...waiters.of(token), ...waiters.all()]).toEqual([]);
+  expect([...waiters.getByToken(token), ...waiters.all()]).toEqual([]);
 });

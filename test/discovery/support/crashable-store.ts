@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import type { CopySource, CopyTarget } from "#discovery/registry/copy/copy-registry.ts";
-import { EtcdPlace } from "#discovery/registry/copy/etcd-place.ts";
+import { EtcdLocation } from "#discovery/registry/copy/etcd-location.ts";
 import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
 import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
 import { openSqliteSource } from "#discovery/registry/copy/sqlite-source.ts";
@@ -17,8 +17,8 @@ import { Machine } from "#test/sim/registry/machine.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 import { VirtualTime } from "#test/sim/registry/virtual-time.ts";
 import type { Storage } from "#test/support/crash-at-every-step.ts";
-import { folderStorage } from "#test/support/folder-storage.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createFolderStorage } from "#test/support/folder-storage.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 
 /** `Location` is where a registry is stored: a data directory or an etcd cluster. */
@@ -31,8 +31,8 @@ export interface CrashableStore<Location> {
 }
 
 export const SQLITE: CrashableStore<string> = {
-  create: temporaryFolder,
-  storage: folderStorage,
+  create: createTemporaryFolder,
+  storage: createFolderStorage,
   open: async (folder) =>
     new LocalRegistry(await openSqliteStore(join(folder, REGISTRY_FILE), silentLogger, 1), silentLogger),
   openSource: (folder) => openSqliteSource(join(folder, REGISTRY_FILE)),
@@ -63,8 +63,8 @@ export const ETCD: CrashableStore<MemoryEtcd> = {
   openTarget: (etcd) => EtcdTarget.open(connect(etcd), 1),
 };
 
-function connect(etcd: MemoryEtcd): EtcdPlace {
-  return new EtcdPlace(new SmallPageMachine(new TimeWithoutLimits(), etcd), LAYOUT.prefix, "etcd");
+function connect(etcd: MemoryEtcd): EtcdLocation {
+  return new EtcdLocation(new SmallPageMachine(new TimeWithoutLimits(), etcd), LAYOUT.prefix, "etcd");
 }
 
 /** Reads one token at a time. */

@@ -5,19 +5,19 @@
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
 import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
-import { snapshotOf } from "#discovery/registry/snapshot.ts";
-import type { Cluster, Member, MemberId, Token } from "#discovery/rules/cluster.ts";
-import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
+import { readSnapshot } from "#discovery/registry/snapshot.ts";
+import type { MemberId, Token, TokenCluster, TokenMember } from "#discovery/rules/cluster.ts";
+import { getDnsLabel } from "#discovery/rules/dns-label.ts";
 
-export interface Created {
+export interface CreateOptions {
   readonly size: number;
   readonly domain?: string | undefined;
-  readonly kind?: Cluster["kind"];
+  readonly kind?: TokenCluster["kind"];
 }
 
 export class FakeDiscovery implements ClusterSource {
   index = 1;
-  readonly clusters: Map<string, Cluster> = new Map();
+  readonly clusters: Map<string, TokenCluster> = new Map();
   readonly #listeners = new Set<ChangeListener>();
   /** A description of each read so far. */
   readonly reads: string[] = [];
@@ -26,11 +26,11 @@ export class FakeDiscovery implements ClusterSource {
   /** If set, reads fail with this error. */
   failure: Error | undefined;
   /** Called in `all` before each cluster, so that a test can change the registry under a reader. */
-  beforeEach: (next: Cluster) => void = () => {};
+  beforeEach: (next: TokenCluster) => void = () => {};
 
-  create(token: string, { size, domain, kind = "minted" }: Created): Cluster {
+  create(token: string, { size, domain, kind = "minted" }: CreateOptions): TokenCluster {
     this.index++;
-    const cluster: Cluster = {
+    const cluster: TokenCluster = {
       token: token as Token,
       kind,
       size,
@@ -49,11 +49,11 @@ export class FakeDiscovery implements ClusterSource {
    * Registers a member.
    * @param value `NAME=URL[,NAME=URL…]`.
    */
-  register(token: string, value: string, id?: string): Cluster {
-    const cluster = this.#live(token);
+  register(token: string, value: string, id?: string): TokenCluster {
+    const cluster = this.#getLive(token);
     this.index++;
     const pairs = value.split(",").map((pair) => pair.split("=", 2));
-    const member: Member = {
+    const member: TokenMember = {
       id: (id ?? (0xa1 + cluster.members.length).toString(16)) as MemberId,
       value,
       name: pairs[0]?.[0] ?? "",
@@ -71,52 +71,52 @@ export class FakeDiscovery implements ClusterSource {
   }
 
   /** Creates a complete cluster like the one in etcd's documentation: infra0, infra1 … at 10.0.1.10, 10.0.1.11 … */
-  textbook(token: string, size: number, domain?: string): Cluster {
+  createExample(token: string, size: number, domain?: string): TokenCluster {
     let cluster = this.create(token, { size, domain });
     for (let n = 0; n < size; n++) cluster = this.register(token, `infra${n}=http://10.0.1.${10 + n}:2380`);
     return cluster;
   }
 
-  remove(token: string, name: string): Cluster {
-    const cluster = this.#live(token);
+  remove(token: string, name: string): TokenCluster {
+    const cluster = this.#getLive(token);
     this.index++;
     return this.#save({ ...cluster, members: cluster.members.filter((member) => member.name !== name) });
   }
 
-  retire(token: string): void {
-    const before = this.#live(token);
+  delete(token: string): void {
+    const before = this.#getLive(token);
     this.index++;
     this.clusters.delete(token);
-    this.#tell({ token: before.token, before, after: undefined });
+    this.#notify({ token: before.token, before, after: undefined });
   }
 
-  findByLabel(label: string): Promise<Cluster | undefined> {
+  findByLabel(label: string): Promise<TokenCluster | undefined> {
     return this.#read(`label ${label}`, () =>
-      [...this.clusters.values()].find((cluster) => dnsLabelOf(cluster) === label),
+      [...this.clusters.values()].find((cluster) => getDnsLabel(cluster) === label),
     );
   }
 
-  findByDomain(domain: string): Promise<Cluster | undefined> {
+  findByDomain(domain: string): Promise<TokenCluster | undefined> {
     return this.#read(`domain ${domain}`, () =>
       [...this.clusters.values()].find((cluster) => cluster.domain === domain),
     );
   }
 
-  domainBelow(domain: string): Promise<boolean> {
+  hasDomainBelow(domain: string): Promise<boolean> {
     return this.#read(`below ${domain}`, () =>
       [...this.clusters.values()].some((cluster) => cluster.domain?.endsWith(`.${domain}`) === true),
     );
   }
 
-  all(): AsyncIterable<Cluster> {
-    return snapshotOf(this);
+  all(): AsyncIterable<TokenCluster> {
+    return readSnapshot(this);
   }
 
   /** Reads one cluster at a time, so that it sees the changes made between two of them. */
-  async *walk(): AsyncIterable<Cluster> {
+  async *walk(): AsyncIterable<TokenCluster> {
     let passed = 0;
     // The map is in the order of creation.
-    const ahead = (): Cluster | undefined =>
+    const ahead = (): TokenCluster | undefined =>
       [...this.clusters.values()].find(({ createdIndex }) => createdIndex > passed);
     for (let next = ahead(); next !== undefined; next = ahead()) {
       this.beforeEach(next);
@@ -136,20 +136,20 @@ export class FakeDiscovery implements ClusterSource {
     return this.#listeners.size;
   }
 
-  #live(token: string): Cluster {
+  #getLive(token: string): TokenCluster {
     const cluster = this.clusters.get(token);
     if (cluster === undefined) throw new Error(`no token ${token}`);
     return cluster;
   }
 
-  #save(after: Cluster): Cluster {
+  #save(after: TokenCluster): TokenCluster {
     const before = this.clusters.get(after.token);
     this.clusters.set(after.token, after);
-    this.#tell({ token: after.token, before, after });
+    this.#notify({ token: after.token, before, after });
     return after;
   }
 
-  #tell(change: ClusterChange): void {
+  #notify(change: ClusterChange): void {
     for (const listener of this.#listeners) listener(change, this.index);
   }
 

@@ -2,7 +2,7 @@
 
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { keyOfToken } from "#discovery/registry/token-key.ts";
+import { tokenToKey } from "#discovery/registry/token-key.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 
@@ -29,7 +29,7 @@ export class HeldStore {
         const load = store.load.bind(store);
         store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
         store.load = (token) => {
-          this.loads.push(keyOfToken(token));
+          this.loads.push(tokenToKey(token));
           return load(token);
         };
       },
@@ -64,7 +64,7 @@ export class HeldStore {
   }
 
   /** Resolves when the `count`th batch (from 1) has been handed over. */
-  async arrived(count: number): Promise<void> {
+  async waitForBatch(count: number): Promise<void> {
     while (this.batches.length < count)
       await new Promise<void>((resolve) => {
         this.#arrivals.push(resolve);

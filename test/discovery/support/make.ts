@@ -1,7 +1,7 @@
 /** Fixtures for the discovery service's tests: rules, requests, and clusters that are built with the real rules. */
-import type { Cluster, MemberId, Token } from "#discovery/rules/cluster.ts";
+import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { createCluster, type Rules, registerMember } from "#discovery/rules/cluster-rules.ts";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
 import { RefusedError } from "#lib/errors.ts";
 
@@ -14,7 +14,7 @@ export function rules(changes: Partial<Rules> = {}): Rules {
   return { maxSize: 100, tokenTtlMs: HOUR_MS, allowedDomains: ["example.com"], ...changes };
 }
 
-export function newCluster(size: number, changes: Partial<CreateRequest> = {}): Cluster {
+export function newCluster(size: number, changes: Partial<CreateRequest> = {}): TokenCluster {
   return createCluster(rules(), TOKEN, { size, baseUrl: BASE_URL, ...changes }, { now: NOW, nextIndex: 2 });
 }
 
@@ -23,28 +23,28 @@ export function request(n: number, changes: Partial<RegisterRequest> = {}): Regi
   return {
     token: TOKEN,
     protocol: "v2",
-    id: idOf(n),
-    value: `m${n}=${urlOf(n)}`,
-    from: addressOf(n),
+    id: getNodeId(n),
+    value: `m${n}=${getNodeUrl(n)}`,
+    from: getNodeAddress(n),
     discoveryUrls: [`${BASE_URL}/${TOKEN}`],
     ...changes,
   };
 }
 
-export function idOf(n: number): MemberId {
-  return memberIdOf([urlOf(n)], `${BASE_URL}/${TOKEN}`);
+export function getNodeId(n: number): MemberId {
+  return computeDiscoveryMemberId([getNodeUrl(n)], `${BASE_URL}/${TOKEN}`);
 }
 
-export function urlOf(n: number): string {
-  return `http://${addressOf(n)}:2380`;
+export function getNodeUrl(n: number): string {
+  return `http://${getNodeAddress(n)}:2380`;
 }
 
-export function addressOf(n: number): string {
+export function getNodeAddress(n: number): string {
   return `10.0.${n >> 8}.${n & 255}`;
 }
 
 /** Builds a member value of about 8 KB: a long name that needs escaping in HTML, and 16 long host names. */
-export function longValueOf(n: number): string {
+export function buildLongValue(n: number): string {
   const domain = `${"h".repeat(55)}.`.repeat(4);
   return Array.from(
     { length: 16 },
@@ -53,7 +53,7 @@ export function longValueOf(n: number): string {
 }
 
 /** Returns the first index that the cluster has not used. */
-export function nextIndexOf(cluster: Cluster): number {
+export function getNextIndex(cluster: TokenCluster): number {
   return (
     Math.max(
       cluster.createdIndex,
@@ -64,20 +64,23 @@ export function nextIndexOf(cluster: Cluster): number {
 }
 
 /** Returns the cluster after these registrations, each of which must succeed. */
-export function registered(cluster: Cluster, ...requests: readonly RegisterRequest[]): Cluster {
+export function withRegistrations(
+  cluster: TokenCluster,
+  ...requests: readonly RegisterRequest[]
+): TokenCluster {
   return requests.reduce(
-    (before, next) => registerMember(before, next, { now: NOW, nextIndex: nextIndexOf(before) }).cluster,
+    (before, next) => registerMember(before, next, { now: NOW, nextIndex: getNextIndex(before) }).cluster,
     cluster,
   );
 }
 
 /** Builds a complete cluster of nodes 1 to `size`. */
-export function sealed(size: number): Cluster {
-  return registered(newCluster(size), ...Array.from({ length: size }, (_node, at) => request(at + 1)));
+export function newCompleteCluster(size: number): TokenCluster {
+  return withRegistrations(newCluster(size), ...Array.from({ length: size }, (_node, at) => request(at + 1)));
 }
 
 /** Returns the `RefusedError` that `work` throws, and fails if it throws none. */
-export function refusalOf(work: () => unknown): RefusedError {
+export function catchRejection(work: () => unknown): RefusedError {
   try {
     work();
   } catch (error) {
@@ -88,7 +91,7 @@ export function refusalOf(work: () => unknown): RefusedError {
 }
 
 /** Like `catchRejection`, but for a promise. */
-export async function rejectionOf(work: Promise<unknown>): Promise<RefusedError> {
+export async function awaitRejection(work: Promise<unknown>): Promise<RefusedError> {
   try {
     await work;
   } catch (error) {
@@ -99,7 +102,7 @@ export async function rejectionOf(work: Promise<unknown>): Promise<RefusedError>
 }
 
 /** Collects an async iterable into an array. */
-export async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
+export async function collectAll<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);
   return list;

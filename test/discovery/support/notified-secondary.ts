@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { Lab } from "#test/support/lab/lab.ts";
 
 /** Stands in for a secondary name server: it acknowledges and counts NOTIFY messages (RFC 1996). */
-export async function notifiedSecondary(
+export async function startFakeSecondary(
   lab: Lab,
 ): Promise<{ readonly address: string; notifications: number }> {
   const socket = createSocket("udp4").bind(0, "127.0.0.1");

@@ -1,15 +1,15 @@
 /** Clusters and changes for tests that fill a store. */
 import { createHash } from "node:crypto";
-import type { Change } from "#discovery/registry/store.ts";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { StoreChange } from "#discovery/registry/store.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { createCluster } from "#discovery/rules/cluster-rules.ts";
 import { BASE_URL, NOW, rules } from "./make.ts";
 
-export function save(after: Cluster, before?: Cluster): Change {
+export function save(after: TokenCluster, before?: TokenCluster): StoreChange {
   return { token: after.token, before, after };
 }
 
-export function numbered(n: number): Cluster {
+export function newNumberedCluster(n: number): TokenCluster {
   const token = createHash("sha256").update(String(n)).digest("hex").slice(0, 32) as Token;
   return createCluster(rules(), token, { size: 3, baseUrl: BASE_URL }, { now: NOW, nextIndex: n + 1 });
 }

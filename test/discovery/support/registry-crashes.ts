@@ -5,7 +5,7 @@
 import { expect } from "vitest";
 import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { type CrashableStore, ETCD } from "./crashable-store.ts";
 import { RegistryHistory, type VisibleTokens } from "./registry-history.ts";
@@ -29,16 +29,16 @@ export async function crashDuringExpiry<Location>(
     storage: store.storage(location),
     model: history.model,
     async run(step) {
-      const housekeep = registry.housekeep.bind(registry);
+      const housekeep = registry.runHousekeeping.bind(registry);
       const interrupt = async <T>(name: string, result: T): Promise<T> => {
         await step(name);
         if (history.random.chance(500)) await history.sendRequest(discovery);
         return result;
       };
-      registry.housekeep = (work) =>
+      registry.runHousekeeping = (work) =>
         housekeep((tokens) =>
           work({
-            expired: async (now, limit) => interrupt("a search", await tokens.expired(now, limit)),
+            listExpired: async (now, limit) => interrupt("a search", await tokens.listExpired(now, limit)),
             forget: async (now, limit) => {
               const count = await tokens.forget(now, limit);
               return interrupt(`forgot ${count}`, count);
@@ -59,8 +59,8 @@ export async function crashDuringExpiry<Location>(
         await resumed.collectExpired();
         await resumed.close();
         const swept = await store.open(copy);
-        await swept.housekeep(async (tokens) => {
-          expect(await tokens.expired(resumed.now(), 1), "expired tokens").toEqual([]);
+        await swept.runHousekeeping(async (tokens) => {
+          expect(await tokens.listExpired(resumed.now(), 1), "expired tokens").toEqual([]);
           expect(await tokens.forget(resumed.now(), 1), "old tombstones").toBe(0);
         });
         const { clusters } = await swept.stats();
@@ -97,7 +97,7 @@ export async function crashDuringCopy<From, To>(
       await registry.close();
       return [];
     } catch (error) {
-      if (codeOf(error) === "registry_unfinished") return "unfinished";
+      if (getErrorCode(error) === "registry_unfinished") return "unfinished";
       throw error;
     }
   };
@@ -136,7 +136,7 @@ export async function crashDuringCopy<From, To>(
           isLive: false,
           openSource: () => from.openSource(unchangedSource()),
           openTarget: () => to.openTarget(copy),
-        }).then(() => "copied", codeOf);
+        }).then(() => "copied", getErrorCode);
         const wasComplete = before !== "unfinished" && before.length > 0;
         expect(outcome).toBe(wasComplete ? "target_not_empty" : "copied");
         expect(await readTarget(copy)).toEqual(complete);

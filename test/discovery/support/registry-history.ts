@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
+import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
-import { BASE_URL, HOUR_MS, idOf, listOf, NOW, request } from "./make.ts";
-import { numbered } from "./numbered.ts";
+import { BASE_URL, collectAll, getNodeId, HOUR_MS, NOW, request } from "./make.ts";
+import { newNumberedCluster } from "./numbered.ts";
 
 const TTL_MS = HOUR_MS;
 const SIZE = 2;
@@ -44,7 +44,7 @@ export class RegistryHistory {
       registry,
       now: () => this.#now,
       monotonicNow: () => this.#now,
-      mintToken: () => numbered(this.#count).token,
+      mintToken: () => newNumberedCluster(this.#count).token,
       tokenTtlMs: TTL_MS,
       allowedDomains: ["example.com"],
       gcIntervalMs: 0,
@@ -89,13 +89,13 @@ export class RegistryHistory {
     const live: Token[] = [];
     for (const { token, domain, idempotencyHash } of this.#tokens.values()) {
       const found = await discovery.find(token);
-      const label = hashedLabelOf(token);
+      const label = computeHashedLabel(token);
       const owner = found.type === "live" ? token : undefined;
       if (label !== undefined) assert.equal((await discovery.findByLabel(label))?.token, owner);
       if (domain !== undefined) assert.equal((await discovery.findByDomain(domain))?.token, owner);
       if (found.type === "unknown") continue;
       if (idempotencyHash !== undefined)
-        assert.equal(await registry.tokenOfIdempotencyHash(idempotencyHash), token);
+        assert.equal(await registry.findTokenByIdempotencyHash(idempotencyHash), token);
       if (found.type === "gone") lines.push(`${token} ${found.tombstone.reason} at ${found.tombstone.at}`);
       else {
         const { members, expiresAt = Infinity } = found.cluster;
@@ -103,7 +103,7 @@ export class RegistryHistory {
         live.push(token);
       }
     }
-    const listed = (await listOf(discovery.all())).map(({ token }) => token);
+    const listed = (await collectAll(discovery.all())).map(({ token }) => token);
     assert.deepEqual(listed.toSorted(), live.toSorted());
     return lines.toSorted();
   }
@@ -146,7 +146,7 @@ export class RegistryHistory {
 
   #mint(discovery: Discovery): Promise<void> {
     const n = ++this.#count;
-    const { token } = numbered(n);
+    const { token } = newNumberedCluster(n);
     const domain = this.random.chance(250) ? `d${n}.example.com` : undefined;
     const idempotencyHash = this.random.chance(500) ? String(n).padStart(64, "0") : undefined;
     const endsAt = domain === undefined ? this.#now + TTL_MS : Infinity;
@@ -167,10 +167,10 @@ export class RegistryHistory {
     const { token, members, endsAt } = model;
     const n = ++this.#count;
     const [first] = members;
-    const retire = () =>
+    const deleteToken = () =>
       this.#change(
         () => Object.assign(model, { endsAt: this.#now, end: "deleted" }),
-        () => discovery.retire(token),
+        () => discovery.deleteToken(token),
       );
     const register = () =>
       this.#change(
@@ -182,13 +182,13 @@ export class RegistryHistory {
         () => (model.endsAt += TTL_MS),
         () => discovery.extend(token, TTL_MS),
       );
-    const changes = [retire, register, register];
+    const changes = [deleteToken, register, register];
     if (endsAt < Infinity) changes.push(extend);
     if (first !== undefined && members.length < SIZE)
       changes.push(() =>
         this.#change(
           () => members.shift(),
-          () => discovery.remove(token, idOf(first)),
+          () => discovery.deleteMember(token, getNodeId(first)),
         ),
       );
     return changes;

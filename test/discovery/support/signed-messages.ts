@@ -10,7 +10,7 @@ import type {
   SignedRegistration,
 } from "#wire/signed/messages.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
-import { PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT, tokenOfKey } from "#wire/signed/verify-message.ts";
+import { deriveTokenFromKey, PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT } from "#wire/signed/verify-message.ts";
 
 export const DAY_MS = 86_400_000;
 
@@ -62,7 +62,7 @@ export function health(time: number, more: Partial<Health> = {}): Health {
 }
 
 /** Returns the `members` field of a health check in which these members are unreachable. */
-export function down(...numbers: number[]): Pick<Health, "members"> {
+export function withUnreachable(...numbers: number[]): Pick<Health, "members"> {
   return {
     members: health(0).members.map((each, at) =>
       numbers.includes(at + 1) ? { id: each.id, state: "unreachable" } : each,
@@ -71,12 +71,19 @@ export function down(...numbers: number[]): Pick<Health, "members"> {
 }
 
 /** A report of members 1 to 3 that includes a health check. */
-export function checked(time: number, sequence: number, found: Partial<Health> = {}): Unsigned<Report> {
+export function reportWithHealth(
+  time: number,
+  sequence: number,
+  found: Partial<Health> = {},
+): Unsigned<Report> {
   return report(time, sequence, { members: [1, 2, 3].map((n) => member(n)), health: health(time, found) });
 }
 
 /** Signs a message for the victim's token with an unrelated key, which `TokenKey` would never do. */
-export function signAsStranger(victim: string, unsigned: Unsigned): { ownToken: string; envelope: Envelope } {
+export function signWithForeignKey(
+  victim: string,
+  unsigned: Unsigned,
+): { ownToken: string; envelope: Envelope } {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");
   const key = publicKey
     .export({ format: "der", type: "spki" })
@@ -84,5 +91,5 @@ export function signAsStranger(victim: string, unsigned: Unsigned): { ownToken: 
     .slice(PUBLIC_KEY_PREFIX.length);
   const message = JSON.stringify({ ...unsigned, token: victim });
   const signature = sign(null, Buffer.from(SIGNATURE_CONTEXT + message), privateKey).toString("hex");
-  return { ownToken: tokenOfKey(key), envelope: { key, message, signature } };
+  return { ownToken: deriveTokenFromKey(key), envelope: { key, message, signature } };
 }

@@ -1,36 +1,46 @@
 /** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import type { Change } from "#discovery/registry/store.ts";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { StoreChange } from "#discovery/registry/store.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
   createCustomCluster,
   markResponseLost,
-  tombstoneOf,
+  toTombstoneAt,
 } from "#discovery/rules/cluster-rules.ts";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import { BASE_URL, HOUR_MS, idOf, NOW, newCluster, registered, request, rules, urlOf } from "./make.ts";
+import {
+  BASE_URL,
+  getNodeId,
+  getNodeUrl,
+  HOUR_MS,
+  NOW,
+  newCluster,
+  request,
+  rules,
+  withRegistrations,
+} from "./make.ts";
 import { announcement, descriptor, registration, report } from "./signed-messages.ts";
 
 /** A location for a registry, which is empty at first. */
-export interface Place {
+export interface StoreLocation {
   readonly open: () => Promise<SqliteStore>;
   readonly destroy: () => Promise<void>;
 }
 
-export function storeContract(name: string, makePlace: () => Promise<Place>): void {
+export function describeStoreContract(name: string, createLocation: () => Promise<StoreLocation>): void {
   describe(`the ${name} store`, () => {
-    let place: Place;
+    let place: StoreLocation;
     let store: SqliteStore;
 
     beforeEach(async () => {
-      place = await makePlace();
+      place = await createLocation();
       store = await place.open();
     });
 
@@ -43,18 +53,22 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       await store.close();
       store = await place.open();
     };
-    const save = (after: Cluster, before?: Cluster): Change => ({ token: after.token, before, after });
-    const retire = (cluster: Cluster, now: number): Change => ({
+    const save = (after: TokenCluster, before?: TokenCluster): StoreChange => ({
+      token: after.token,
+      before,
+      after,
+    });
+    const deletion = (cluster: TokenCluster, now: number): StoreChange => ({
       token: cluster.token,
       before: cluster,
       after: undefined,
-      tombstone: tombstoneOf(rules(), cluster, now),
+      tombstone: toTombstoneAt(rules(), cluster, now),
     });
     const token = (n: number): Token => n.toString(16).padStart(32, "0") as Token;
-    const make = (n: number, createdIndex: number, now = NOW): Cluster =>
+    const make = (n: number, createdIndex: number, now = NOW): TokenCluster =>
       createCluster(rules(), token(n), { size: 3, baseUrl: BASE_URL }, { now, nextIndex: createdIndex });
-    const everything = async (): Promise<Cluster[]> => {
-      const all: Cluster[] = [];
+    const listAll = async (): Promise<TokenCluster[]> => {
+      const all: TokenCluster[] = [];
       for (let after: number | undefined = 0; after !== undefined; ) {
         const { clusters, until } = await store.search(after, {});
         all.push(...clusters);
@@ -66,15 +80,15 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     test("starts with the last index 1, so that members get 2 or more", async () => {
       expect(store.lastIndex).toBe(1);
       expect(store.load(token(1))).toBeUndefined();
-      expect(await everything()).toEqual([]);
+      expect(await listAll()).toEqual([]);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
     });
 
     test("loads a cluster unchanged, before and after a restart", async () => {
-      const first = registered(newCluster(3), request(1), request(2, { from: "", discoveryUrls: [] }));
-      const lost = markResponseLost(first, idOf(1), 3) ?? first;
-      const { cluster: two } = removeMember(lost, idOf(2), { now: NOW, nextIndex: 5 });
-      const cluster = registered(two, request(3), request(4), request(5));
+      const first = withRegistrations(newCluster(3), request(1), request(2, { from: "", discoveryUrls: [] }));
+      const lost = markResponseLost(first, getNodeId(1), 3) ?? first;
+      const { cluster: two } = removeMember(lost, getNodeId(2), { now: NOW, nextIndex: 5 });
+      const cluster = withRegistrations(two, request(3), request(4), request(5));
       expect(cluster).toMatchObject({ sealedIndex: 7, removed: [{ removedIndex: 5 }] });
       await store.commit([save(cluster)], 8);
       expect(store.load(cluster.token)).toEqual(cluster);
@@ -84,16 +98,16 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     });
 
     test("keeps a member's protocol, including that of a declared member that registers with v3", async () => {
-      const declared = newCluster(2, { declared: [{ name: "m1", peerUrl: urlOf(1) }] });
+      const declared = newCluster(2, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] });
       await store.commit([save(declared)], 3);
       const v3 = (n: number): RegisterRequest =>
         request(n, {
           protocol: "v3",
-          id: memberIdOf([urlOf(n)], declared.token),
+          id: computeDiscoveryMemberId([getNodeUrl(n)], declared.token),
           discoveryUrls: [],
           connection: `c${n}`,
         });
-      const complete = registered(declared, v3(1), v3(2));
+      const complete = withRegistrations(declared, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
       await store.commit([{ token: complete.token, before: declared, after: complete }], 4);
       expect(store.load(declared.token)).toEqual(complete);
@@ -102,14 +116,14 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     });
 
     test("keeps registrations, lost responses, retries, deletions, completion and proxies", async () => {
-      const steps: ((cluster: Cluster) => Cluster)[] = [
-        (cluster) => registered(cluster, request(1)),
-        (cluster) => registered(cluster, request(2)),
-        (cluster) => markResponseLost(cluster, idOf(1), 3) ?? cluster,
-        (cluster) => registered(cluster, request(1)),
-        (cluster) => removeMember(cluster, idOf(1), { now: NOW, nextIndex: 5 }).cluster,
-        (cluster) => registered(cluster, request(1), request(3)),
-        (cluster) => registered(cluster, request(9)),
+      const steps: ((cluster: TokenCluster) => TokenCluster)[] = [
+        (cluster) => withRegistrations(cluster, request(1)),
+        (cluster) => withRegistrations(cluster, request(2)),
+        (cluster) => markResponseLost(cluster, getNodeId(1), 3) ?? cluster,
+        (cluster) => withRegistrations(cluster, request(1)),
+        (cluster) => removeMember(cluster, getNodeId(1), { now: NOW, nextIndex: 5 }).cluster,
+        (cluster) => withRegistrations(cluster, request(1), request(3)),
+        (cluster) => withRegistrations(cluster, request(9)),
       ];
       let cluster = newCluster(3);
       await store.commit([save(cluster)], 2);
@@ -134,11 +148,11 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         announcement(NOW, 1, "cannot-report"),
         report(NOW, 1),
       ];
-      let cluster: Cluster | undefined;
+      let cluster: TokenCluster | undefined;
       for (const [at, message] of messages.entries()) {
         const signed = { ...verifyMessage(key.token, key.sign(message)), ...caller, creator: () => caller };
         const moment = { now: NOW, systemNow: NOW, nextIndex: 2 + at };
-        const after = acceptMessage(rules(), cluster, signed, moment).state as Cluster;
+        const after = acceptMessage(rules(), cluster, signed, moment).state as TokenCluster;
         await store.commit([save(after, cluster)], 2 + at);
         await restart();
         expect(store.load(after.token)).toEqual(after);
@@ -149,9 +163,9 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
 
     test("applies several changes to one cluster in one batch in order", async () => {
       const one = newCluster(3);
-      const two = registered(newCluster(3), request(1));
+      const two = withRegistrations(newCluster(3), request(1));
       const three = undefined;
-      const last = registered(two, request(2));
+      const last = withRegistrations(two, request(2));
       await store.commit([save(one, three), save(two, one), save(last, two)], 4);
       expect(store.load(one.token)).toEqual(last);
     });
@@ -172,17 +186,17 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
     test("keeps its last index even when all tokens are gone", async () => {
       const cluster = make(1, 2);
       await store.commit([save(cluster)], 2);
-      await store.commit([retire(cluster, NOW)], 3);
+      await store.commit([deletion(cluster, NOW)], 3);
       await store.forget(NOW + HOUR_MS, 10);
       await restart();
       expect(store.lastIndex).toBe(3);
-      expect(await everything()).toEqual([]);
+      expect(await listAll()).toEqual([]);
     });
 
     test("keeps a deleted cluster's tombstone until it is due for removal", async () => {
-      const cluster = registered(newCluster(3), request(1));
+      const cluster = withRegistrations(newCluster(3), request(1));
       await store.commit([save(cluster)], 3);
-      await store.commit([retire(cluster, NOW + 5)], 4);
+      await store.commit([deletion(cluster, NOW + 5)], 4);
       const tombstone = { token: cluster.token, reason: "deleted", at: NOW + 5, forgetAt: NOW + 5 + HOUR_MS };
       expect(store.load(cluster.token)).toEqual(tombstone);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
@@ -197,16 +211,16 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
 
     test("keeps a recreated custom token when its old tombstone is removed", async () => {
       const chosen = "discovery/a" as Token;
-      const custom = (createdIndex: number): Cluster =>
+      const custom = (createdIndex: number): TokenCluster =>
         createCustomCluster(rules(), chosen, 3, undefined, { now: NOW, nextIndex: createdIndex });
       await store.commit([save(custom(2))], 2);
-      await store.commit([retire(custom(2), NOW), save(custom(4))], 4);
+      await store.commit([deletion(custom(2), NOW), save(custom(4))], 4);
       expect(store.load(chosen)).toEqual(custom(4));
       expect(await store.forget(NOW + HOUR_MS, 10)).toBeLessThanOrEqual(1);
       expect(store.load(chosen)).toEqual(custom(4));
       await restart();
       expect(store.load(chosen)).toEqual(custom(4));
-      expect(await everything()).toEqual([custom(4)]);
+      expect(await listAll()).toEqual([custom(4)]);
     });
 
     test("lists expired clusters oldest first, up to the limit", async () => {
@@ -216,17 +230,17 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         make(3, 4, NOW + 20),
         make(4, 5, NOW + 40),
       ];
-      const forEver: Cluster = { ...make(5, 6), domain: "example.com", expiresAt: undefined };
+      const forEver: TokenCluster = { ...make(5, 6), domain: "example.com", expiresAt: undefined };
       await store.commit(
         [...clusters, forEver].map((cluster) => save(cluster)),
         6,
       );
       const at = async (now: number, limit: number): Promise<Token[]> =>
-        (await store.expired(now, limit)).map((cluster) => cluster.token);
+        (await store.listExpired(now, limit)).map((cluster) => cluster.token);
       expect(await at(NOW + HOUR_MS + 9, 10)).toEqual([]);
       expect(await at(NOW + HOUR_MS + 30, 10)).toEqual([token(2), token(3), token(1)]);
       expect(await at(NOW + 9 * HOUR_MS, 2)).toEqual([token(2), token(3)]);
-      await store.commit([retire(clusters[1] ?? forEver, NOW + HOUR_MS + 10)], 6);
+      await store.commit([deletion(clusters[1] ?? forEver, NOW + HOUR_MS + 10)], 6);
       expect(await at(NOW + HOUR_MS + 30, 10)).toEqual([token(3), token(1)]);
     });
 
@@ -237,7 +251,7 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         4,
       );
       await store.commit(
-        clusters.map((cluster) => retire(cluster, NOW)),
+        clusters.map((cluster) => deletion(cluster, NOW)),
         4,
       );
       expect(await store.forget(NOW + HOUR_MS, 2)).toBe(2);
@@ -251,27 +265,27 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         clusters.map((cluster) => save(cluster)),
         6,
       );
-      await store.commit([retire(clusters[2] ?? newCluster(3), NOW)], 7);
-      expect((await everything()).map(({ createdIndex }) => createdIndex)).toEqual([2, 3, 5, 6]);
+      await store.commit([deletion(clusters[2] ?? newCluster(3), NOW)], 7);
+      expect((await listAll()).map(({ createdIndex }) => createdIndex)).toEqual([2, 3, 5, 6]);
     });
 
     test("ends a page inside a long run of tombstones, and continues after it", async () => {
       const clusters = Array.from({ length: 500 }, (_, at) => make(at + 1, at + 2));
       const changes = [
         ...clusters.map((each) => save(each)),
-        ...clusters.slice(0, -1).map((each) => retire(each, NOW)),
+        ...clusters.slice(0, -1).map((each) => deletion(each, NOW)),
       ];
       await store.commit(changes, 1000);
       expect(await store.search(0, { limit: 1 })).toEqual({ clusters: [], until: 201 });
       expect(await store.search(0, {})).toEqual({ clusters: [], until: 51 });
-      expect(await everything()).toEqual(clusters.slice(-1));
+      expect(await listAll()).toEqual(clusters.slice(-1));
     });
 
     test("omits no cluster when paging through large ones", async () => {
       const nodes = Array.from({ length: 1000 }, (_node, at) => request(at + 1, { discoveryUrls: [] }));
-      const full = registered({ ...newCluster(1) }, ...nodes);
+      const full = withRegistrations({ ...newCluster(1) }, ...nodes);
       // The same thousand nodes under three tokens, each with indexes of its own.
-      const clusters = [1, 2, 3].map((n): Cluster => {
+      const clusters = [1, 2, 3].map((n): TokenCluster => {
         const shift = n * 2000;
         const members = full.members.map((member) => ({
           ...member,
@@ -284,12 +298,12 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
         clusters.map((cluster) => save(cluster)),
         9000,
       );
-      expect(await everything()).toEqual(clusters);
-      expect((await store.expired(NOW + HOUR_MS, 100)).length).toBeGreaterThan(0);
+      expect(await listAll()).toEqual(clusters);
+      expect((await store.listExpired(NOW + HOUR_MS, 100)).length).toBeGreaterThan(0);
     });
 
     test("finds a cluster by its domain, and reports whether one exists below a domain", async () => {
-      const own = (n: number, domain: string): Cluster => ({
+      const own = (n: number, domain: string): TokenCluster => ({
         ...make(n, n + 1),
         domain,
         expiresAt: undefined,
@@ -300,14 +314,14 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       expect(await store.loadByDomain("example.com")).toEqual(upper);
       expect(await store.loadByDomain("a.b.example.com")).toEqual(lower);
       expect(await store.loadByDomain("b.example.com")).toBeUndefined();
-      const below = (domain: string): Promise<boolean> => store.domainBelow(domain);
+      const below = (domain: string): Promise<boolean> => store.hasDomainBelow(domain);
       expect(await below("b.example.com")).toBe(true);
       expect(await below("example.com")).toBe(true);
       expect(await below("com")).toBe(true);
       expect(await below("a.b.example.com")).toBe(false);
       expect(await below("xample.com")).toBe(false);
       expect(await below("example")).toBe(false);
-      await store.commit([retire(lower, NOW)], 4);
+      await store.commit([deletion(lower, NOW)], 4);
       expect(await store.loadByDomain("a.b.example.com")).toBeUndefined();
       expect(await below("example.com")).toBe(false);
       await restart();
@@ -319,13 +333,13 @@ export function storeContract(name: string, makePlace: () => Promise<Place>): vo
       await store.commit([save(cluster)], 2);
       await store.checkWritable();
       expect(store.lastIndex).toBe(2);
-      expect(await everything()).toEqual([cluster]);
+      expect(await listAll()).toEqual([cluster]);
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 0 });
     });
 
     test("preserves unusual characters in names and values", async () => {
       const value = "ä'\"\\ 🚀;--=http://10.0.0.1:2380";
-      const cluster = registered(newCluster(3), request(1, { value }));
+      const cluster = withRegistrations(newCluster(3), request(1, { value }));
       await store.commit([save(cluster)], 3);
       await restart();
       expect(store.load(cluster.token)).toEqual(cluster);

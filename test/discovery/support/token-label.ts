@@ -3,10 +3,11 @@
  * service's own function.
  */
 import type { Token } from "#discovery/rules/cluster.ts";
-import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
+import { getDnsLabel } from "#discovery/rules/dns-label.ts";
 import { must } from "#lib/assert.ts";
 
-export const labelOf = (token: string): string =>
-  must(dnsLabelOf({ token: token as Token }), () => `${token} has no name`);
+export const getTokenLabel = (token: string): string =>
+  must(getDnsLabel({ token: token as Token }), () => `${token} has no name`);
 
-export const domainOf = (token: string, zone = "discovery.internal"): string => `${labelOf(token)}.${zone}`;
+export const getTokenDomain = (token: string, zone = "discovery.internal"): string =>
+  `${getTokenLabel(token)}.${zone}`;

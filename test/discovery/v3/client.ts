@@ -25,7 +25,7 @@ import {
 
 export const utf8 = (text: string): Uint8Array => Buffer.from(text);
 
-export function discoveryConfig(endpoint: string, token: string): DiscoveryV3Config {
+export function buildDiscoveryConfig(endpoint: string, token: string): DiscoveryV3Config {
   return {
     token,
     endpoints: [endpoint],
@@ -44,7 +44,7 @@ export function discoveryConfig(endpoint: string, token: string): DiscoveryV3Con
   };
 }
 
-export interface Watching {
+export interface WatchStream {
   /** Waits for the next response. */
   next(): Promise<WatchResponse>;
   send(request: Partial<WatchRequest>): void;
@@ -52,7 +52,7 @@ export interface Watching {
   readonly ended: Promise<string>;
 }
 
-export class FaceClient {
+export class V3TestClient {
   readonly #client: Client;
 
   /** @param url `http://127.0.0.1:8087`. */
@@ -71,10 +71,10 @@ export class FaceClient {
   }
 
   /** Waits for a call that should fail, and returns its status as `CODE text`. */
-  async refusal(work: Promise<unknown>): Promise<string> {
+  async catchStatus(work: Promise<unknown>): Promise<string> {
     return work.then(
       () => "it was not refused",
-      (error: unknown) => statusOf(error as ServiceError),
+      (error: unknown) => formatStatus(error as ServiceError),
     );
   }
 
@@ -95,7 +95,7 @@ export class FaceClient {
     });
   }
 
-  watch(): Watching {
+  watch(): WatchStream {
     const stream = this.#client.makeBidiStreamRequest<WatchRequest, WatchResponse>(
       "/etcdserverpb.Watch/Watch",
       (request) => Buffer.from(encodeWatchRequest(request)),
@@ -109,7 +109,7 @@ export class FaceClient {
       else next(response);
     });
     const ended = new Promise<string>((resolve) => {
-      stream.on("error", (error: ServiceError) => resolve(statusOf(error)));
+      stream.on("error", (error: ServiceError) => resolve(formatStatus(error)));
       stream.on("end", () => resolve("0"));
     });
     onTestFinished(() => stream.cancel());
@@ -121,6 +121,6 @@ export class FaceClient {
   }
 }
 
-function statusOf({ code, details }: ServiceError): string {
+function formatStatus({ code, details }: ServiceError): string {
   return `${code} ${details}`;
 }

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
-import { byStore } from "#test/support/test-store.ts";
+import { selectByStore } from "#test/support/test-store.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   newWatchCreateRequest,
@@ -14,32 +14,34 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
-import { FaceClient, utf8, type Watching } from "./client.ts";
+import { utf8, V3TestClient, type WatchStream } from "./client.ts";
 
-interface Face extends ServerHarness {
-  readonly client: FaceClient;
+interface V3Harness extends ServerHarness {
+  readonly client: V3TestClient;
   readonly token: Token;
   /** `/_etcd/registry/TOKEN`. */
   readonly folder: string;
   /** Registers node `n` as etcd 3.6 does. */
   readonly join: (n: number, value?: string) => Promise<unknown>;
-  readonly keyOf: (n: number) => string;
+  readonly getMemberKey: (n: number) => string;
 }
 
-async function openFace(size = 3, options: Parameters<typeof openServer>[0] = {}): Promise<Face> {
+async function openV3Harness(size = 3, options: Parameters<typeof openServer>[0] = {}): Promise<V3Harness> {
   const harness = await openServer(options);
-  const client = new FaceClient(harness.url);
-  const token = (await harness.newToken(`?size=${size}`)).slice(1) as Token;
+  const client = new V3TestClient(harness.url);
+  const token = (await harness.createToken(`?size=${size}`)).slice(1) as Token;
   const folder = `/_etcd/registry/${token}`;
-  const keyOf = (n: number): string => `${folder}/members/${memberIdOf([urlOf(n)], token)}`;
-  const join = (n: number, value = `m${n}=${urlOf(n)}`): Promise<unknown> => client.put(keyOf(n), value);
-  return { ...harness, client, token, folder, keyOf, join };
+  const getMemberKey = (n: number): string =>
+    `${folder}/members/${computeDiscoveryMemberId([getPeerUrl(n)], token)}`;
+  const join = (n: number, value = `m${n}=${getPeerUrl(n)}`): Promise<unknown> =>
+    client.put(getMemberKey(n), value);
+  return { ...harness, client, token, folder, getMemberKey, join };
 }
 
-const urlOf = (n: number): string => `http://127.0.0.1:${1000 + n}`;
+const getPeerUrl = (n: number): string => `http://127.0.0.1:${1000 + n}`;
 
 /** Formats each pair as `KEY=VALUE@REVISION`, without the token's prefix in the key. */
-function shown({ folder }: Pick<Face, "folder">, kvs: RangeResponse["kvs"]): string[] {
+function formatPairs({ folder }: Pick<V3Harness, "folder">, kvs: RangeResponse["kvs"]): string[] {
   return kvs.map((kv) => {
     const { key, value, createRevision, modRevision, version } = kv as KeyValue;
     expect([modRevision, version]).toEqual([createRevision, 1]);
@@ -47,41 +49,44 @@ function shown({ folder }: Pick<Face, "folder">, kvs: RangeResponse["kvs"]): str
   });
 }
 
-const members = ({ folder }: Face): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } => ({
+const members = ({ folder }: V3Harness): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } => ({
   key: utf8(`${folder}/members`),
   rangeEnd: utf8(`${folder}/membert`),
 });
 
-function watchOf(face: Face, fields: Partial<WatchCreateRequest> = {}): Watching {
-  const watching = face.client.watch();
-  watching.send({ createRequest: newWatchCreateRequest({ ...members(face), ...fields }) });
+function startWatch(v3: V3Harness, fields: Partial<WatchCreateRequest> = {}): WatchStream {
+  const watching = v3.client.watch();
+  watching.send({ createRequest: newWatchCreateRequest({ ...members(v3), ...fields }) });
   return watching;
 }
 
-function events(face: Face, { events: list }: WatchResponse): string[] {
+function events(v3: V3Harness, { events: list }: WatchResponse): string[] {
   return list.map(({ type, kv }) =>
-    type === 1 ? "DELETE" : (shown(face, kv === undefined ? [] : [kv])[0] ?? ""),
+    type === 1 ? "DELETE" : (formatPairs(v3, kv === undefined ? [] : [kv])[0] ?? ""),
   );
 }
 
 describe("a v3 range", () => {
   test("returns a new token's size, and its members in key order", async () => {
-    const face = await openFace();
-    const { client, folder, keyOf } = face;
-    await face.join(1);
-    await face.join(2);
+    const v3 = await openV3Harness();
+    const { client, folder, getMemberKey } = v3;
+    await v3.join(1);
+    await v3.join(2);
     const all = await client.range({ key: utf8(`${folder}/`), rangeEnd: utf8(`${folder}0`) });
-    const short = (n: number): string => keyOf(n).slice(folder.length + 1);
-    const [first, second] = [`${short(1)}=m1=${urlOf(1)}@3`, `${short(2)}=m2=${urlOf(2)}@4`].toSorted();
-    expect(shown(face, all.kvs)).toEqual(["_config/size=3@2", first, second]);
+    const short = (n: number): string => getMemberKey(n).slice(folder.length + 1);
+    const [first, second] = [
+      `${short(1)}=m1=${getPeerUrl(1)}@3`,
+      `${short(2)}=m2=${getPeerUrl(2)}@4`,
+    ].toSorted();
+    expect(formatPairs(v3, all.kvs)).toEqual(["_config/size=3@2", first, second]);
     expect(all).toMatchObject({ count: 3, more: false, header: { revision: 4, raftTerm: 1 } });
   });
 
   test("supports sorting, revisions, filters, limit, keysOnly and countOnly", async () => {
-    const face = await openFace();
-    for (const n of [1, 2, 3]) await face.join(n);
+    const v3 = await openV3Harness();
+    for (const n of [1, 2, 3]) await v3.join(n);
     const range = async (fields: object): Promise<string[]> =>
-      shown(face, (await face.client.range({ ...members(face), ...fields })).kvs).map((text) =>
+      formatPairs(v3, (await v3.client.range({ ...members(v3), ...fields })).kvs).map((text) =>
         text.slice(-1),
       );
     const created = { sortTarget: SortTarget.create };
@@ -91,21 +96,21 @@ describe("a v3 range", () => {
     expect(await range({ ...created, revision: 4 })).toEqual(["3", "4"]);
     expect(await range({ ...created, minModRevision: 4 })).toEqual(["4", "5"]);
     expect(await range({ ...created, maxCreateRevision: 4 })).toEqual(["3", "4"]);
-    const limited = await face.client.range({ ...members(face), ...created, limit: 2, keysOnly: true });
+    const limited = await v3.client.range({ ...members(v3), ...created, limit: 2, keysOnly: true });
     expect(limited).toMatchObject({ more: true, count: 3 });
     expect(limited.kvs.map((kv) => (kv as KeyValue).value.length)).toEqual([0, 0]);
-    expect(await face.client.range({ ...members(face), countOnly: true })).toMatchObject({
+    expect(await v3.client.range({ ...members(v3), countOnly: true })).toMatchObject({
       kvs: [],
       count: 3,
     });
-    expect(await face.client.refusal(range({ sortTarget: 5 }))).toBe("3 etcdserver: invalid sort option");
-    expect(await face.client.refusal(range({ revision: 6 }))).toBe(
+    expect(await v3.client.catchStatus(range({ sortTarget: 5 }))).toBe("3 etcdserver: invalid sort option");
+    expect(await v3.client.catchStatus(range({ revision: 6 }))).toBe(
       "11 etcdserver: mvcc: required revision is a future revision",
     );
   });
 
   test("outside a single token is denied", async () => {
-    const { client, folder, token } = await openFace();
+    const { client, folder, token } = await openV3Harness();
     for (const [key, rangeEnd] of [
       ["foo", ""],
       ["/_etcd/registry/", "/_etcd/registry0"],
@@ -114,20 +119,20 @@ describe("a v3 range", () => {
       [`${folder}/members`, "\0"],
       [`/_etcd/registry/${token}/../x/members`, ""],
     ] as const) {
-      expect(await client.refusal(client.range({ key: utf8(key), rangeEnd: utf8(rangeEnd) }))).toMatch(
+      expect(await client.catchStatus(client.range({ key: utf8(key), rangeEnd: utf8(rangeEnd) }))).toMatch(
         /^7 etcdserver: permission denied: this is a discovery service/,
       );
     }
     // `etcdctl endpoint health` treats this error as healthy.
-    expect(await client.refusal(client.range({ key: utf8("health") }))).toBe(
+    expect(await client.catchStatus(client.range({ key: utf8("health") }))).toBe(
       "7 etcdserver: permission denied",
     );
-    expect(await client.refusal(client.range({}))).toBe("3 etcdserver: key is not provided");
+    expect(await client.catchStatus(client.range({}))).toBe("3 etcdserver: key is not provided");
   });
 
   test("for a missing token's size gets an error the first time, and an empty result the second", async () => {
-    const { client, token, discovery } = await openFace();
-    await discovery.retire(token);
+    const { client, token, discovery } = await openV3Harness();
+    await discovery.deleteToken(token);
     const names: readonly (readonly [name: string, why: RegExp])[] = [
       [
         "nobody",
@@ -142,7 +147,7 @@ describe("a v3 range", () => {
     ];
     for (const [name, why] of names) {
       const size = { key: utf8(`/_etcd/registry/${name}/_config/size`) };
-      expect(await client.refusal(client.range(size))).toMatch(why);
+      expect(await client.catchStatus(client.range(size))).toMatch(why);
       expect(await client.range(size)).toMatchObject({ kvs: [], count: 0 });
     }
   });
@@ -150,119 +155,126 @@ describe("a v3 range", () => {
 
 describe("a v3 registration", () => {
   test("can be repeated with the same value only until the token is complete", async () => {
-    const face = await openFace(2);
-    await face.join(1);
-    expect(await face.client.put(face.keyOf(1), `m1=${urlOf(1)}`, { prevKv: true })).toMatchObject({
+    const v3 = await openV3Harness(2);
+    await v3.join(1);
+    expect(await v3.client.put(v3.getMemberKey(1), `m1=${getPeerUrl(1)}`, { prevKv: true })).toMatchObject({
       header: { revision: 3 },
       prevKv: { createRevision: 3 },
     });
-    await face.join(2);
-    expect(await face.client.refusal(face.join(1))).toMatch(/^6 .*etcdctl member remove/);
+    await v3.join(2);
+    expect(await v3.client.catchStatus(v3.join(1))).toMatch(/^6 .*etcdctl member remove/);
   });
 
   test("can be repeated once after the token is complete if its response was lost", async () => {
-    const face = await openFace(1);
-    await face.join(1);
-    face.discovery.responseLost(face.token, memberIdOf([urlOf(1)], face.token), 3);
-    await face.join(1);
-    expect(await face.client.refusal(face.join(1))).toMatch(/^6 /);
+    const v3 = await openV3Harness(1);
+    await v3.join(1);
+    v3.discovery.recordLostResponse(v3.token, computeDiscoveryMemberId([getPeerUrl(1)], v3.token), 3);
+    await v3.join(1);
+    expect(await v3.client.catchStatus(v3.join(1))).toMatch(/^6 /);
   });
 
   test("beyond the token's size is recorded, not rejected", async () => {
-    const face = await openFace(1);
-    for (const n of [1, 2, 3]) await face.join(n);
-    expect((await face.client.range(members(face))).count).toBe(3);
+    const v3 = await openV3Harness(1);
+    for (const n of [1, 2, 3]) await v3.join(n);
+    expect((await v3.client.range(members(v3))).count).toBe(3);
   });
 
   test("that is invalid is rejected with a status code and the reason", async () => {
-    const face = await openFace();
-    const { client, folder } = face;
-    await face.join(1);
-    const refusal = (key: string, value: string, fields = {}): Promise<string> =>
-      client.refusal(client.put(key, value, fields));
-    expect(await refusal(face.keyOf(1), `other=${urlOf(1)}`)).toMatch(/^6 the id .* belongs to member "m1"/);
-    expect(await refusal(face.keyOf(2), `m1=${urlOf(2)}`)).toMatch(/^9 .*give each member a unique --name/);
-    expect(await refusal(face.keyOf(2), "m2")).toMatch(/^3 .*expected NAME=URL/);
-    expect(await refusal("/_etcd/registry/nobody/members/1", "a=http://h:1")).toMatch(
+    const v3 = await openV3Harness();
+    const { client, folder } = v3;
+    await v3.join(1);
+    const tryPut = (key: string, value: string, fields = {}): Promise<string> =>
+      client.catchStatus(client.put(key, value, fields));
+    expect(await tryPut(v3.getMemberKey(1), `other=${getPeerUrl(1)}`)).toMatch(
+      /^6 the id .* belongs to member "m1"/,
+    );
+    expect(await tryPut(v3.getMemberKey(2), `m1=${getPeerUrl(2)}`)).toMatch(
+      /^9 .*give each member a unique --name/,
+    );
+    expect(await tryPut(v3.getMemberKey(2), "m2")).toMatch(/^3 .*expected NAME=URL/);
+    expect(await tryPut("/_etcd/registry/nobody/members/1", "a=http://h:1")).toMatch(
       /^5 .*etcdctl put \/_etcd\/registry\/nobody\/_config\/size 3/,
     );
-    expect(await refusal(`/_etcd/registry/${"a".repeat(32)}/members/1`, "a=http://h:1")).toMatch(
+    expect(await tryPut(`/_etcd/registry/${"a".repeat(32)}/members/1`, "a=http://h:1")).toMatch(
       /^5 no such token/,
     );
     for (const key of ["foo", `${folder}/members/xyz`, `${folder}/members/`, `${folder}/other`, folder])
-      expect(await refusal(key, "x")).toMatch(
+      expect(await tryPut(key, "x")).toMatch(
         /^7 etcdserver: permission denied: this is a discovery service; only/,
       );
-    expect(await refusal(face.keyOf(2), `m2=${urlOf(2)}`, { lease: 7n })).toMatch(/^3 lease/);
-    expect(await refusal("", "x")).toBe("3 etcdserver: key is not provided");
+    expect(await tryPut(v3.getMemberKey(2), `m2=${getPeerUrl(2)}`, { lease: 7n })).toMatch(/^3 lease/);
+    expect(await tryPut("", "x")).toBe("3 etcdserver: key is not provided");
   });
 
   test("for a deleted token is rejected with the reason, and the token has no keys", async () => {
-    const face = await openFace();
-    await face.discovery.retire(face.token);
-    expect((await face.client.range(members(face))).count).toBe(0);
-    expect(await face.client.refusal(face.join(1))).toMatch(/^5 this token was deleted at/);
+    const v3 = await openV3Harness();
+    await v3.discovery.deleteToken(v3.token);
+    expect((await v3.client.range(members(v3))).count).toBe(0);
+    expect(await v3.client.catchStatus(v3.join(1))).toMatch(/^5 this token was deleted at/);
   });
 });
 
 describe("with v2 and v3 on one token,", () => {
-  const v2Url = ({ token }: Face): string => `http://quorate.test/${token}`;
-  const v2Join = (face: Face, n: number): Promise<Response> =>
-    face.put(`${v2Url(face)}/${memberIdOf([urlOf(n)], v2Url(face))}`, `v${n}=${urlOf(n)}`);
+  const v2Url = ({ token }: V3Harness): string => `http://quorate.test/${token}`;
+  const v2Join = (v3: V3Harness, n: number): Promise<Response> =>
+    v3.put(`${v2Url(v3)}/${computeDiscoveryMemberId([getPeerUrl(n)], v2Url(v3))}`, `v${n}=${getPeerUrl(n)}`);
 
   test("a member is rejected if its protocol differs from the first member's", async () => {
-    const v3First = await openFace();
+    const v3First = await openV3Harness();
     await v3First.join(1);
-    const refused = await v2Join(v3First, 2);
-    expect(refused.status).toBe(400);
-    expect(await refused.text()).toMatch(/used --discovery-token \(v3\), not a discovery URL \(v2\)/);
+    const rejected = await v2Join(v3First, 2);
+    expect(rejected.status).toBe(400);
+    expect(await rejected.text()).toMatch(/used --discovery-token \(v3\), not a discovery URL \(v2\)/);
 
-    const v2First = await openFace();
+    const v2First = await openV3Harness();
     expect((await v2Join(v2First, 1)).status).toBe(201);
-    expect(await v2First.client.refusal(v2First.join(2))).toMatch(/^9 .*, not --discovery-token \(v3\);/);
+    expect(await v2First.client.catchStatus(v2First.join(2))).toMatch(/^9 .*, not --discovery-token \(v3\);/);
     // A machine that restarts with the other protocol is still the same member, and must not be registered twice.
-    expect(await v2First.client.refusal(v2First.client.put(v2First.keyOf(1), `v1=${urlOf(1)}`))).toMatch(
-      /^9 /,
-    );
+    expect(
+      await v2First.client.catchStatus(v2First.client.put(v2First.getMemberKey(1), `v1=${getPeerUrl(1)}`)),
+    ).toMatch(/^9 /);
   });
 
   test("each protocol can read the other's registrations", async () => {
-    const face = await openFace();
-    await face.join(1);
-    const id = face.keyOf(1).split("/").at(-1);
-    expect(await (await face.app.request(v2Url(face))).json()).toMatchObject({
-      node: { nodes: [{ key: `/${face.token}/${id}`, value: `m1=${urlOf(1)}`, createdIndex: 3 }] },
+    const v3 = await openV3Harness();
+    await v3.join(1);
+    const id = v3.getMemberKey(1).split("/").at(-1);
+    expect(await (await v3.app.request(v2Url(v3))).json()).toMatchObject({
+      node: { nodes: [{ key: `/${v3.token}/${id}`, value: `m1=${getPeerUrl(1)}`, createdIndex: 3 }] },
     });
-    const other = await openFace();
+    const other = await openV3Harness();
     await v2Join(other, 1);
-    expect(shown(other, (await other.client.range(members(other))).kvs)).toEqual([
-      `members/${memberIdOf([urlOf(1)], other.token)}=v1=${urlOf(1)}@3`,
+    expect(formatPairs(other, (await other.client.range(members(other))).kvs)).toEqual([
+      `members/${computeDiscoveryMemberId([getPeerUrl(1)], other.token)}=v1=${getPeerUrl(1)}@3`,
     ]);
   });
 
   test("a declared member may use either, and then the others must use the same protocol", async () => {
-    const face = await openFace();
-    const query = [1, 2].map((n) => `member=m${n}=${urlOf(n)}`).join("&");
-    const token = (await face.newToken(`?size=2&${query}`)).slice(1) as Token;
-    const id = (n: number): MemberId => memberIdOf([urlOf(n)], token);
+    const v3 = await openV3Harness();
+    const query = [1, 2].map((n) => `member=m${n}=${getPeerUrl(n)}`).join("&");
+    const token = (await v3.createToken(`?size=2&${query}`)).slice(1) as Token;
+    const id = (n: number): MemberId => computeDiscoveryMemberId([getPeerUrl(n)], token);
     const put = (n: number): Promise<unknown> =>
-      face.client.put(`/_etcd/registry/${token}/members/${id(n)}`, `m${n}=${urlOf(n)}`);
+      v3.client.put(`/_etcd/registry/${token}/members/${id(n)}`, `m${n}=${getPeerUrl(n)}`);
     await put(1);
-    const found = await face.discovery.find(token);
+    const found = await v3.discovery.find(token);
     expect(found).toMatchObject({
       cluster: { members: [{ id: id(1), protocol: "v3" }, { protocol: "v2" }] },
     });
     const v2 = `http://quorate.test/${token}`;
-    const refused = await face.put(`${v2}/${memberIdOf([urlOf(2)], v2)}`, `m2=${urlOf(2)}`);
-    expect(await refused.text()).toContain("used --discovery-token (v3)");
+    const rejected = await v3.put(
+      `${v2}/${computeDiscoveryMemberId([getPeerUrl(2)], v2)}`,
+      `m2=${getPeerUrl(2)}`,
+    );
+    expect(await rejected.text()).toContain("used --discovery-token (v3)");
     await put(2);
   });
 
   test("a v3 member cannot be deleted through v2", async () => {
-    const face = await openFace();
-    await face.join(1);
-    const id = face.keyOf(1).split("/").at(-1);
-    const response = await face.app.request(`${v2Url(face)}/${id}`, { method: "DELETE" });
+    const v3 = await openV3Harness();
+    await v3.join(1);
+    const id = v3.getMemberKey(1).split("/").at(-1);
+    const response = await v3.app.request(`${v2Url(v3)}/${id}`, { method: "DELETE" });
     expect(response.status).toBe(403);
     expect(await response.text()).toContain("delete the token");
   });
@@ -273,10 +285,10 @@ describe("a custom v3 token", () => {
   const KEY = `/_etcd/registry/${NAME}/_config/size`;
 
   test("is created by putting its size, which cannot change, and is readable through v2", async () => {
-    const { client, app } = await openFace();
+    const { client, app } = await openV3Harness();
     await client.put(KEY, "+2");
     await client.put(KEY, "2");
-    expect(await client.refusal(client.put(KEY, "3"))).toMatch(/^9 .*cannot be changed to 3/);
+    expect(await client.catchStatus(client.put(KEY, "3"))).toMatch(/^9 .*cannot be changed to 3/);
     const found = await client.range({ key: utf8(KEY) });
     expect((found.kvs[0] as KeyValue).value).toEqual(utf8("2"));
     const v2 = await app.request(`/v2/keys/_etcd/registry/${NAME}/_config/size`);
@@ -286,130 +298,134 @@ describe("a custom v3 token", () => {
   test.each(["0", "-1", "abc", "1.5", " 2", "0x2", "1000000", "99999999999999999999"])(
     "is rejected with a size of %j",
     async (size) => {
-      const { client } = await openFace();
-      expect(await client.refusal(client.put(KEY, size))).toMatch(/^3 /);
+      const { client } = await openV3Harness();
+      expect(await client.catchStatus(client.put(KEY, size))).toMatch(/^3 /);
     },
   );
 
   test("is rejected if its name is all hex, custom tokens are off, or the rate limit is reached", async () => {
-    const { client, folder } = await openFace();
+    const { client, folder } = await openV3Harness();
     const config = `${folder}/_config/size`;
     await client.put(config, "3");
-    expect(await client.refusal(client.put(config, "5"))).toMatch(/^7 the size of a token that is all hex/);
-    expect(await client.refusal(client.put(`/_etcd/registry/${"0".repeat(32)}/_config/size`, "3"))).toMatch(
-      /^7 /,
+    expect(await client.catchStatus(client.put(config, "5"))).toMatch(
+      /^7 the size of a token that is all hex/,
     );
-    const closed = await openFace(3, { allowCustomTokens: false });
-    expect(await closed.client.refusal(closed.client.put(KEY, "3"))).toMatch(/^7 .*--allow-custom-tokens/);
-    const limited = await openFace(3, { rateLimit: 1 });
+    expect(
+      await client.catchStatus(client.put(`/_etcd/registry/${"0".repeat(32)}/_config/size`, "3")),
+    ).toMatch(/^7 /);
+    const closed = await openV3Harness(3, { allowCustomTokens: false });
+    expect(await closed.client.catchStatus(closed.client.put(KEY, "3"))).toMatch(
+      /^7 .*--allow-custom-tokens/,
+    );
+    const limited = await openV3Harness(3, { rateLimit: 1 });
     const create = (name: string) => limited.client.put(`/_etcd/registry/${name}/_config/size`, "3");
     await create("A");
-    expect(await limited.client.refusal(create("B"))).toMatch(/^8 too many new tokens/);
+    expect(await limited.client.catchStatus(create("B"))).toMatch(/^8 too many new tokens/);
   });
 });
 
 describe("a v3 watch", () => {
   test("confirms its creation, then sends past events and new events in order", async () => {
-    const face = await openFace();
-    await face.join(1);
-    await face.join(2);
-    const watching = watchOf(face, { startRevision: 3 });
+    const v3 = await openV3Harness();
+    await v3.join(1);
+    await v3.join(2);
+    const watching = startWatch(v3, { startRevision: 3 });
     expect(await watching.next()).toMatchObject({ created: true, watchId: 0, header: { revision: 4 } });
-    expect(events(face, await watching.next()).map((text) => text.slice(-2))).toEqual(["@3", "@4"]);
-    await face.join(3);
+    expect(events(v3, await watching.next()).map((text) => text.slice(-2))).toEqual(["@3", "@4"]);
+    await v3.join(3);
     const third = await watching.next();
     expect(third).toMatchObject({ watchId: 0, header: { revision: 5 } });
-    expect(events(face, third)[0]).toMatch(/=m3=.*@5$/);
-    expect(face.polls.size).toBe(1);
+    expect(events(v3, third)[0]).toMatch(/=m3=.*@5$/);
+    expect(v3.polls.size).toBe(1);
   });
 
   test("can start now or at a future revision, and cover one key or a token that is created later", async () => {
-    const face = await openFace();
-    await face.join(1);
-    const fromNow = watchOf(face);
-    const fromLater = watchOf(face, { startRevision: 5 });
-    const ofOne = watchOf(face, { key: utf8(face.keyOf(3)), rangeEnd: new Uint8Array() });
-    const early = watchOf(face, {
+    const v3 = await openV3Harness();
+    await v3.join(1);
+    const fromNow = startWatch(v3);
+    const fromLater = startWatch(v3, { startRevision: 5 });
+    const ofOne = startWatch(v3, { key: utf8(v3.getMemberKey(3)), rangeEnd: new Uint8Array() });
+    const early = startWatch(v3, {
       key: utf8("/_etcd/registry/LATER/_config/size"),
       rangeEnd: new Uint8Array(),
     });
     for (const each of [fromNow, fromLater, ofOne, early]) await each.next();
-    await face.join(2);
-    await face.join(3);
-    await face.client.put("/_etcd/registry/LATER/_config/size", "3");
-    expect(events(face, await fromNow.next())[0]).toMatch(/@4$/);
-    expect(events(face, await fromLater.next())[0]).toMatch(/@5$/);
-    expect(events(face, await ofOne.next())[0]).toMatch(/@5$/);
-    expect(events(face, await early.next())[0]).toMatch(byStore({ sqlite: /=3@6$/, etcd: /=3@2$/ }));
+    await v3.join(2);
+    await v3.join(3);
+    await v3.client.put("/_etcd/registry/LATER/_config/size", "3");
+    expect(events(v3, await fromNow.next())[0]).toMatch(/@4$/);
+    expect(events(v3, await fromLater.next())[0]).toMatch(/@5$/);
+    expect(events(v3, await ofOne.next())[0]).toMatch(/@5$/);
+    expect(events(v3, await early.next())[0]).toMatch(selectByStore({ sqlite: /=3@6$/, etcd: /=3@2$/ }));
   });
 
   test("shares a stream with others, and supports ids, filters, progress requests and cancellation", async () => {
-    const face = await openFace();
-    const watching = watchOf(face, { watchId: 7 });
+    const v3 = await openV3Harness();
+    const watching = startWatch(v3, { watchId: 7 });
     expect(await watching.next()).toMatchObject({ created: true, watchId: 7 });
-    watching.send({ createRequest: newWatchCreateRequest({ ...members(face), filters: [0] }) });
+    watching.send({ createRequest: newWatchCreateRequest({ ...members(v3), filters: [0] }) });
     expect(await watching.next()).toMatchObject({ created: true, watchId: 0 });
-    watching.send({ createRequest: newWatchCreateRequest({ ...members(face), watchId: 7 }) });
+    watching.send({ createRequest: newWatchCreateRequest({ ...members(v3), watchId: 7 }) });
     expect(await watching.next()).toMatchObject({
       watchId: -1,
       canceled: true,
       cancelReason: "mvcc: duplicate watch ID provided on the WatchStream",
     });
-    await face.join(1);
+    await v3.join(1);
     expect(await watching.next()).toMatchObject({ watchId: 7, events: [{}] });
     watching.send({ progressRequest: {} });
     expect(await watching.next()).toMatchObject({ watchId: -1, events: [], header: { revision: 3 } });
     watching.send({ cancelRequest: { watchId: 7 } });
     expect(await watching.next()).toMatchObject({ watchId: 7, canceled: true });
-    await face.join(2);
+    await v3.join(2);
     watching.send({ progressRequest: {} });
     expect(await watching.next()).toMatchObject({ watchId: -1, events: [], header: { revision: 4 } });
   });
 
   test("over more than one token is cancelled", async () => {
-    const face = await openFace();
-    const watching = watchOf(face, { key: utf8("/_etcd/registry/"), rangeEnd: utf8("/_etcd/registry0") });
+    const v3 = await openV3Harness();
+    const watching = startWatch(v3, { key: utf8("/_etcd/registry/"), rangeEnd: utf8("/_etcd/registry0") });
     expect(await watching.next()).toMatchObject({ created: true, canceled: true, watchId: -1 });
   });
 
   test("gets DELETE events when its token is deleted", async () => {
-    const face = await openFace();
-    await face.join(1);
-    const watching = watchOf(face, { prevKv: true });
+    const v3 = await openV3Harness();
+    await v3.join(1);
+    const watching = startWatch(v3, { prevKv: true });
     await watching.next();
-    await face.discovery.retire(face.token);
-    const told = await watching.next();
-    expect(events(face, told)).toEqual(["DELETE"]);
-    expect(told.events[0]).toMatchObject({ kv: { modRevision: 4 }, prevKv: { createRevision: 3 } });
+    await v3.discovery.deleteToken(v3.token);
+    const delivered = await watching.next();
+    expect(events(v3, delivered)).toEqual(["DELETE"]);
+    expect(delivered.events[0]).toMatchObject({ kv: { modRevision: 4 }, prevKv: { createRevision: 3 } });
   });
 
   test("delivers a history too large for one message completely and in order", async () => {
-    const face = await openFace(1);
+    const v3 = await openV3Harness(1);
     const long = "x".repeat(240);
     for (let n = 0; n < 250; n++) {
-      await face.discovery.register({
-        token: face.token,
+      await v3.discovery.register({
+        token: v3.token,
         protocol: "v3",
-        id: memberIdOf([urlOf(n)], face.token),
-        value: `${long}${n}=${urlOf(n)}`,
+        id: computeDiscoveryMemberId([getPeerUrl(n)], v3.token),
+        value: `${long}${n}=${getPeerUrl(n)}`,
         from: "127.0.0.1",
         discoveryUrls: [],
       });
     }
-    const watching = watchOf(face, { startRevision: 1 });
+    const watching = startWatch(v3, { startRevision: 1 });
     await watching.next();
     const seen: string[] = [];
-    while (seen.length < 250) seen.push(...events(face, await watching.next()));
+    while (seen.length < 250) seen.push(...events(v3, await watching.next()));
     expect(seen.map((text) => Number(text.split("@").at(-1)))).toEqual(
       Array.from({ length: 250 }, (_event, at) => at + 3),
     );
   });
 
   test("ends with UNAVAILABLE on shutdown, so that its client reconnects", async () => {
-    const face = await openFace();
-    const watching = watchOf(face);
+    const v3 = await openV3Harness();
+    const watching = startWatch(v3);
     await watching.next();
-    await face.server.close(1000);
+    await v3.server.close(1000);
     expect(await watching.ended).toMatch(/^14 etcdserver: server stopped/);
   });
 
@@ -435,13 +451,13 @@ describe("a v3 watch", () => {
 });
 
 test("unsupported gRPC methods get an explanatory error, and the health check succeeds", async () => {
-  const { client } = await openFace();
-  const ask = (method: string): Promise<string> =>
-    client.refusal(client.call(method, new Uint8Array(), (bytes) => bytes));
+  const { client } = await openV3Harness();
+  const callMethod = (method: string): Promise<string> =>
+    client.catchStatus(client.call(method, new Uint8Array(), (bytes) => bytes));
   for (const method of ["KV/DeleteRange", "KV/Txn", "KV/Compact"])
-    expect(await ask(method)).toMatch(/^7 .*it supports only Range, Put and Watch/);
-  expect(await ask("Auth/Authenticate")).toBe("9 etcdserver: authentication is not enabled");
-  expect(await ask("Lease/LeaseGrant")).toMatch(/^12 unknown service etcdserverpb.Lease/);
+    expect(await callMethod(method)).toMatch(/^7 .*it supports only Range, Put and Watch/);
+  expect(await callMethod("Auth/Authenticate")).toBe("9 etcdserver: authentication is not enabled");
+  expect(await callMethod("Lease/LeaseGrant")).toMatch(/^12 unknown service etcdserverpb.Lease/);
   expect(await client.call("/grpc.health.v1.Health/Check", new Uint8Array(), (bytes) => [...bytes])).toEqual([
     8, 1,
   ]);
@@ -450,7 +466,7 @@ test("unsupported gRPC methods get an explanatory error, and the health check su
 test("a gRPC client's address is the socket's, or the one that a trusted proxy forwards", () => {
   const clients = new ClientAddresses(["10.0.0.0/8"]);
   const from = (remoteAddress: string, ...forwarded: string[]): string =>
-    clients.addressOfCall({ remoteAddress, metadataAll: () => forwarded });
+    clients.getCallAddress({ remoteAddress, metadataAll: () => forwarded });
   expect(from("127.0.0.1:5")).toBe("127.0.0.1");
   expect(from("[::ffff:192.0.2.7]:5")).toBe("192.0.2.7");
   expect(from("192.0.2.7:5", "198.51.100.1")).toBe("192.0.2.7");
@@ -462,20 +478,20 @@ test("a gRPC client's address is the socket's, or the one that a trusted proxy f
 
 describe("an id that a v2 member holds", () => {
   test("cannot be taken by a new v3 member", async () => {
-    const { client, folder, token, put } = await openFace(1);
-    await put(`/${token}/abc`, `a=${urlOf(1)}`);
-    expect(await client.refusal(client.put(`${folder}/members/abc`, `b=${urlOf(2)}`))).toMatch(
+    const { client, folder, token, put } = await openV3Harness(1);
+    await put(`/${token}/abc`, `a=${getPeerUrl(1)}`);
+    expect(await client.catchStatus(client.put(`${folder}/members/abc`, `b=${getPeerUrl(2)}`))).toMatch(
       /^6 the id abc belongs to member "a"/,
     );
   });
 
   test("cannot be taken by a declared member that registers with v3", async () => {
-    const { client, newToken, put } = await openFace();
-    const path = await newToken(`?size=1&member=a=${urlOf(1)}`);
-    const id = memberIdOf([urlOf(1)], path.slice(1));
-    await put(`${path}/${id}`, `b=${urlOf(2)}`);
-    expect(await client.refusal(client.put(`/_etcd/registry${path}/members/${id}`, `a=${urlOf(1)}`))).toMatch(
-      /^6 the id \w+ belongs to member "b"/,
-    );
+    const { client, createToken, put } = await openV3Harness();
+    const path = await createToken(`?size=1&member=a=${getPeerUrl(1)}`);
+    const id = computeDiscoveryMemberId([getPeerUrl(1)], path.slice(1));
+    await put(`${path}/${id}`, `b=${getPeerUrl(2)}`);
+    expect(
+      await client.catchStatus(client.put(`/_etcd/registry${path}/members/${id}`, `a=${getPeerUrl(1)}`)),
+    ).toMatch(/^6 the id \w+ belongs to member "b"/);
   });
 });

@@ -1,18 +1,18 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { metaPage } from "#etcd/bbolt/format.ts";
+import { encodeMetaPage } from "#etcd/bbolt/format.ts";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { bucket, contentsOf, fileOf, reading, written } from "./support/databases.ts";
+import { bucket, encodeDatabase, readBuckets, withReader, writeTemporaryFile } from "./support/databases.ts";
 
 const golden = (version: string): Buffer =>
   readFileSync(join(import.meta.dirname, `golden/etcd-${version}.db`));
 
 describe.each(["3.4.23", "3.5.16"])("a bbolt file from etcd %s", (version) => {
   test("is read with its buckets and items", () => {
-    reading(golden(version), (reader) => {
-      expect(reader.bucketNames()).toEqual([
+    withReader(golden(version), (reader) => {
+      expect(reader.listBuckets()).toEqual([
         "alarm",
         "auth",
         "authRoles",
@@ -40,7 +40,7 @@ describe.each(["3.4.23", "3.5.16"])("a bbolt file from etcd %s", (version) => {
     const bytes = golden(version);
     const outcome = (given: Uint8Array): unknown => {
       try {
-        contentsOf(given);
+        readBuckets(given);
         return "read";
       } catch (error) {
         return error instanceof RefusedError ? "refused" : error;
@@ -48,9 +48,9 @@ describe.each(["3.4.23", "3.5.16"])("a bbolt file from etcd %s", (version) => {
     };
     const outcomes = new Set<unknown>();
     for (let at = 0; at < bytes.length; at += 11) {
-      const changed = Buffer.from(bytes);
-      changed[at] = 255 - (changed[at] ?? 0);
-      outcomes.add(outcome(changed));
+      const withChange = Buffer.from(bytes);
+      withChange[at] = 255 - (withChange[at] ?? 0);
+      outcomes.add(outcome(withChange));
     }
     for (let length = 0; length < bytes.length; length += 1111)
       outcomes.add(outcome(bytes.subarray(0, length)));
@@ -59,15 +59,15 @@ describe.each(["3.4.23", "3.5.16"])("a bbolt file from etcd %s", (version) => {
 });
 
 describe("bbolt meta pages", () => {
-  const file = written([bucket("b")]);
+  const file = encodeDatabase([bucket("b")]);
 
   test("the newest valid meta page is used", () => {
     const damaged = Buffer.from(file);
     damaged[40] = 99;
-    expect(reading(file, ({ txid }) => txid)).toBe(7n);
-    expect(reading(damaged, ({ txid }) => txid)).toBe(6n);
+    expect(withReader(file, ({ txid }) => txid)).toBe(7n);
+    expect(withReader(damaged, ({ txid }) => txid)).toBe(6n);
     damaged[4096 + 40] = 99;
-    expect(() => reading(damaged, () => 0)).toThrow("no valid meta page");
+    expect(() => withReader(damaged, () => 0)).toThrow("no valid meta page");
   });
 
   test("a non-default page size is detected from the second meta page", () => {
@@ -75,8 +75,8 @@ describe("bbolt meta pages", () => {
     const root = Buffer.alloc(8192);
     root[0] = 2;
     root[8] = 2;
-    const big = Buffer.concat([Buffer.alloc(8192), metaPage(1, meta), root]);
-    expect(reading(big, (reader) => [reader.size, reader.bucketNames()])).toEqual([3 * 8192, []]);
+    const big = Buffer.concat([Buffer.alloc(8192), encodeMetaPage(1, meta), root]);
+    expect(withReader(big, (reader) => [reader.size, reader.listBuckets()])).toEqual([3 * 8192, []]);
   });
 
   test("a client's value is never mistaken for a meta page", () => {
@@ -84,11 +84,11 @@ describe("bbolt meta pages", () => {
     // Put the value where the second meta page would be if the pages were 16 KiB.
     const at = 16_384 - (2 * 4096 + 16 + 16 + key.length);
     const value = Buffer.alloc(60_000);
-    const forged = metaPage(1, { pageSize: 16_384, root: 2, highWater: 3, txid: 99n });
+    const forged = encodeMetaPage(1, { pageSize: 16_384, root: 2, highWater: 3, txid: 99n });
     value.set(forged.subarray(0, 80), at);
-    const bytes = written([bucket("b", [{ key, value }])]);
+    const bytes = encodeDatabase([bucket("b", [{ key, value }])]);
     expect(bytes.subarray(16_384, 16_384 + 80)).toEqual(Buffer.from(forged.subarray(0, 80)));
-    expect(reading(bytes, (reader) => [reader.txid, reader.bucketNames()])).toEqual([7n, ["b"]]);
+    expect(withReader(bytes, (reader) => [reader.txid, reader.listBuckets()])).toEqual([7n, ["b"]]);
   });
 
   test.each([
@@ -96,11 +96,11 @@ describe("bbolt meta pages", () => {
     ["zeros", Buffer.alloc(20_000)],
     ["text", Buffer.from("no database ".repeat(1000))],
   ])("a file of %s is rejected", (_, bytes) => {
-    expect(() => reading(bytes, () => 0)).toThrow("the file is incomplete or not a bbolt file");
+    expect(() => withReader(bytes, () => 0)).toThrow("the file is incomplete or not a bbolt file");
   });
 
   test("a truncated file is rejected", () => {
-    expect(() => reading(file.subarray(0, 8192), () => 0)).toThrow("the file has 8192 bytes of 12288");
+    expect(() => withReader(file.subarray(0, 8192), () => 0)).toThrow("the file has 8192 bytes of 12288");
   });
 });
 
@@ -110,10 +110,10 @@ describe("the bbolt reader", () => {
     key: Buffer.from(`key ${String(i).padStart(2, "0")}`),
     value: Buffer.alloc(100),
   }));
-  const file = written([bucket("b", items)]);
+  const file = encodeDatabase([bucket("b", items)]);
   const PAGE = 4096;
 
-  function changed(change: (bytes: Buffer) => void): Buffer {
+  function withChange(change: (bytes: Buffer) => void): Buffer {
     const bytes = Buffer.from(file);
     change(bytes);
     return bytes;
@@ -150,13 +150,13 @@ describe("the bbolt reader", () => {
     ],
     ["a root entry that is not a bucket", (b) => b.writeUInt32LE(0, 3 * PAGE + 16), '"b" is not a bucket'],
   ])("rejects %s", (_, change, reason) => {
-    const read = (): unknown => contentsOf(changed(change));
+    const read = (): unknown => readBuckets(withChange(change));
     expect(read).toThrow(RefusedError);
     expect(read).toThrow(reason);
   });
 
   test("rejects a branch that points to itself", () => {
-    const branch = changed((b) => {
+    const branch = withChange((b) => {
       b.writeUInt16LE(1, 2 * PAGE + 8);
       b.writeUInt16LE(2, 2 * PAGE + 10);
       for (const at of [2 * PAGE + 16, 2 * PAGE + 32]) {
@@ -165,13 +165,13 @@ describe("the bbolt reader", () => {
         b.writeBigUInt64LE(2n, at + 8);
       }
     });
-    expect(() => contentsOf(branch)).toThrow("the tree is too deep");
-    expect(() => reading(branch, (reader) => reader.get("b", Buffer.from("x")))).toThrow(
+    expect(() => readBuckets(branch)).toThrow("the tree is too deep");
+    expect(() => withReader(branch, (reader) => reader.get("b", Buffer.from("x")))).toThrow(
       "the tree is too deep",
     );
   });
 
   test("throws ENOENT for a missing file", () => {
-    expect(() => BboltReader.open(`${fileOf(file)}.gone`)).toThrow("ENOENT");
+    expect(() => BboltReader.open(`${writeTemporaryFile(file)}.gone`)).toThrow("ENOENT");
   });
 });

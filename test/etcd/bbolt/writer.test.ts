@@ -4,7 +4,7 @@ import { layOutTree } from "#etcd/bbolt/layout.ts";
 import type { BboltItem } from "#etcd/bbolt/writer.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { InvariantError } from "#lib/errors.ts";
-import { bucket, contentsOf, reading, written } from "./support/databases.ts";
+import { bucket, encodeDatabase, readBuckets, withReader } from "./support/databases.ts";
 
 /** `count` items whose keys have `keyBytes`. */
 function items(count: number, keyBytes: number, valueBytes: (i: number) => number): BboltItem[] {
@@ -32,10 +32,10 @@ describe("a bbolt file round-trips", () => {
     ["empty values", items(500, 5, () => 0)],
     ["the longest key", items(1, 32_768, () => 10)],
   ])("with %s", (_, given) => {
-    const file = written([bucket("b", given), bucket("a"), bucket("ö", given.slice(0, 3))]);
+    const file = encodeDatabase([bucket("b", given), bucket("a"), bucket("ö", given.slice(0, 3))]);
     expect(file.length % 4096).toBe(0);
-    expect(contentsOf(file)).toEqual({ a: [], b: given.map(hex), ö: given.slice(0, 3).map(hex) });
-    reading(file, (reader) => {
+    expect(readBuckets(file)).toEqual({ a: [], b: given.map(hex), ö: given.slice(0, 3).map(hex) });
+    withReader(file, (reader) => {
       expect([reader.size, reader.txid]).toEqual([file.length, 7n]);
       for (const { key, value } of [...given.slice(0, 2), ...given.slice(-1)])
         expect(reader.get("b", key)).toEqual(new Uint8Array(value));
@@ -59,7 +59,7 @@ describe("a bbolt file round-trips", () => {
           );
         });
         const expected = Object.fromEntries(buckets.map((each) => [each.name, [...each.items()].map(hex)]));
-        expect(contentsOf(written(buckets))).toEqual(expected);
+        expect(readBuckets(encodeDatabase(buckets))).toEqual(expected);
       }),
       { numRuns: 60 },
     );
@@ -93,13 +93,13 @@ describe("the bbolt writer throws InvariantError", () => {
   const item = (key: string): BboltItem => ({ key: Buffer.from(key), value: Buffer.from("v") });
 
   test.each<[string, () => unknown, string]>([
-    ["unsorted keys", () => written([bucket("b", [item("b"), item("a")])]), "in byte order"],
-    ["a duplicate key", () => written([bucket("b", [item("a"), item("a")])]), "must be unique"],
-    ["a duplicate bucket", () => written([bucket("b"), bucket("b")]), "must be unique"],
-    ["an empty key", () => written([bucket("b", [item("")])]), "a key must have 1 to 32768 bytes"],
+    ["unsorted keys", () => encodeDatabase([bucket("b", [item("b"), item("a")])]), "in byte order"],
+    ["a duplicate key", () => encodeDatabase([bucket("b", [item("a"), item("a")])]), "must be unique"],
+    ["a duplicate bucket", () => encodeDatabase([bucket("b"), bucket("b")]), "must be unique"],
+    ["an empty key", () => encodeDatabase([bucket("b", [item("")])]), "a key must have 1 to 32768 bytes"],
     [
       "an oversized key",
-      () => written([bucket("b", [item("a".repeat(32_769))])]),
+      () => encodeDatabase([bucket("b", [item("a".repeat(32_769))])]),
       "a key must have 1 to 32768 bytes: 32769",
     ],
   ])("on %s", (_, write, reason) => {
@@ -113,6 +113,6 @@ describe("the bbolt writer throws InvariantError", () => {
   ])("if the second pass yields %s items", (_, counts) => {
     const times = [...counts];
     const changing = { name: "b", items: () => items(times.shift() ?? 0, 8, () => 100) };
-    expect(() => written([changing])).toThrow(InvariantError);
+    expect(() => encodeDatabase([changing])).toThrow(InvariantError);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
-import { messageOf, orRefusal } from "#lib/errors.ts";
+import { catchRejection, getErrorMessage } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 
 const BARE_URL = `https://service/${"a".repeat(48)}`;
@@ -24,10 +24,10 @@ test.for([
   for (const { argv, environment } of sources) {
     const lines: string[] = [];
     const logger = createLogger("info", (line) => void lines.push(line));
-    const error = orRefusal(() =>
+    const error = catchRejection(() =>
       readNodeConfig(argv, environment, logger, undefined, () => `${name}: ${value}`),
     );
-    expect(messageOf(error)).toMatch(/`quorate join .* -- quorate node/);
-    expect(lines.join("") + messageOf(error)).not.toContain("hush");
+    expect(getErrorMessage(error)).toMatch(/`quorate join .* -- quorate node/);
+    expect(lines.join("") + getErrorMessage(error)).not.toContain("hush");
   }
 });

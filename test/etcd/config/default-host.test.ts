@@ -1,6 +1,6 @@
 import type { NetworkInterfaceInfo } from "node:os";
 import { expect, test } from "vitest";
-import { defaultHost, findDefaultHost } from "#etcd/config/default-host.ts";
+import { chooseDefaultHost, findDefaultHost } from "#etcd/config/default-host.ts";
 
 const address = (family: "IPv4" | "IPv6", text: string): NetworkInterfaceInfo =>
   ({ family, address: text }) as NetworkInterfaceInfo;
@@ -26,7 +26,7 @@ test.each([
   ["undefined without a default route", HEADER + LOCAL, REJECT6, undefined],
   ["undefined if the routing tables are unreadable", "", "", undefined],
 ])("the default host is %s", (_what, routes4, routes6, host) => {
-  expect(defaultHost(routes4, routes6, INTERFACES)).toBe(host);
+  expect(chooseDefaultHost(routes4, routes6, INTERFACES)).toBe(host);
 });
 
 test("findDefaultHost returns an IP address or undefined on this machine", () => {

@@ -4,7 +4,7 @@ import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { goDuration, goInteger, goList } from "#lib/flags/go-values.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
+import { resolveFlagValues } from "#lib/flags/parse.ts";
 
 const FLAGS = {
   name: text("", "default"),
@@ -85,7 +85,7 @@ describe("environment variables", () => {
 
   test("set the flags that are not on the command line, and are logged", () => {
     const { given, notes } = read(["--max-wals=1"], { ETCD_NAME: "x", ETCD_PRE_VOTE: "false", PATH: "/" });
-    expect(valuesOf(FLAGS, given)).toMatchObject({
+    expect(resolveFlagValues(FLAGS, given)).toMatchObject({
       name: "x",
       preVote: false,
       maxWals: 1,

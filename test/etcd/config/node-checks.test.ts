@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { readEtcdFlags } from "#etcd/config/etcd-dialect.ts";
 import { checkNodeSettings } from "#etcd/config/node-checks.ts";
-import { NODE_FLAGS, nodeSettings } from "#etcd/config/node-flags.ts";
+import { NODE_FLAGS, resolveNodeSettings } from "#etcd/config/node-flags.ts";
 
 function check(argv: readonly string[]): void {
   const found = readEtcdFlags(NODE_FLAGS, argv);
   if (found === "help") throw new Error("help");
-  checkNodeSettings(nodeSettings(found), found);
+  checkNodeSettings(resolveNodeSettings(found), found);
 }
 
 test.each([

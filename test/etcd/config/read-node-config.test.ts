@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
-import { nodeHelpGroups } from "#etcd/config/node-help.ts";
+import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -216,7 +216,7 @@ test("-h, --help and --version select help or the version instead of running a n
 });
 
 test("the help lists every flag with its environment variable", () => {
-  const help = describeFlags(nodeHelpGroups());
+  const help = describeFlags(buildNodeHelpGroups());
   const missing = Object.keys(NODE_FLAGS).filter((name) => !help.includes(`--${name}`));
   expect(missing).toEqual([]);
   expect(help).toContain("ETCD_INITIAL_CLUSTER_STATE");

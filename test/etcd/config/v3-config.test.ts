@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { readEtcdFlags } from "#etcd/config/etcd-dialect.ts";
-import { NODE_FLAGS, nodeSettings } from "#etcd/config/node-flags.ts";
-import { type V3Config, v3Config } from "#etcd/config/v3-config.ts";
+import { NODE_FLAGS, resolveNodeSettings } from "#etcd/config/node-flags.ts";
+import { buildV3Config, type V3Config } from "#etcd/config/v3-config.ts";
 
 function read(...argv: string[]): V3Config {
   const found = readEtcdFlags(NODE_FLAGS, argv);
   if (found === "help") throw new Error("help");
-  return v3Config(nodeSettings(found));
+  return buildV3Config(resolveNodeSettings(found));
 }
 
 test("without flags, the v3 settings have etcd's defaults", () => {

@@ -44,8 +44,8 @@ test("locking fails if the WAL directory cannot be created", () => {
   const directory = dataDir();
   writeFileSync(join(directory, "file"), "");
   const walDir = join(directory, "file/logs/wal");
-  const refused = expect.objectContaining({ code: "data_dir_lock" }) as Error;
-  expect(() => lockDataDir(directory, walDir)).toThrow(refused);
+  const lockError = expect.objectContaining({ code: "data_dir_lock" }) as Error;
+  expect(() => lockDataDir(directory, walDir)).toThrow(lockError);
   lockDataDir(directory).release();
 });
 

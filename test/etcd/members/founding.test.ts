@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { addedMember, foundCluster, foundingEntries } from "#etcd/members/founding.ts";
+import { buildFoundingEntries, createAddedMember, foundCluster } from "#etcd/members/founding.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { encodeEntry } from "#raft/raftpb.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 
 /** The first WAL entries that etcd 3.4.23 wrote as member `b` of a new cluster of three. */
 const WRITTEN = [
@@ -30,7 +30,7 @@ describe("a founded cluster", () => {
   });
 
   test("begins with the entries that etcd writes", () => {
-    const hex = foundingEntries(cluster.members.toReversed()).map((entry) =>
+    const hex = buildFoundingEntries(cluster.members.toReversed()).map((entry) =>
       Buffer.from(encodeEntry(entry)).toString("hex"),
     );
     expect(hex).toEqual(WRITTEN);
@@ -51,13 +51,13 @@ describe("a founded cluster", () => {
 });
 
 test("an added member's id is derived from its URLs and the time in seconds, without a token", () => {
-  const member = addedMember(["http://x:1"], true, 1_700_000_000);
+  const member = createAddedMember(["http://x:1"], true, 1_700_000_000);
   expect(member).toEqual({
-    id: memberId(["http://x:1"], "", 1_700_000_000),
+    id: computeMemberId(["http://x:1"], "", 1_700_000_000),
     peerUrls: ["http://x:1"],
     isLearner: true,
     name: "",
     clientUrls: [],
   });
-  expect(addedMember(["http://x:1"], true, 1_700_000_001).id).not.toBe(member.id);
+  expect(createAddedMember(["http://x:1"], true, 1_700_000_001).id).not.toBe(member.id);
 });

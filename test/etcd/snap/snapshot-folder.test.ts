@@ -22,7 +22,7 @@ afterAll(() => rmSync(all, { recursive: true, force: true }));
 const newFolder = (): string => join(mkdtempSync(join(all, "member-")), "snap");
 const open = async (directory: string): Promise<SnapshotFolder> =>
   SnapshotFolder.open(directory, silentLogger);
-const nameOf = (term: number, index: number): string =>
+const formatFileName = (term: number, index: number): string =>
   `${term.toString(16).padStart(16, "0")}-${index.toString(16).padStart(16, "0")}.snap`;
 
 function snapshotAt(index: number, term = 1): Snapshot {
@@ -65,9 +65,14 @@ describe("the snapshot folder", () => {
     for (const snapshot of [snapshotAt(10), snapshotAt(20), snapshotAt(15, 2), snapshotAt(300)])
       await folder.save(snapshot);
     expect(readdirSync(directory).toSorted()).toEqual(
-      [nameOf(1, 10), nameOf(1, 20), nameOf(1, 300), nameOf(2, 15)].toSorted(),
+      [
+        formatFileName(1, 10),
+        formatFileName(1, 20),
+        formatFileName(1, 300),
+        formatFileName(2, 15),
+      ].toSorted(),
     );
-    expect(statSync(join(directory, nameOf(1, 10))).mode & 0o777).toBe(0o644);
+    expect(statSync(join(directory, formatFileName(1, 10))).mode & 0o777).toBe(0o644);
     const marks = [
       { index: 10, term: 1 },
       { index: 20, term: 1 },
@@ -86,7 +91,7 @@ describe("the snapshot folder", () => {
     const folder = await open(directory);
     await folder.save(snapshotAt(10));
     await folder.save(snapshotAt(20));
-    const path = join(directory, nameOf(1, 20));
+    const path = join(directory, formatFileName(1, 20));
     writeFileSync(path, damage(readFileSync(path)));
     const marks = [
       { index: 10, term: 1 },
@@ -168,7 +173,12 @@ test("purging deletes the oldest snapshots and databases beyond the limit", asyn
   expect(readdirSync(directory)).toHaveLength(8);
   await folder.purge(2);
   expect(readdirSync(directory).toSorted()).toEqual(
-    [nameOf(1, 3), nameOf(1, 4), "0000000000000003.snap.db", "0000000000000004.snap.db"].toSorted(),
+    [
+      formatFileName(1, 3),
+      formatFileName(1, 4),
+      "0000000000000003.snap.db",
+      "0000000000000004.snap.db",
+    ].toSorted(),
   );
   await folder.purge(2);
   expect(readdirSync(directory)).toHaveLength(4);
@@ -190,7 +200,12 @@ test("snapshots that the WAL does not record do not count towards the purge limi
   folder.markRecorded(5);
   await folder.purge(1);
   expect(readdirSync(directory).toSorted()).toEqual(
-    [nameOf(1, 5), nameOf(1, 9), "000000000000000c.snap.db", "000000000000000d.snap.db"].toSorted(),
+    [
+      formatFileName(1, 5),
+      formatFileName(1, 9),
+      "000000000000000c.snap.db",
+      "000000000000000d.snap.db",
+    ].toSorted(),
   );
 });
 

@@ -6,23 +6,30 @@ import type { SnapshotMark, WalWrite } from "#etcd/wal/ports.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { encodeMetadata } from "#wire/proto/metadata.ts";
-import { entriesFrom, entryAt, golden, METADATA, oneSegment, segmentPath } from "./support/logs.ts";
+import {
+  buildEntries,
+  buildEntry,
+  getSegmentPath,
+  METADATA,
+  readGoldenSegment,
+  writeSingleSegment,
+} from "./support/logs.ts";
 
 const START = { index: 0, term: 0 };
 
 /** Writes a WAL of one segment with these writes and snapshot marks, and returns its directory. */
-function logOf(writes: readonly (WalWrite | SnapshotMark)[]): string {
+function writeLog(writes: readonly (WalWrite | SnapshotMark)[]): string {
   const encoder = new RecordEncoder(0);
-  encoder.head(encodeMetadata(METADATA), undefined);
-  encoder.mark({ ...START, confState: undefined });
+  encoder.writeHead(encodeMetadata(METADATA), undefined);
+  encoder.writeMark({ ...START, confState: undefined });
   for (const write of writes) {
-    if ("index" in write) encoder.mark(write);
+    if ("index" in write) encoder.writeMark(write);
     else {
-      for (const entry of write.entries) encoder.entry(entry);
-      if (write.hardState !== undefined) encoder.state(write.hardState);
+      for (const entry of write.entries) encoder.writeEntry(entry);
+      if (write.hardState !== undefined) encoder.writeState(write.hardState);
     }
   }
-  return oneSegment(encoder.take());
+  return writeSingleSegment(encoder.take());
 }
 
 const save = (entries: readonly Entry[], term: number, commit: number): WalWrite => ({
@@ -34,7 +41,7 @@ describe("reading the WAL from a snapshot", () => {
   test.each(["3.4.23", "3.5.16"] as const)(
     "returns the later entries of a WAL written by etcd %s",
     (version) => {
-      const directory = oneSegment(golden(version));
+      const directory = writeSingleSegment(readGoldenSegment(version));
       const whole = readContents(directory, START).contents;
       expect(whole.entries[0]).toMatchObject({ type: EntryType.confChange, index: 1, term: 1 });
       const marks = readMarks(directory);
@@ -52,27 +59,27 @@ describe("reading the WAL from a snapshot", () => {
   );
 
   test("a rewritten index replaces the earlier entry and all entries after it", () => {
-    const directory = logOf([
-      save(entriesFrom(1, 5), 1, 2),
-      save(entriesFrom(4, 6, 2), 2, 3),
-      save([entryAt(6, 3)], 3, 5),
+    const directory = writeLog([
+      save(buildEntries(1, 5), 1, 2),
+      save(buildEntries(4, 6, 2), 2, 3),
+      save([buildEntry(6, 3)], 3, 5),
     ]);
     const { contents } = readContents(directory, START);
-    expect(contents.entries).toEqual([...entriesFrom(1, 3), ...entriesFrom(4, 5, 2), entryAt(6, 3)]);
+    expect(contents.entries).toEqual([...buildEntries(1, 3), ...buildEntries(4, 5, 2), buildEntry(6, 3)]);
     expect(contents.hardState).toEqual({ term: 3, vote: 3n, commit: 5 });
     expect(contents.metadata).toEqual(METADATA);
   });
 
   test("entries superseded by a leader's snapshot do not reappear after it", () => {
     const replaced = [
-      save(entriesFrom(1, 9), 1, 2),
+      save(buildEntries(1, 9), 1, 2),
       { index: 5, term: 2, confState: undefined },
       save([], 3, 5),
     ];
     const snapshot = { index: 5, term: 2 };
-    expect(readContents(logOf(replaced), snapshot).contents.entries).toEqual([]);
-    const directory = logOf([...replaced, save([entryAt(6, 3)], 3, 5)]);
-    expect(readContents(directory, snapshot).contents.entries).toEqual([entryAt(6, 3)]);
+    expect(readContents(writeLog(replaced), snapshot).contents.entries).toEqual([]);
+    const directory = writeLog([...replaced, save([buildEntry(6, 3)], 3, 5)]);
+    expect(readContents(directory, snapshot).contents.entries).toEqual([buildEntry(6, 3)]);
     // Without that snapshot, there is a gap between the entries before it and the entry after it.
     expect(() => readContents(directory, START)).toThrow(
       "it continues from the snapshot of index 5 and term 2, which is missing",
@@ -80,22 +87,22 @@ describe("reading the WAL from a snapshot", () => {
   });
 
   test("small and large entries keep their data as the reader advances", () => {
-    const entries = Array.from({ length: 300 }, (_, i) => entryAt(i + 1, 1, (i * i * 37) % 20_000));
-    entries.push(entryAt(301, 1, 2_000_000));
-    expect(readContents(logOf([save(entries, 1, 1)]), START).contents.entries).toEqual(entries);
+    const entries = Array.from({ length: 300 }, (_, i) => buildEntry(i + 1, 1, (i * i * 37) % 20_000));
+    entries.push(buildEntry(301, 1, 2_000_000));
+    expect(readContents(writeLog([save(entries, 1, 1)]), START).contents.entries).toEqual(entries);
   });
 
   test("snapshot marks beyond the last commit index are ignored", () => {
     const encoder = new RecordEncoder(0);
-    encoder.head(encodeMetadata(METADATA), undefined);
-    for (const index of [0, 10, 20, 30]) encoder.mark({ index, term: 1, confState: undefined });
-    encoder.state({ term: 1, vote: 0n, commit: 20 });
-    expect(readMarks(oneSegment(encoder.take())).map(({ index }) => index)).toEqual([0, 10, 20]);
+    encoder.writeHead(encodeMetadata(METADATA), undefined);
+    for (const index of [0, 10, 20, 30]) encoder.writeMark({ index, term: 1, confState: undefined });
+    encoder.writeState({ term: 1, vote: 0n, commit: 20 });
+    expect(readMarks(writeSingleSegment(encoder.take())).map(({ index }) => index)).toEqual([0, 10, 20]);
   });
 });
 
 describe("an inconsistent WAL is rejected", () => {
-  const log = (): string => logOf([save(entriesFrom(1, 3), 1, 3)]);
+  const log = (): string => writeLog([save(buildEntries(1, 3), 1, 3)]);
 
   test.each<[string, () => unknown, string, string]>([
     ["no segments", () => readMarks("/nonexistent"), "wal_mismatch", "there are no segments"],
@@ -113,19 +120,19 @@ describe("an inconsistent WAL is rejected", () => {
     ],
     [
       "a gap in its entries",
-      () => readContents(logOf([save(entriesFrom(2, 3), 1, 3)]), START),
+      () => readContents(writeLog([save(buildEntries(2, 3), 1, 3)]), START),
       "wal_corrupt",
       "entry 2 follows entry 0 (wal: slice bounds out of range)",
     ],
     [
       "a decreasing entry term",
-      () => readContents(logOf([save(entriesFrom(1, 3, 2), 2, 3), save([entryAt(4)], 2, 3)]), START),
+      () => readContents(writeLog([save(buildEntries(1, 3, 2), 2, 3), save([buildEntry(4)], 2, 3)]), START),
       "wal_corrupt",
       "entry 4 of term 1 follows one of term 2",
     ],
     [
       "a decreasing commit index",
-      () => readContents(logOf([save([], 2, 3), save([], 2, 2)]), START),
+      () => readContents(writeLog([save([], 2, 3), save([], 2, 2)]), START),
       "wal_corrupt",
       "the state goes back from term 2 and commit 3 to 2 and 2",
     ],
@@ -133,9 +140,9 @@ describe("an inconsistent WAL is rejected", () => {
       "another member's metadata",
       () => {
         const encoder = new RecordEncoder(0);
-        encoder.head(encodeMetadata(METADATA), undefined);
-        encoder.head(encodeMetadata({ ...METADATA, nodeId: 1n }), undefined);
-        return readContents(oneSegment(encoder.take()), START);
+        encoder.writeHead(encodeMetadata(METADATA), undefined);
+        encoder.writeHead(encodeMetadata({ ...METADATA, nodeId: 1n }), undefined);
+        return readContents(writeSingleSegment(encoder.take()), START);
       },
       "wal_corrupt",
       "it belongs to a different member",
@@ -144,8 +151,8 @@ describe("an inconsistent WAL is rejected", () => {
       "no metadata",
       () => {
         const encoder = new RecordEncoder(0);
-        encoder.mark({ ...START, confState: undefined });
-        return readContents(oneSegment(encoder.take()), START);
+        encoder.writeMark({ ...START, confState: undefined });
+        return readContents(writeSingleSegment(encoder.take()), START);
       },
       "wal_mismatch",
       "it has no member metadata",
@@ -165,15 +172,15 @@ describe("an inconsistent WAL is rejected", () => {
 test.each(["3.4.23", "3.5.16"] as const)(
   "a WAL from etcd %s with any one bit flipped is rejected or read unchanged",
   (version) => {
-    const bytes = golden(version);
+    const bytes = readGoldenSegment(version);
     const padded = new Uint8Array(bytes.length + 5000);
     padded.set(bytes);
-    const before = readContents(oneSegment(padded), START).contents;
-    const marks = readMarks(oneSegment(padded));
+    const before = readContents(writeSingleSegment(padded), START).contents;
+    const marks = readMarks(writeSingleSegment(padded));
     // Reuse one file, because creating ten thousand files takes minutes on a busy disk.
-    const directory = oneSegment(padded);
-    const path = segmentPath(directory, { sequence: 0, index: 0 });
-    let refused = 0;
+    const directory = writeSingleSegment(padded);
+    const path = getSegmentPath(directory, { sequence: 0, index: 0 });
+    let rejected = 0;
     for (let at = 0; at < bytes.length; at += 1) {
       const bit = 1 << ((at * 5) % 8);
       const original = padded[at] ?? 0;
@@ -186,9 +193,9 @@ test.each(["3.4.23", "3.5.16"] as const)(
         expect([at, readMarks(directory)]).toEqual([at, marks]);
       } catch (error) {
         if (!(error instanceof EnvironmentError)) throw error;
-        refused += 1;
+        rejected += 1;
       }
     }
-    expect(refused).toBeGreaterThan(bytes.length * 0.3);
+    expect(rejected).toBeGreaterThan(bytes.length * 0.3);
   },
 );

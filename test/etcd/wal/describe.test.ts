@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { describeEntry, describeRecord } from "#etcd/wal/describe.ts";
 import { encodeMark, RecordType } from "#etcd/wal/record.ts";
 import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
-import { confChangeProposal } from "#raft/conf-entry.ts";
+import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { encodeEntry, encodeHardState } from "#raft/raftpb.ts";
 import { request } from "#test/wire/proto/support/requests.ts";
@@ -45,15 +45,15 @@ describe("describing a WAL entry", () => {
 
   test("shows membership changes", () => {
     const context = Buffer.from('{"id":171,"peerURLs":["http://10.0.1.10:2380"]}');
-    expect(show(confChangeProposal(confChangeV1("addLearnerNode", 0xabn, context)))).toBe(
+    expect(show(toConfChangeEntry(confChangeV1("addLearnerNode", 0xabn, context)))).toBe(
       'entry     term=2 index=9 conf  add learner ab {"id":171,"peerURLs":["http://10.0.1.10:2380"]}',
     );
     const joint = confChangeV2([
       { type: "addNode", nodeId: 1n },
       { type: "removeNode", nodeId: 2n },
     ]);
-    expect(show(confChangeProposal(joint))).toBe("entry     term=2 index=9 conf  add 1, remove 2 (auto)");
-    expect(show(confChangeProposal(confChangeV2([])))).toContain("conf  leave joint configuration (auto)");
+    expect(show(toConfChangeEntry(joint))).toBe("entry     term=2 index=9 conf  add 1, remove 2 (auto)");
+    expect(show(toConfChangeEntry(confChangeV2([])))).toContain("conf  leave joint configuration (auto)");
   });
 
   test("shows empty, v3 and undecodable entries", () => {

@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { isGap, isTorn, paddingOf, readFrameHead, writeFrameHead } from "#etcd/wal/frame.ts";
+import { computePadding, isGap, isTorn, readFrameHead, writeFrameHead } from "#etcd/wal/frame.ts";
 
 /** Removes the spaces that separate the parts of a hex string. */
 const plain = (text: string): string => text.replaceAll(" ", "");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
-const head = (recordBytes: number) => ({ recordBytes, padBytes: paddingOf(recordBytes) });
+const head = (recordBytes: number) => ({ recordBytes, padBytes: computePadding(recordBytes) });
 
 describe("a WAL frame header", () => {
   test("encodes the record length and any padding", () => {

@@ -6,7 +6,7 @@ import { type LogEnd, listSegments, readRecords } from "#etcd/wal/log-reader.ts"
 import { decodeMark, RecordType, type WalRecord } from "#etcd/wal/record.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
-import { golden, oneSegment, temporaryFolder } from "./support/logs.ts";
+import { readGoldenSegment, temporaryFolder, writeSingleSegment } from "./support/logs.ts";
 
 interface Read {
   readonly records: readonly WalRecord[];
@@ -34,8 +34,8 @@ function read(directory: string): Read {
 const VERSIONS = ["3.4.23", "3.5.16"] as const;
 
 describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
-  const bytes = golden(version);
-  const { records, end } = read(oneSegment(bytes));
+  const bytes = readGoldenSegment(version);
+  const { records, end } = read(writeSingleSegment(bytes));
 
   test("is read to its end", () => {
     expect(end).toMatchObject({ torn: false, offset: bytes.length, size: bytes.length });
@@ -54,10 +54,10 @@ describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
   test("is encoded again byte for byte", () => {
     const encoder = new RecordEncoder(0);
     for (const { type, data } of records) {
-      if (type === RecordType.metadata) encoder.head(data, undefined);
-      else if (type === RecordType.entry) encoder.entry(decodeEntry(data));
-      else if (type === RecordType.state) encoder.state(decodeHardState(data));
-      else if (type === RecordType.snapshot) encoder.mark(decodeMark(data));
+      if (type === RecordType.metadata) encoder.writeHead(data, undefined);
+      else if (type === RecordType.entry) encoder.writeEntry(decodeEntry(data));
+      else if (type === RecordType.state) encoder.writeState(decodeHardState(data));
+      else if (type === RecordType.snapshot) encoder.writeMark(decodeMark(data));
     }
     expect(Buffer.from(encoder.take()).toString("hex")).toBe(Buffer.from(bytes).toString("hex"));
   });
@@ -65,7 +65,7 @@ describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
   test("reads the same with preallocated zeros after it", () => {
     const padded = new Uint8Array(bytes.length + 5000);
     padded.set(bytes);
-    const again = read(oneSegment(padded));
+    const again = read(writeSingleSegment(padded));
     expect(again.records).toEqual(records);
     expect(again.end).toMatchObject({ torn: false, offset: bytes.length, size: padded.length });
   });
@@ -73,7 +73,7 @@ describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
   test("is read up to the last whole record if it is truncated anywhere", () => {
     fc.assert(
       fc.property(fc.nat(bytes.length - 1), (length) => {
-        const cut = read(oneSegment(bytes.subarray(0, length)));
+        const cut = read(writeSingleSegment(bytes.subarray(0, length)));
         expect(cut.refusal).toBe("");
         expect(cut.records).toEqual(records.slice(0, cut.records.length));
         expect(cut.end?.torn).toBe(cut.end?.offset !== length);
@@ -86,7 +86,7 @@ describe.each(VERSIONS)("a WAL segment from etcd %s", (version) => {
 describe("several segments", () => {
   test("a torn record is rejected if another segment follows", () => {
     const directory = temporaryFolder();
-    const bytes = golden("3.5.16");
+    const bytes = readGoldenSegment("3.5.16");
     writeFileSync(`${directory}/0000000000000000-0000000000000000.wal`, bytes.subarray(0, 4000));
     writeFileSync(`${directory}/0000000000000001-0000000000000020.wal`, bytes);
     expect(read(directory).refusal).toMatch(/it ends within a record, and another segment follows/);

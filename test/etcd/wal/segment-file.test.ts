@@ -43,8 +43,8 @@ test.runIf(hasPython)(
     const path = join(all, "two.wal");
     writeFileSync(path, Buffer.alloc(10_000));
     const lock = lockSegment(path);
-    const refused = spawn(PYTHON, ["-c", HOLDER, path], { stdio: "ignore" });
-    expect(await once(refused, "exit")).toEqual([1, null]);
+    const contender = spawn(PYTHON, ["-c", HOLDER, path], { stdio: "ignore" });
+    expect(await once(contender, "exit")).toEqual([1, null]);
     lock.close();
     const holder = spawn(PYTHON, ["-c", HOLDER, path], { stdio: ["pipe", "pipe", "inherit"] });
     await once(holder.stdout, "data");

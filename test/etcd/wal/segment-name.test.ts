@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatSegmentName, parseSegmentName, segmentsFrom } from "#etcd/wal/segment-name.ts";
+import { formatSegmentName, parseSegmentName, sliceSegments } from "#etcd/wal/segment-name.ts";
 
 test("a segment name is two numbers of 16 hex digits", () => {
   expect(formatSegmentName({ sequence: 10, index: 0x2a })).toBe("000000000000000a-000000000000002a.wal");
@@ -22,8 +22,8 @@ test("reading starts at the last segment that may hold the entry", () => {
     { sequence: 4, index: 20 },
     { sequence: 5, index: 30 },
   ];
-  expect(segmentsFrom(names, 35)).toEqual(names.slice(2));
-  expect(segmentsFrom(names, 20)).toEqual(names.slice(1));
-  expect(segmentsFrom(names, 19)).toEqual(names);
-  expect(segmentsFrom(names, 9)).toBeUndefined();
+  expect(sliceSegments(names, 35)).toEqual(names.slice(2));
+  expect(sliceSegments(names, 20)).toEqual(names.slice(1));
+  expect(sliceSegments(names, 19)).toEqual(names);
+  expect(sliceSegments(names, 9)).toBeUndefined();
 });

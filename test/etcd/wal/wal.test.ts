@@ -16,19 +16,19 @@ import { listSegments, readRecords } from "#etcd/wal/log-reader.ts";
 import type { Wal, WalContents, WalWrite } from "#etcd/wal/ports.ts";
 import { RecordType } from "#etcd/wal/record.ts";
 import { SegmentFile } from "#etcd/wal/segment-file.ts";
-import { createWal, openWal, validMarks, walExists } from "#etcd/wal/wal.ts";
+import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
 import type { Entry } from "#raft/message.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import {
-  entriesFrom,
-  entryAt,
-  golden,
+  buildEntries,
+  buildEntry,
+  buildWalOptions,
+  createRecordingLogger,
+  getSegmentPath,
   METADATA,
-  oneSegment,
-  optionsFor,
-  recordingLogger,
-  segmentPath,
+  readGoldenSegment,
   temporaryFolder,
+  writeSingleSegment,
 } from "./support/logs.ts";
 
 const START = { index: 0, term: 0 };
@@ -41,12 +41,12 @@ const save = (entries: readonly Entry[], commit: number, term = 1): WalWrite => 
   hardState: { term, vote: 3n, commit },
 });
 
-async function contentsOf(
+async function reopenAndRead(
   directory: string,
   start = START,
   more: Partial<WalOptions> = {},
 ): Promise<WalContents> {
-  const { wal, contents } = await openWal(optionsFor(directory, more), start);
+  const { wal, contents } = await openWal(buildWalOptions(directory, more), start);
   await wal.close();
   return contents;
 }
@@ -65,27 +65,27 @@ describe("a new WAL", () => {
     expect(walExists(directory)).toBe(false);
     mkdirSync(`${directory}.tmp`);
     writeFileSync(`${directory}.tmp/left-over`, "");
-    const founding = save(entriesFrom(1, 3), 3);
-    await (await createWal(optionsFor(directory), METADATA, founding)).close();
+    const founding = save(buildEntries(1, 3), 3);
+    await (await createWal(buildWalOptions(directory), METADATA, founding)).close();
     expect(walExists(directory)).toBe(true);
     expect(existsSync(`${directory}.tmp`)).toBe(false);
     expect(readdirSync(directory)).toEqual(["0000000000000000-0000000000000000.wal"]);
     expect(statSync(directory).mode & 0o777).toBe(0o700);
-    const file = statSync(segmentPath(directory, FIRST));
+    const file = statSync(getSegmentPath(directory, FIRST));
     expect([file.size, file.mode & 0o777]).toEqual([64_000_000, 0o600]);
-    expect(await contentsOf(directory)).toEqual({ metadata: METADATA, ...founding });
-    expect(validMarks(directory)).toEqual([{ ...START, confState: undefined }]);
+    expect(await reopenAndRead(directory)).toEqual({ metadata: METADATA, ...founding });
+    expect(readValidMarks(directory)).toEqual([{ ...START, confState: undefined }]);
   });
 
   test("replaces an empty directory, but not one with files", async () => {
     const directory = newFolder();
     mkdirSync(directory);
-    await (await createWal(optionsFor(directory), METADATA)).close();
+    await (await createWal(buildWalOptions(directory), METADATA)).close();
     expect(walExists(directory)).toBe(true);
     const full = newFolder();
     mkdirSync(full);
     writeFileSync(join(full, "notes.txt"), "");
-    await expect(createWal(optionsFor(full), METADATA)).rejects.toMatchObject({
+    await expect(createWal(buildWalOptions(full), METADATA)).rejects.toMatchObject({
       code: "wal_open",
       message: expect.stringContaining(full),
     });
@@ -95,31 +95,31 @@ describe("a new WAL", () => {
 describe("appending to a WAL", () => {
   test("keeps entries in order across several restarts", async () => {
     const directory = newFolder();
-    const first = await createWal(optionsFor(directory), METADATA);
-    await first.append([save(entriesFrom(1, 3), 2), save([entryAt(4)], 3)], true);
+    const first = await createWal(buildWalOptions(directory), METADATA);
+    await first.append([save(buildEntries(1, 3), 2), save([buildEntry(4)], 3)], true);
     await first.close();
-    const second = await openWal(optionsFor(directory), START);
-    expect(second.contents.entries).toEqual(entriesFrom(1, 4));
-    await second.wal.append([save(entriesFrom(3, 6, 2), 4, 2)], true);
+    const second = await openWal(buildWalOptions(directory), START);
+    expect(second.contents.entries).toEqual(buildEntries(1, 4));
+    await second.wal.append([save(buildEntries(3, 6, 2), 4, 2)], true);
     await second.wal.append([{ entries: [], hardState: { term: 2, vote: 3n, commit: 6 } }], false);
     await second.wal.mark({ index: 5, term: 2, confState: undefined });
-    await second.wal.append([save([entryAt(7, 2)], 6, 2)], true);
+    await second.wal.append([save([buildEntry(7, 2)], 6, 2)], true);
     await second.wal.close();
-    expect(await contentsOf(directory)).toEqual({
+    expect(await reopenAndRead(directory)).toEqual({
       metadata: METADATA,
       hardState: { term: 2, vote: 3n, commit: 6 },
-      entries: [...entriesFrom(1, 2), ...entriesFrom(3, 6, 2), entryAt(7, 2)],
+      entries: [...buildEntries(1, 2), ...buildEntries(3, 6, 2), buildEntry(7, 2)],
     });
-    expect(validMarks(directory).map(({ index }) => index)).toEqual([0, 5]);
-    expect((await contentsOf(directory, { index: 5, term: 2 })).entries).toEqual([
-      entryAt(6, 2),
-      entryAt(7, 2),
+    expect(readValidMarks(directory).map(({ index }) => index)).toEqual([0, 5]);
+    expect((await reopenAndRead(directory, { index: 5, term: 2 })).entries).toEqual([
+      buildEntry(6, 2),
+      buildEntry(7, 2),
     ]);
   });
 
   test("continues after a snapshot beyond the last entry", async () => {
     const directory = newFolder();
-    const wal = await createWal(optionsFor(directory), METADATA, save(entriesFrom(1, 3), 3));
+    const wal = await createWal(buildWalOptions(directory), METADATA, save(buildEntries(1, 3), 3));
     await withWal(wal, async () => {
       const confState = {
         voters: [1n, 2n],
@@ -129,36 +129,36 @@ describe("appending to a WAL", () => {
         autoLeave: false,
       };
       await wal.mark({ index: 100, term: 2, confState });
-      await wal.append([save([entryAt(101, 2)], 101, 2)], true);
+      await wal.append([save([buildEntry(101, 2)], 101, 2)], true);
     });
-    expect(validMarks(directory).at(-1)?.confState?.learners).toEqual([3n]);
-    expect((await contentsOf(directory, { index: 100, term: 2 })).entries).toEqual([entryAt(101, 2)]);
+    expect(readValidMarks(directory).at(-1)?.confState?.learners).toEqual([3n]);
+    expect((await reopenAndRead(directory, { index: 100, term: 2 })).entries).toEqual([buildEntry(101, 2)]);
   });
 
   test("continues a WAL that etcd created", async () => {
     for (const version of ["3.4.23", "3.5.16"] as const) {
-      const directory = oneSegment(golden(version));
-      const { wal, contents } = await openWal(optionsFor(directory), { index: 21, term: 2 });
+      const directory = writeSingleSegment(readGoldenSegment(version));
+      const { wal, contents } = await openWal(buildWalOptions(directory), { index: 21, term: 2 });
       const { index = 0, term = 0 } = contents.entries.at(-1) ?? {};
-      await wal.append([save([entryAt(index + 1, term)], index, term)], true);
+      await wal.append([save([buildEntry(index + 1, term)], index, term)], true);
       await wal.close();
-      expect((await contentsOf(directory)).entries).toHaveLength(index + 1);
+      expect((await reopenAndRead(directory)).entries).toHaveLength(index + 1);
     }
   });
 
   test("rejects an entry that would leave a gap", async () => {
-    const wal = await createWal(optionsFor(newFolder()), METADATA);
+    const wal = await createWal(buildWalOptions(newFolder()), METADATA);
     await withWal(wal, async () => {
-      await expect(wal.append([save([entryAt(2)], 0)], true)).rejects.toThrow("would leave a gap");
+      await expect(wal.append([save([buildEntry(2)], 0)], true)).rejects.toThrow("would leave a gap");
     });
   });
 });
 
 test("an unsynced commit index reaches the file soon, even if no further write follows", async () => {
   const directory = newFolder();
-  const wal = await createWal(optionsFor(directory), METADATA);
+  const wal = await createWal(buildWalOptions(directory), METADATA);
   await withWal(wal, async () => {
-    await wal.append([save([entryAt(1)], 0)], true);
+    await wal.append([save([buildEntry(1)], 0)], true);
     await wal.append([save([], 1)], false);
     await expect.poll(() => readContents(directory, START).contents.hardState.commit).toBe(1);
   });
@@ -167,36 +167,36 @@ test("an unsynced commit index reaches the file soon, even if no further write f
 describe("WAL group commit", () => {
   test("appends that arrive during a sync share the next sync", async () => {
     let syncs = 0;
-    const options = optionsFor(newFolder(), { onSync: () => (syncs += 1) });
+    const options = buildWalOptions(newFolder(), { onSync: () => (syncs += 1) });
     const wal = await createWal(options, METADATA);
     syncs = 0;
     await withWal(wal, async () => {
       const order: number[] = [];
       const calls = Array.from({ length: 100 }, async (_, i) => {
-        await wal.append([save([entryAt(i + 1)], i)], true);
+        await wal.append([save([buildEntry(i + 1)], i)], true);
         order.push(i);
       });
       await Promise.all(calls);
       expect(syncs).toBe(2);
       expect(order).toEqual(calls.map((_, i) => i));
     });
-    expect((await contentsOf(options.directory)).entries).toEqual(entriesFrom(1, 100));
+    expect((await reopenAndRead(options.directory)).entries).toEqual(buildEntries(1, 100));
   });
 
   test("an append that needs no sync does none, and --unsafe-no-fsync disables all syncs", async () => {
     let syncs = 0;
     const count = { onSync: () => (syncs += 1) };
     const directory = newFolder();
-    const wal = await createWal(optionsFor(directory, count), METADATA);
+    const wal = await createWal(buildWalOptions(directory, count), METADATA);
     syncs = 0;
     await wal.append([save([], 0, 2)], false);
     expect(syncs).toBe(0);
     // The sync is put off until a write needs it, or until the WAL is closed.
     await wal.close();
-    expect((await contentsOf(directory)).hardState).toMatchObject({ term: 2 });
+    expect((await reopenAndRead(directory)).hardState).toMatchObject({ term: 2 });
     syncs = 0;
-    const unsafe = await createWal(optionsFor(newFolder(), { ...count, unsafeNoFsync: true }), METADATA);
-    await unsafe.append([save([entryAt(1)], 0)], true);
+    const unsafe = await createWal(buildWalOptions(newFolder(), { ...count, unsafeNoFsync: true }), METADATA);
+    await unsafe.append([save([buildEntry(1)], 0)], true);
     await unsafe.close();
     expect(syncs).toBe(0);
   });
@@ -204,39 +204,39 @@ describe("WAL group commit", () => {
 
 describe("WAL segments", () => {
   /** Writes about sixteen segments, with 4 entries each. */
-  async function manySegments(): Promise<{ readonly directory: string; readonly wal: Wal }> {
+  async function writeManySegments(): Promise<{ readonly directory: string; readonly wal: Wal }> {
     const directory = newFolder();
-    const wal = await createWal(optionsFor(directory, { segmentBytes: 2048 }), METADATA);
+    const wal = await createWal(buildWalOptions(directory, { segmentBytes: 2048 }), METADATA);
     const calls: Promise<void>[] = [];
     for (let index = 1; index <= 64; index += 1)
-      calls.push(wal.append([save([entryAt(index, 1, 400)], index - 1)], true));
+      calls.push(wal.append([save([buildEntry(index, 1, 400)], index - 1)], true));
     await Promise.all(calls);
     return { directory, wal };
   }
 
   test("are cut when full, and each starts with the metadata and the hard state", async () => {
-    const { directory, wal } = await manySegments();
+    const { directory, wal } = await writeManySegments();
     await wal.close();
     const segments = listSegments(directory);
     expect(segments.length).toBeGreaterThan(12);
     expect(segments.map(({ sequence }) => sequence)).toEqual(segments.map((_, i) => i));
     for (const [i, name] of segments.entries()) {
       const records = [...readRecords(directory, segments.slice(i))].filter(({ path }) =>
-        path.endsWith(segmentPath("", name)),
+        path.endsWith(getSegmentPath("", name)),
       );
       const head = [RecordType.crc, RecordType.metadata, i === 0 ? RecordType.snapshot : RecordType.state];
       expect(records.slice(0, 3).map(({ type }) => type)).toEqual(head);
       // A full segment is truncated after its last record, a hard state of 24 bytes. The last segment keeps its
       // preallocated size.
-      const { size } = statSync(segmentPath(directory, name));
+      const { size } = statSync(getSegmentPath(directory, name));
       expect(size).toBe(i < segments.length - 1 ? (records.at(-1)?.offset ?? 0) + 24 : 2048);
     }
-    expect((await contentsOf(directory)).entries).toEqual(entriesFrom(1, 64, 1, 400));
+    expect((await reopenAndRead(directory)).entries).toEqual(buildEntries(1, 64, 1, 400));
     expect(readdirSync(directory)).toHaveLength(segments.length);
   });
 
   test("are purged oldest first, and only after they are released", async () => {
-    const { directory, wal } = await manySegments();
+    const { directory, wal } = await writeManySegments();
     await withWal(wal, async () => {
       const all = listSegments(directory);
       await wal.purge(1);
@@ -255,20 +255,20 @@ describe("WAL segments", () => {
       await wal.purge(1);
       expect(listSegments(directory)).toEqual(all.slice(needed));
     });
-    expect((await contentsOf(directory, { index: 30, term: 1 })).entries).toEqual(
-      entriesFrom(31, 64, 1, 400),
+    expect((await reopenAndRead(directory, { index: 30, term: 1 })).entries).toEqual(
+      buildEntries(31, 64, 1, 400),
     );
-    await expect(openWal(optionsFor(directory), START)).rejects.toThrow(
+    await expect(openWal(buildWalOptions(directory), START)).rejects.toThrow(
       "no segment that could hold the entry at index 0",
     );
   });
 
   test("before the starting snapshot can be purged after a restart", async () => {
-    const { directory, wal } = await manySegments();
+    const { directory, wal } = await writeManySegments();
     await wal.append([save([], 64)], true);
     await wal.mark({ index: 60, term: 1, confState: undefined });
     await wal.close();
-    const again = await openWal(optionsFor(directory), { index: 60, term: 1 });
+    const again = await openWal(buildWalOptions(directory), { index: 60, term: 1 });
     await withWal(again.wal, async () => {
       await again.wal.purge(1);
       expect(listSegments(directory).length).toBeLessThan(3);
@@ -276,21 +276,21 @@ describe("WAL segments", () => {
   });
 
   test("a segment missing from the middle is named in the error", async () => {
-    const { directory, wal } = await manySegments();
+    const { directory, wal } = await writeManySegments();
     await wal.close();
     const third = listSegments(directory)[3];
-    renameSync(segmentPath(directory, third ?? FIRST), join(directory, "gone"));
-    await expect(openWal(optionsFor(directory), START)).rejects.toMatchObject({
+    renameSync(getSegmentPath(directory, third ?? FIRST), join(directory, "gone"));
+    await expect(openWal(buildWalOptions(directory), START)).rejects.toMatchObject({
       code: "wal_mismatch",
       message: expect.stringContaining("segment 3 is missing before 0000000000000004-"),
     });
   });
 
   test("a half-created segment left by a crash is deleted on open", async () => {
-    const { directory, wal } = await manySegments();
+    const { directory, wal } = await writeManySegments();
     await wal.close();
     writeFileSync(join(directory, "0.tmp"), "a segment without its end");
-    await contentsOf(directory);
+    await reopenAndRead(directory);
     expect(existsSync(join(directory, "0.tmp"))).toBe(false);
   });
 });
@@ -301,21 +301,21 @@ describe("the WAL after a power loss", () => {
   const SMALL = { segmentBytes: 32_768 };
 
   /** The bytes of a log with 5 durable entries, and of the same log after one more write of many entries. */
-  async function beforeAndAfter(bytesEach: number): Promise<readonly [Uint8Array, Uint8Array]> {
+  async function captureLastWrite(bytesEach: number): Promise<readonly [Uint8Array, Uint8Array]> {
     const directory = newFolder();
-    const options = optionsFor(directory, { segmentBytes: 20_000 });
-    const wal = await createWal(options, METADATA, save(entriesFrom(1, BASE, 1, bytesEach), BASE));
-    const path = segmentPath(directory, FIRST);
+    const options = buildWalOptions(directory, { segmentBytes: 20_000 });
+    const wal = await createWal(options, METADATA, save(buildEntries(1, BASE, 1, bytesEach), BASE));
+    const path = getSegmentPath(directory, FIRST);
     const before = new Uint8Array(readFileSync(path));
-    await wal.append([save(entriesFrom(BASE + 1, BASE + 8, 1, bytesEach), BASE + 3)], true);
+    await wal.append([save(buildEntries(BASE + 1, BASE + 8, 1, bytesEach), BASE + 3)], true);
     await wal.close();
     return [before, new Uint8Array(readFileSync(path))];
   }
 
   test("keeps all durable entries and returns no wrong ones, whichever sectors were lost", async () => {
     for (const bytesEach of [10, 300, 1500]) {
-      const [before, after] = await beforeAndAfter(bytesEach);
-      const complete = entriesFrom(1, BASE + 8, 1, bytesEach);
+      const [before, after] = await captureLastWrite(bytesEach);
+      const complete = buildEntries(1, BASE + 8, 1, bytesEach);
       await fc.assert(
         fc.asyncProperty(fc.array(fc.boolean(), { minLength: 40, maxLength: 40 }), async (written) => {
           const disk = after.slice();
@@ -324,17 +324,17 @@ describe("the WAL after a power loss", () => {
             const to = Math.min((sector + 1) * 512, disk.length);
             if (!isWritten && from < disk.length) disk.set(before.subarray(from, to), from);
           }
-          const directory = oneSegment(disk);
-          const { entries, hardState } = await contentsOf(directory, START, SMALL);
+          const directory = writeSingleSegment(disk);
+          const { entries, hardState } = await reopenAndRead(directory, START, SMALL);
           expect(entries.length).toBeGreaterThanOrEqual(BASE);
           expect(entries).toEqual(complete.slice(0, entries.length));
           // The truncated entries must not reappear, even after new writes.
-          const { wal } = await openWal(optionsFor(directory, SMALL), START);
-          await wal.append([save([entryAt(entries.length + 1, 2, 7)], hardState.commit, 2)], true);
+          const { wal } = await openWal(buildWalOptions(directory, SMALL), START);
+          await wal.append([save([buildEntry(entries.length + 1, 2, 7)], hardState.commit, 2)], true);
           await wal.close();
-          expect((await contentsOf(directory, START, SMALL)).entries).toEqual([
+          expect((await reopenAndRead(directory, START, SMALL)).entries).toEqual([
             ...entries,
-            entryAt(entries.length + 1, 2, 7),
+            buildEntry(entries.length + 1, 2, 7),
           ]);
         }),
         { numRuns: 40 },
@@ -343,14 +343,14 @@ describe("the WAL after a power loss", () => {
   });
 
   test("logs its repair, and keeps the torn segment as a .broken file", async () => {
-    const [, after] = await beforeAndAfter(1500);
+    const [, after] = await captureLastWrite(1500);
     const torn = after.slice();
     torn.fill(0, 18_944, 20_000);
-    const directory = oneSegment(torn);
-    const { logger, lines } = recordingLogger();
+    const directory = writeSingleSegment(torn);
+    const { logger, lines } = createRecordingLogger();
     const { wal } = await openWal({ directory, logger }, START);
     await wal.close();
-    const path = segmentPath(directory, FIRST);
+    const path = getSegmentPath(directory, FIRST);
     expect(lines.map(([msg]) => msg)).toEqual([
       "repairing",
       "repaired the log by discarding an incomplete, unacknowledged write",
@@ -363,29 +363,29 @@ describe("the WAL after a power loss", () => {
   });
 
   test("is rejected and left unchanged if durable data is corrupt", async () => {
-    const [, after] = await beforeAndAfter(300);
+    const [, after] = await captureLastWrite(300);
     after[400] = (after[400] ?? 0) ^ 1;
-    const directory = oneSegment(after);
-    await expect(openWal(optionsFor(directory), START)).rejects.toMatchObject({
+    const directory = writeSingleSegment(after);
+    await expect(openWal(buildWalOptions(directory), START)).rejects.toMatchObject({
       code: "wal_corrupt",
       message: expect.stringMatching(
         /0000000000000000-0000000000000000\.wal at offset \d+: the checksum is /,
       ),
     });
     expect(readdirSync(directory)).toHaveLength(1);
-    expect(new Uint8Array(readFileSync(segmentPath(directory, FIRST)))).toEqual(after);
+    expect(new Uint8Array(readFileSync(getSegmentPath(directory, FIRST)))).toEqual(after);
   });
 });
 
 describe("WAL write errors", () => {
   test("after a failed write all later writes fail, because the disk's state is unknown", async () => {
     const directory = newFolder();
-    const wal = await createWal(optionsFor(directory, { segmentBytes: 1000 }), METADATA);
+    const wal = await createWal(buildWalOptions(directory, { segmentBytes: 1000 }), METADATA);
     // The next segment cannot be made.
     renameSync(directory, `${directory}.moved`);
     const failing = [
-      wal.append([save([entryAt(1, 1, 2000)], 0)], true),
-      wal.append([save([entryAt(2)], 0)], true),
+      wal.append([save([buildEntry(1, 1, 2000)], 0)], true),
+      wal.append([save([buildEntry(2)], 0)], true),
     ];
     for (const call of failing)
       await expect(call).rejects.toMatchObject({
@@ -395,29 +395,29 @@ describe("WAL write errors", () => {
         ),
       });
     renameSync(`${directory}.moved`, directory);
-    await expect(wal.append([save([entryAt(3)], 0)], true)).rejects.toMatchObject({ code: "wal_write" });
+    await expect(wal.append([save([buildEntry(3)], 0)], true)).rejects.toMatchObject({ code: "wal_write" });
     await expect(wal.mark({ index: 1, term: 1, confState: undefined })).rejects.toMatchObject({
       code: "wal_write",
     });
     await wal.close();
-    expect((await contentsOf(directory)).entries).toEqual([entryAt(1, 1, 2000)]);
+    expect((await reopenAndRead(directory)).entries).toEqual([buildEntry(1, 1, 2000)]);
   });
 
   test("a closed WAL rejects appends", async () => {
-    const wal = await createWal(optionsFor(newFolder()), METADATA);
+    const wal = await createWal(buildWalOptions(newFolder()), METADATA);
     await wal.close();
-    await expect(wal.append([save([entryAt(1)], 0)], true)).rejects.toThrow("is closed");
+    await expect(wal.append([save([buildEntry(1)], 0)], true)).rejects.toThrow("is closed");
   });
 });
 
 describe("a run of lone writes", () => {
-  const entries = entriesFrom(1, 100, 1, 1000);
+  const entries = buildEntries(1, 100, 1, 1000);
 
   async function writeAll(isAlone: boolean): Promise<{ wal: Wal; directory: string; blocked: number }> {
     stopClock();
     const blocking = vi.spyOn(SegmentFile.prototype, "writeBlocking");
     const directory = newFolder();
-    const wal = await createWal(optionsFor(directory, { segmentBytes: 80_000 }), METADATA);
+    const wal = await createWal(buildWalOptions(directory, { segmentBytes: 80_000 }), METADATA);
     for (const entry of entries) await wal.append([save([entry], entry.index - 1)], true, isAlone);
     return { wal, directory, blocked: blocking.mock.calls.length };
   }
@@ -428,7 +428,7 @@ describe("a run of lone writes", () => {
       const { wal, directory, blocked } = await writeAll(isAlone);
       await wal.close();
       expect(blocked > 0).toBe(isAlone);
-      expect((await contentsOf(directory)).entries).toEqual(entries);
+      expect((await reopenAndRead(directory)).entries).toEqual(entries);
     },
   );
 
@@ -438,7 +438,7 @@ describe("a run of lone writes", () => {
       throw new Error("EIO");
     });
     for (const index of [101, 102])
-      await expect(wal.append([save([entryAt(index)], 100)], true, true)).rejects.toMatchObject({
+      await expect(wal.append([save([buildEntry(index)], 100)], true, true)).rejects.toMatchObject({
         code: "wal_write",
       });
     await wal.close();

@@ -3,12 +3,19 @@ import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd35, etcd37, findProgram, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  etcd35,
+  etcd37,
+  findProgram,
+  QUORATE,
+  quorateNode,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import { allReady, startMember } from "#test/support/lab/etcd.ts";
+import { startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { startRecordingProxy } from "#test/support/recording-proxy.ts";
 
 const pebble = findProgram("pebble");
@@ -17,11 +24,11 @@ const FAILED = /\{.*cannot obtain a certificate.*\}/;
 
 /** Prepares the ports and the directory's certificate of a CA, and the command of a service that uses it. */
 async function prepare(lab: Lab, caHost = "localhost") {
-  const acme = await freePort();
-  const management = await freePort();
-  const secure = await freePort();
-  const plain = await freePort();
-  const local = await freePort();
+  const acme = await getFreePort();
+  const management = await getFreePort();
+  const secure = await getFreePort();
+  const plain = await getFreePort();
+  const local = await getFreePort();
   const authority = await makeAuthority(lab);
   const { cert, key } = await authority.issue("ca-server", ["DNS:localhost", `DNS:${caHost}`]);
   const url = `https://localhost:${secure}`;
@@ -68,15 +75,15 @@ async function prepare(lab: Lab, caHost = "localhost") {
   };
 }
 
-const entryOf = ([line]: RegExpExecArray) => JSON.parse(line) as Record<string, string>;
+const parseLogLine = ([line]: RegExpExecArray) => JSON.parse(line) as Record<string, string>;
 
 test.concurrent("etcd boots over the ACME certificate with v2 and gRPC, and a restart keeps the keys", async (context) => {
   const newest = etcd37.type === "found" ? etcd37 : quorateNode;
-  const [lab, [, [v2, v3]]] = openLab(context, both(pebble, both(etcd35, newest)));
+  const [lab, [, [v2, v3]]] = openLab(context, requireBoth(pebble, requireBoth(etcd35, newest)));
   const site = await prepare(lab);
   const ca = await site.startPebble();
   const service = site.serve();
-  await service.says(OBTAINED);
+  await service.waitForOutput(OBTAINED);
 
   const newToken = () => site.curl("--cacert", site.root, `${site.url}/new?size=1`);
   const first = await newToken();
@@ -87,8 +94,8 @@ test.concurrent("etcd boots over the ACME certificate with v2 and gRPC, and a re
     name: "plain",
     flags: [`--discovery=${first.replace(site.url, site.plainUrl)}`],
   });
-  await plain.program.says(/plain HTTP would expose your token/);
-  await allReady([
+  await plain.program.waitForOutput(/plain HTTP would expose your token/);
+  await waitUntilReady([
     await startMember(lab, v2, { name: "a", flags: [`--discovery=${first}`], env }),
     await startMember(lab, v3, { name: "b", flags: [...grpc, `--discovery-endpoints=${site.url}`], env }),
   ]);
@@ -98,7 +105,7 @@ test.concurrent("etcd boots over the ACME certificate with v2 and gRPC, and a re
   const contents = () => files.map((file) => readFileSync(file, "utf8"));
   const before = contents();
   await Promise.all([service.stop(), ca.stop()]);
-  await site.serve().says(/ready to serve/);
+  await site.serve().waitForOutput(/ready to serve/);
   expect(await site.curl("--cacert", site.root, `${site.url}/health`)).toBe("OK");
   expect(contents()).toEqual(before);
 });
@@ -108,16 +115,19 @@ test.concurrent("a short-lived certificate is renewed without a restart, and sta
   const site = await prepare(lab);
   const ca = await site.startPebble({ certificateValidityPeriod: 5 });
   const service = site.serve();
-  await service.says(OBTAINED);
+  await service.waitForOutput(OBTAINED);
   const first = await site.serial();
-  await service.says(OBTAINED, service.mark());
+  await service.waitForOutput(OBTAINED, service.mark());
   const beforeStop = service.mark();
   await ca.stop();
   const renewed = await site.serial();
   expect(renewed).not.toBe(first);
   // A renewal that the stop interrupts fails with another error first.
-  const refused = await service.says(/\{.*cannot obtain a certificate.*connection refused.*\}/, beforeStop);
-  expect(entryOf(refused)).toMatchObject({
+  const refused = await service.waitForOutput(
+    /\{.*cannot obtain a certificate.*connection refused.*\}/,
+    beforeStop,
+  );
+  expect(parseLogLine(refused)).toMatchObject({
     msg: "cannot obtain a certificate; the old one stays in use",
     error: expect.stringContaining("connection refused; check --acme-directory"),
   });
@@ -128,8 +138,8 @@ test.concurrent("a short-lived certificate is renewed without a restart, and sta
 test.concurrent("a failed validation says what to check, and visitors learn that there is no certificate", async (context) => {
   const [lab] = openLab(context, pebble);
   const site = await prepare(lab);
-  await site.startPebble({ httpPort: await freePort() });
-  const { error } = entryOf(await site.serve().says(FAILED));
+  await site.startPebble({ httpPort: await getFreePort() });
+  const { error } = parseLogLine(await site.serve().waitForOutput(FAILED));
   expect(error).toMatch(/could not validate localhost: .*refused.*port 80 is open/);
   expect(await site.curl("-HAccept: text/html", site.plainUrl)).toContain("has no certificate yet");
   await expect(site.serial()).rejects.toThrow("handshake failure");
@@ -145,10 +155,10 @@ test.concurrent("Retry-After is honoured, also after a restart", async (context)
   }).listen(site.ca.port, "127.0.0.1");
   lab.onClose(() => ca.close());
   const service = site.serve();
-  const { "next-attempt": next = "" } = entryOf(await service.says(FAILED));
+  const { "next-attempt": next = "" } = parseLogLine(await service.waitForOutput(FAILED));
   expect(Date.parse(next) - Date.now()).toBeGreaterThan(23 * 3_600_000);
   await service.stop("SIGKILL");
-  expect(entryOf(await site.serve().says(FAILED))["next-attempt"]).toBe(next);
+  expect(parseLogLine(await site.serve().waitForOutput(FAILED))["next-attempt"]).toBe(next);
   expect(requests).toBe(1);
 });
 
@@ -158,7 +168,7 @@ test("the service reaches its CA through a proxy with a password", async (contex
   await site.startPebble();
   const proxy = await startRecordingProxy();
   const env = { NODE_EXTRA_CA_CERTS: site.caFile, HTTPS_PROXY: proxy.url, NO_PROXY: "", no_proxy: "" };
-  await site.serve(env).says(OBTAINED);
+  await site.serve(env).waitForOutput(OBTAINED);
   expect(new Set(proxy.requests)).toEqual(new Set([`CONNECT acme.test:${site.ca.port}`]));
 });
 
@@ -176,10 +186,10 @@ test.concurrent("a CA that requires external account binding issues and renews t
     QUORATE_ACME_EAB_KID: "customer",
     QUORATE_ACME_EAB_HMAC_KEY_FILE: file,
   });
-  await service.says(OBTAINED);
+  await service.waitForOutput(OBTAINED);
   // The renewal must not depend on the binding, which a CA may accept only once.
   writeFileSync(file, "spent");
-  await expect(service.says(OBTAINED, service.mark())).resolves.toBeDefined();
+  await expect(service.waitForOutput(OBTAINED, service.mark())).resolves.toBeDefined();
 });
 
 test.concurrent.for([
@@ -196,12 +206,12 @@ test.concurrent.for([
     const site = await prepare(lab);
     await site.startPebble(WITH_BINDING);
     const service = site.serve({ SSL_CERT_FILE: site.caFile, ...variables });
-    const failed = await service.says(FAILED);
-    expect(entryOf(failed)["error"]).toMatch(advice);
+    const failed = await service.waitForOutput(FAILED);
+    expect(parseLogLine(failed)["error"]).toMatch(advice);
     expect(failed.input).not.toContain(HMAC_KEY.slice(1));
     await service.stop();
     const binding = { QUORATE_ACME_EAB_KID: "customer", QUORATE_ACME_EAB_HMAC_KEY: HMAC_KEY };
-    const obtained = await site.serve({ SSL_CERT_FILE: site.caFile, ...binding }).says(OBTAINED);
+    const obtained = await site.serve({ SSL_CERT_FILE: site.caFile, ...binding }).waitForOutput(OBTAINED);
     expect(obtained.input).not.toMatch(FAILED);
   },
 );

@@ -3,12 +3,18 @@ import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, type MemberOptions, PATIENT, startMember } from "#test/support/lab/etcd.ts";
+import {
+  type Member,
+  type MemberOptions,
+  PATIENT,
+  startMember,
+  waitUntilReady,
+} from "#test/support/lab/etcd.ts";
 import type { Finished, Lab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { awaitBackup } from "./await-backup.ts";
 import type { Operator } from "./operator.ts";
-import { reported, underJoin } from "./under-join.ts";
+import { waitForReport, withAgent } from "./under-join.ts";
 
 export interface Protection {
   /** Peers and clients need certificates, from two CAs of the operator's. */
@@ -65,8 +71,8 @@ export class AgentCluster implements Operator {
     ...starts: Starts
   ): Promise<{ [At in keyof Starts]: Member }> {
     const members = await Promise.all(starts.map((start) => this.start(start)));
-    await allReady(members);
-    await reported(this.joinUrl, ...members.map(({ name }) => name));
+    await waitUntilReady(members);
+    await waitForReport(this.joinUrl, ...members.map(({ name }) => name));
     return members as { [At in keyof Starts]: Member };
   }
 
@@ -79,7 +85,7 @@ export class AgentCluster implements Operator {
     env,
     ...options
   }: Start): Promise<Member> {
-    return startMember(this.#lab, underJoin(kind, joinUrl, replaceAfter), {
+    return startMember(this.#lab, withAgent(kind, joinUrl, replaceAfter), {
       ...options,
       scheme: this.#authorities.length > 0 ? "https" : "http",
       flags: [...this.#memberFlags, ...flags],

@@ -13,13 +13,13 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { type S3Server, seaweedfs, startS3 } from "#test/support/lab/s3.ts";
-import { freePort } from "#test/support/ports.ts";
-import { asNode, reported } from "./under-join.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { waitForReport, withAgentAndNode } from "./under-join.ts";
 
 const SAVED = /saved a backup/;
 
 /** Imitates the instance metadata service of EC2. @returns the variables that leave a client with only these credentials. */
-async function asInstance(lab: Lab, { env }: S3Server): Promise<Record<string, string>> {
+async function fakeEc2Metadata(lab: Lab, { env }: S3Server): Promise<Record<string, string>> {
   const role = JSON.stringify({
     AccessKeyId: env.AWS_ACCESS_KEY_ID,
     SecretAccessKey: env.AWS_SECRET_ACCESS_KEY,
@@ -27,7 +27,7 @@ async function asInstance(lab: Lab, { env }: S3Server): Promise<Record<string, s
     Expiration: new Date(Date.now() + 86_400_000),
   });
   const server = createServer(({ url }, response) => response.end(url?.endsWith("/role") ? role : "role"));
-  const port = await freePort();
+  const port = await getFreePort();
   await once(server.listen(port, "127.0.0.1"), "listening");
   lab.onClose(() => server.close());
   const endpoint = `http://127.0.0.1:${port}`;
@@ -49,7 +49,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
 
   const data = join(lab.dir, "data");
   const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", "--data-dir", data];
-  await lab.start("quorate", QUORATE, ["serve", ...flags]).says(/ready to serve/);
+  await lab.start("quorate", QUORATE, ["serve", ...flags]).waitForOutput(/ready to serve/);
   const save = ["registry", "backup", "--data-dir", data, "--to", s3.bucket, "--keep=1"];
   expect(await lab.run(QUORATE, save)).toMatchObject({
     code: 2,
@@ -63,7 +63,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
     output: expect.stringMatching(/cannot store a backup: s3:.*signature/) as string,
   });
   const file = join(lab.dir, "registry.db");
-  const instance = { ...env, ...(await asInstance(lab, s3)) };
+  const instance = { ...env, ...(await fakeEc2Metadata(lab, s3)) };
   await lab.ok(QUORATE, ["registry", "backup", "--from", s3.bucket, file], { env: instance });
   expect(await lab.ok(QUORATE, ["registry", "copy", "--from", file, "--to", join(lab.dir, "new")])).toContain(
     "verified",
@@ -75,13 +75,13 @@ test("a node's failed backup shows in the report without its path, and a full da
   const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
   const to = join(lab.dir, "backups");
   writeFileSync(to, "not a directory");
-  const node = await startMember(lab, asNode(etcd, joinUrl), {
+  const node = await startMember(lab, withAgentAndNode(etcd, joinUrl), {
     name: "a",
     flags: [],
     env: { QUORATE_BACKUP_TO: to, QUORATE_BACKUP_INTERVAL: "2s", QUORATE_MANAGE_SPACE: "false" },
   });
-  await node.program.says(/the backup failed.*ENOTDIR/);
-  const report = () => reported(joinUrl, "a");
+  await node.program.waitForOutput(/the backup failed.*ENOTDIR/);
+  const report = () => waitForReport(joinUrl, "a");
   const reason = await eventually(
     "the report has the failure",
     async () => (await report()).health?.backupFault,
@@ -92,7 +92,7 @@ test("a node's failed backup shows in the report without its path, and a full da
   const alarm = JSON.stringify({ action: "ACTIVATE", alarm: "NOSPACE", memberID: `${BigInt(`0x${id}`)}` });
   await lab.ok("curl", ["-fsS", `${node.clientUrl}/v3/maintenance/alarm`, "-d", alarm]);
   rmSync(to);
-  await node.program.says(SAVED);
+  await node.program.waitForOutput(SAVED);
   await eventually("the report has a backup, and no failure", async () => {
     const { health, lastBackup } = await report();
     return health?.backupFault === undefined ? lastBackup : undefined;

@@ -2,27 +2,27 @@
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { clusterAccess, credentialsIn } from "#agent/member/cluster-access.ts";
+import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { tryEtcd } from "#agent/member/process/try-etcd.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { ETCDS, etcd35 } from "#test/support/lab/binaries.ts";
-import { etcdctl, startAgain, startLoner } from "#test/support/lab/etcd.ts";
+import { etcdctl, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { underJoin } from "./under-join.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { withAgent } from "./under-join.ts";
 
 test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", async ([, found], context) => {
   const [, { etcd, version }] = openLab(context, found);
-  const dataDir = temporaryFolder();
-  const peer = `http://127.0.0.1:${await freePort()}`;
-  const client = `http://127.0.0.1:${await freePort()}`;
+  const dataDir = createTemporaryFolder();
+  const peer = `http://127.0.0.1:${await getFreePort()}`;
+  const client = `http://127.0.0.1:${await getFreePort()}`;
   const urls = `--listen-peer-urls=${peer} --initial-advertise-peer-urls=${peer} --listen-client-urls=${client} --advertise-client-urls=${client}`;
   const trial = (flag: string, environment = {}): ReturnType<typeof tryEtcd> => {
     const argv = [etcd, `--data-dir=${dataDir}`, ...urls.split(" "), flag];
@@ -41,7 +41,10 @@ test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", a
 
 test("a survey sees a learner that started on another cluster's database, and an alarm", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const [voter, other] = await Promise.all([startLoner(lab, etcd, "voter"), startLoner(lab, etcd, "other")]);
+  const [voter, other] = await Promise.all([
+    startSingleMember(lab, etcd, "voter"),
+    startSingleMember(lab, etcd, "other"),
+  ]);
   await etcdctl(lab, etcd, [other.clientUrl], "3", "put", "old", "100");
   await other.program.stop();
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [voter.clientUrl], "3", ...args);
@@ -54,8 +57,8 @@ test("a survey sees a learner that started on another cluster's database, and an
   ];
   await startAgain(lab, etcd, other, { dataDir, flags });
 
-  const config = nodeConfig();
-  const access = clusterAccess(config, credentialsIn({}));
+  const config = buildNodeConfig();
+  const access = openClusterAccess(config, readEtcdctlCredentials({}));
   const { clusterId: id } = await getMembers(voter.peerUrl, { timeoutMs: 60_000 });
   const location = { id, peerUrls: [voter.peerUrl], listed: () => Promise.resolve([]) };
   const cluster = new EtcdCluster(location, access, new PeerProbe(access, new AbortController().signal));
@@ -69,9 +72,9 @@ test("a survey sees a learner that started on another cluster's database, and an
   }));
   await eventually(
     "the keys differ",
-    async () => (learner && own && (await cluster.differs(learner, [own]))) || undefined,
+    async () => (learner && own && (await cluster.hasDifferentKeys(learner, [own]))) || undefined,
   );
-  expect(own && (await cluster.differs(own, [own]))).toBe(false);
+  expect(own && (await cluster.hasDifferentKeys(own, [own]))).toBe(false);
 
   await fetch(`${voter.clientUrl}/v3/maintenance/alarm`, {
     method: "POST",
@@ -84,9 +87,9 @@ test("a survey sees a learner that started on another cluster's database, and an
 
 test("a member with another cluster's data rejects an open token that nobody has used", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const [service, member] = await Promise.all([Quorate.start(lab), startLoner(lab, etcd, "a")]);
-  const wrapped = underJoin(etcd, await service.newToken("size=3"));
+  const [service, member] = await Promise.all([Quorate.start(lab), startSingleMember(lab, etcd, "a")]);
+  const wrapped = withAgent(etcd, await service.newToken("size=3"));
   const { program } = await startAgain(lab, wrapped, member, { flags: [] });
-  await program.says(/quorate adopt|starting etcd with its data/);
+  await program.waitForOutput(/quorate adopt|starting etcd with its data/);
   expect(program.output).toContain("0 of 3 members have registered");
 });

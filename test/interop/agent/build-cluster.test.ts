@@ -3,21 +3,28 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { foundCluster } from "#etcd/members/founding.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
-import { compareOf, deleteOf, putOf, putOp, rangeOf, txnOf } from "#test/node/state/mvcc/support/requests.ts";
+import {
+  buildCompare,
+  buildDelete,
+  buildPut,
+  buildRange,
+  buildTxn,
+  putOp,
+} from "#test/node/state/mvcc/support/requests.ts";
 import { etcd34, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import {
-  agreedVersion,
   etcdctl,
   type Member,
   READY,
   startAgain,
   startMember,
+  waitForClusterVersion,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { PATIENCE_MS } from "#test/support/lab/program.ts";
-import { freePort } from "#test/support/ports.ts";
+import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
@@ -35,7 +42,7 @@ const USERS = [
   "auth enable",
 ];
 
-const getDeadline = (): number => performance.now() + PATIENCE_MS;
+const getDeadline = (): number => performance.now() + WAIT_TIMEOUT_MS;
 
 function connect(lab: Lab, { clientUrl }: Member, name: string): MemberConnection {
   const tls = openTlsFiles({ caFile: "", certFile: "", keyFile: "" }, false);
@@ -54,14 +61,21 @@ type Acknowledged = Map<
 async function writeRound(app: MemberConnection, round: number, acknowledged: Acknowledged): Promise<void> {
   const key = `app/${round}`;
   const { id: lease } = await app.call(Lease.LeaseGrant, { id: BigInt(round), ttl: 3600 }, getDeadline());
-  const put = await app.call(KV.Put, putOf(key, "first"), getDeadline());
-  const isUnchanged = compareOf(key, { target: CompareTarget.mod, modRevision: put.header?.revision ?? 0 });
-  const swap = await app.call(KV.Txn, txnOf([putOp(key, "second", { lease })], [isUnchanged]), getDeadline());
+  const put = await app.call(KV.Put, buildPut(key, "first"), getDeadline());
+  const isUnchanged = buildCompare(key, {
+    target: CompareTarget.mod,
+    modRevision: put.header?.revision ?? 0,
+  });
+  const swap = await app.call(
+    KV.Txn,
+    buildTxn([putOp(key, "second", { lease })], [isUnchanged]),
+    getDeadline(),
+  );
   acknowledged.set(key, { modRevision: swap.header?.revision, lease });
-  await app.call(KV.Txn, txnOf([putOp(key, "too late")], [isUnchanged]), getDeadline());
+  await app.call(KV.Txn, buildTxn([putOp(key, "too late")], [isUnchanged]), getDeadline());
   if (round % 4 > 1) return;
   acknowledged.delete(key);
-  if (round % 4 === 0) await app.call(KV.DeleteRange, deleteOf(key), getDeadline());
+  if (round % 4 === 0) await app.call(KV.DeleteRange, buildDelete(key), getDeadline());
   else await app.call(Lease.LeaseRevoke, { id: lease }, getDeadline());
   acknowledged.set(key, undefined);
 }
@@ -69,7 +83,7 @@ async function writeRound(app: MemberConnection, round: number, acknowledged: Ac
 async function killUnderLoad(lab: Lab, member: Member): Promise<Acknowledged> {
   const app = connect(lab, member, "app");
   const acknowledged: Acknowledged = new Map([["denied", undefined]]);
-  await expect(app.call(KV.Put, putOf("denied"), getDeadline())).rejects.toThrow("permission denied");
+  await expect(app.call(KV.Put, buildPut("denied"), getDeadline())).rejects.toThrow("permission denied");
   let round = 0;
   const writeUntil = async (last: number): Promise<void> => {
     while (round < last) await writeRound(app, ++round, acknowledged);
@@ -94,7 +108,7 @@ test.for([
   "a cluster that is built from %s after kill -9 has every acknowledged write",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);
-    const peerPort = await freePort();
+    const peerPort = await getFreePort();
     const flags = [...FLAGS, `--initial-cluster=m=http://127.0.0.1:${peerPort}`];
     let member = await startMember(lab, etcd, {
       name: "m",
@@ -104,8 +118,8 @@ test.for([
     const { dataDir, clientUrl, peerUrl } = member;
     const ctl = (command: string): Promise<string> =>
       etcdctl(lab, etcd, [clientUrl], "3", ...command.split(" "));
-    await member.program.says(READY);
-    await agreedVersion(clientUrl);
+    await member.program.waitForOutput(READY);
+    await waitForClusterVersion(clientUrl);
     await ctl("put early write");
     await member.program.stop("SIGKILL");
     // This copy gets the final log, but keeps its early database. So the replay alone must reproduce all that follows.
@@ -113,7 +127,7 @@ test.for([
     cpSync(join(dataDir, "member/snap"), join(lagging, "member/snap"), { recursive: true });
 
     member = await startAgain(lab, etcd, member, { flags });
-    await member.program.says(READY);
+    await member.program.waitForOutput(READY);
     for (const command of USERS) await ctl(command);
     const acknowledged = await killUnderLoad(lab, member);
     cpSync(join(dataDir, "member/wal"), join(lagging, "member/wal"), { recursive: true });
@@ -128,19 +142,19 @@ test.for([
       await disk.build({ source: { type: "data" }, cluster, revision: REVISION }, RUNNING);
       disk.install();
       member = await startAgain(lab, etcd, member, { flags, dataDir: source });
-      await member.program.says(READY);
+      await member.program.waitForOutput(READY);
 
       const root = connect(lab, member, "root");
-      const { header, kvs } = await root.call(KV.Range, rangeOf("\0", "\0"), getDeadline());
+      const { header, kvs } = await root.call(KV.Range, buildRange("\0", "\0"), getDeadline());
       const stored = new Map(
-        (kvs as KeyValue[]).map(({ key, modRevision, lease }) => [latin1Of(key), { modRevision, lease }]),
+        (kvs as KeyValue[]).map(({ key, modRevision, lease }) => [decodeLatin1(key), { modRevision, lease }]),
       );
       expect(header).toMatchObject({ clusterId: cluster.id, revision: REVISION });
       expect([...acknowledged.keys()].map((key) => [key, stored.get(key)])).toEqual([...acknowledged]);
       expect(stored.has("early")).toBe(true);
       const app = connect(lab, member, "app");
-      await expect(app.call(KV.Put, putOf("denied"), getDeadline())).rejects.toThrow("permission denied");
-      const put = await app.call(KV.Put, putOf("app/new", "", { lease: 2n }), getDeadline());
+      await expect(app.call(KV.Put, buildPut("denied"), getDeadline())).rejects.toThrow("permission denied");
+      const put = await app.call(KV.Put, buildPut("app/new", "", { lease: 2n }), getDeadline());
       expect(put.header?.revision).toBe(REVISION + 1);
     }
   },

@@ -6,7 +6,7 @@ import { PATIENT } from "#test/support/lab/etcd.ts";
 import type { Finished, Lab, StartOptions } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { reported, toMemberCommand } from "./under-join.ts";
+import { toMemberCommand, waitForReport } from "./under-join.ts";
 
 export const SERVING = /ready to serve client requests/;
 
@@ -51,8 +51,8 @@ export class DefaultCluster {
     options?: MachineOptions,
   ): Promise<{ [At in keyof Names]: DefaultMachine }> {
     const machines = names.map((name) => this.start(name, options));
-    await Promise.all(machines.map(({ program }) => program.says(SERVING)));
-    await reported(this.joinUrl, ...names);
+    await Promise.all(machines.map(({ program }) => program.waitForOutput(SERVING)));
+    await waitForReport(this.joinUrl, ...names);
     return machines as { [At in keyof Names]: DefaultMachine };
   }
 

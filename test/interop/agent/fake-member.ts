@@ -23,10 +23,10 @@ export class FakeMember {
     const http = createServer(({ url }, response) => {
       response.setHeader("X-Etcd-Cluster-Id", formatId(clusterId));
       const metrics = `etcd_server_id{server_id="${formatId(self.id)}"} 1\netcd_server_is_leader 1\n`;
-      response.end(url === "/members" ? `[${this.members.map(jsonOf).join()}]` : metrics);
+      response.end(url === "/members" ? `[${this.members.map(formatMemberJson).join()}]` : metrics);
     });
     const grpc = createGrpcServer().on("stream", (stream, headers) =>
-      this.#answer(stream, headers[":path"]?.split("/").at(-1) ?? ""),
+      this.#respond(stream, headers[":path"]?.split("/").at(-1) ?? ""),
     );
     // Like etcd, the client port serves both protocols.
     const client = createTcpServer((socket) =>
@@ -61,7 +61,7 @@ export class FakeMember {
   }
 
   /** Every response has the header as its first field. Methods that are not handled here fail with "no leader". */
-  #answer(stream: ServerHttp2Stream, name: string): void {
+  #respond(stream: ServerHttp2Stream, name: string): void {
     const { header } = this;
     this.calls.push(name);
     const members = this.members.map((member) => rpc.newMember(member));
@@ -86,6 +86,12 @@ export class FakeMember {
   }
 }
 
-function jsonOf({ id, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner }: Member): string {
+function formatMemberJson({
+  id,
+  name,
+  peerUrls: peerURLs,
+  clientUrls: clientURLs,
+  isLearner,
+}: Member): string {
   return `{"id":${id},${JSON.stringify({ name, peerURLs, clientURLs, isLearner }).slice(1)}`;
 }

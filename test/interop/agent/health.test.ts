@@ -2,15 +2,15 @@
 
 import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
-import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { asNode, underJoin } from "./under-join.ts";
+import { withAgent, withAgentAndNode } from "./under-join.ts";
 
-function statusOnce(
+function waitForStatus(
   joinUrl: string,
   what: string,
   holds: (status: TokenStatus) => boolean | undefined,
@@ -22,17 +22,17 @@ function statusOnce(
 }
 
 test.concurrent("a dead member and an alarm show in the token, and dig no longer finds that member for clients", async (context) => {
-  const [lab, [etcd, dig]] = openLab(context, both(etcd35, findProgram("dig")));
+  const [lab, [etcd, dig]] = openLab(context, requireBoth(etcd35, findProgram("dig")));
   const service = await Quorate.start(lab);
   const joinUrl = await service.newSignedToken(3);
   const flags = ["--quota-backend-bytes=100000"];
   const env = { QUORATE_MANAGE_SPACE: "false" };
   const [a, b, c] = await Promise.all([
-    startMember(lab, underJoin(etcd, joinUrl), { name: "a", flags, env }),
-    startMember(lab, asNode(etcd, joinUrl), { name: "b", flags, env }),
-    startMember(lab, underJoin(etcd, joinUrl), { name: "c", flags, env }),
+    startMember(lab, withAgent(etcd, joinUrl), { name: "a", flags, env }),
+    startMember(lab, withAgentAndNode(etcd, joinUrl), { name: "b", flags, env }),
+    startMember(lab, withAgent(etcd, joinUrl), { name: "c", flags, env }),
   ]);
-  const { members, domain } = await statusOnce(
+  const { members, domain } = await waitForStatus(
     joinUrl,
     "the cluster is healthy",
     (it) =>
@@ -45,7 +45,7 @@ test.concurrent("a dead member and an alarm show in the token, and dig no longer
   await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "k", "v".repeat(110_000)).catch(() => undefined);
   await c.program.stop("SIGKILL");
   const wanted = /^a has raised the NOSPACE alarm,c is unreachable$/;
-  await statusOnce(joinUrl, "the token has both problems", ({ problems }) =>
+  await waitForStatus(joinUrl, "the token has both problems", ({ problems }) =>
     wanted.test(problems?.join() ?? ""),
   );
   await eventually("DNS lists the running members", async () => {
@@ -71,11 +71,11 @@ test.concurrent("a dead member and an alarm show in the token, and dig no longer
 test.concurrent("a member whose client URL no other machine can use says so at its first start", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
-  const { program } = await startMember(lab, underJoin(etcd, joinUrl), {
+  const { program } = await startMember(lab, withAgent(etcd, joinUrl), {
     name: "a",
     flags: ["--advertise-client-urls=http://0.0.0.0:1"],
   });
-  await program.says(READY);
-  await program.says(/could not replace a member/);
+  await program.waitForOutput(READY);
+  await program.waitForOutput(/could not replace a member/);
   expect(program.output).toMatch(/0\.0\.0\.0:1.*set --advertise-client-urls/);
 });

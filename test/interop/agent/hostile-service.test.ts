@@ -6,10 +6,10 @@ import { expect, test } from "vitest";
 import { formatJoinUrl, requireJoinUrl } from "#client/signed/join-url.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
-import { allReady, etcdctl, memberNames, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, listMemberNames, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { asNode, reported, underJoin } from "./under-join.ts";
+import { waitForReport, withAgent, withAgentAndNode } from "./under-join.ts";
 
 const FORGERY = /sent a forged or damaged message/;
 const NO_SERVICE = /needs a current `?quorate serve/;
@@ -47,16 +47,16 @@ test("a hostile service can only delay a replacement, which then succeeds under 
   hostile.lie = (posted) => (posted?.purpose === "report" ? "cutOff" : undefined);
   const options = { advertised: "localhost", flags: [] };
   const [a, b, c] = await Promise.all([
-    startMember(lab, underJoin(etcd, via("a")), { ...options, name: "a" }),
-    startMember(lab, asNode(etcd, via("b")), { ...options, name: "b" }),
-    startMember(lab, underJoin(etcd, via("c")), { ...options, name: "c" }),
+    startMember(lab, withAgent(etcd, via("a")), { ...options, name: "a" }),
+    startMember(lab, withAgentAndNode(etcd, via("b")), { ...options, name: "b" }),
+    startMember(lab, withAgent(etcd, via("c")), { ...options, name: "c" }),
   ]);
-  await allReady([a, b, c]);
+  await waitUntilReady([a, b, c]);
   await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "key", "before");
   await expect.poll(() => hostile.requests.some((it) => it.includes("clusterId"))).toBe(true);
   const expected = await service.status(joinUrl);
   hostile.lie = () => undefined;
-  const { clusterId } = await reported(joinUrl, "a", "b", "c");
+  const { clusterId } = await waitForReport(joinUrl, "a", "b", "c");
   expect(expected).toMatchObject({ cluster_id: clusterId });
   await c.program.stop("SIGKILL");
 
@@ -65,18 +65,18 @@ test("a hostile service can only delay a replacement, which then succeeds under 
   const outputs: string[] = [];
   for (const [lie, reaction] of REACTIONS) {
     hostile.lie = () => lie;
-    const { program } = await startMember(lab, underJoin(etcd, via("c")), { ...c, ...options, dataDir });
-    await program.says(reaction);
+    const { program } = await startMember(lab, withAgent(etcd, via("c")), { ...c, ...options, dataDir });
+    await program.waitForOutput(reaction);
     await program.stop("SIGKILL");
     outputs.push(program.output);
     expect({ lie, hasStarted: existsSync(join(dataDir, "member/wal")) }).toEqual({ lie, hasStarted: false });
   }
-  expect(await memberNames(lab, etcd, a)).toEqual(["a", "b", "c"]);
+  expect(await listMemberNames(lab, etcd, a)).toEqual(["a", "b", "c"]);
 
   hostile.lie = () => undefined;
   const respelled = `${joinUrl.replace("127.0.0.1", "localhost")}/`;
-  const d = await startMember(lab, underJoin(etcd, respelled), { name: "d", flags: [] });
-  expect(await reported(joinUrl, "a", "b", "d")).toMatchObject({ clusterId });
+  const d = await startMember(lab, withAgent(etcd, respelled), { name: "d", flags: [] });
+  expect(await waitForReport(joinUrl, "a", "b", "d")).toMatchObject({ clusterId });
   expect(await etcdctl(lab, etcd, [d.clientUrl], "3", "get", "--print-value-only", "key")).toBe("before");
 
   expect(hostile.trapped).toBe(0);

@@ -5,32 +5,32 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { keepBackingUp } from "#agent/jobs/keep-backing-up.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
-import { credentialsIn } from "#agent/member/cluster-access.ts";
+import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import type { Machine } from "#agent/ports/machine.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { MachineBackups } from "#agent/state/machine-backups.ts";
-import { clockUntil } from "#agent/support/clock-until.ts";
+import { createAbortableClock } from "#agent/support/abortable-clock.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { KEY, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
-import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
+import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
 
 test("a member with users shows a failed backup until the next one is stored, with its position in the log", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const { dataDir, clientUrl } = await startLoner(lab, etcd, "m");
+  const { dataDir, clientUrl } = await startSingleMember(lab, etcd, "m");
   for (const command of ["put a b", "user add root:secret", "user grant-role root root", "auth enable"])
     await etcdctl(lab, etcd, [clientUrl], "3", ...command.split(" "));
   const backupTo = join(lab.dir, "backups");
   writeFileSync(backupTo, "not a directory");
-  const config = nodeConfig("--name=m", `--data-dir=${dataDir}`, `--advertise-client-urls=${clientUrl}`);
+  const config = buildNodeConfig("--name=m", `--data-dir=${dataDir}`, `--advertise-client-urls=${clientUrl}`);
   const settings = {
     member: toMemberSettings(config),
-    credentials: credentialsIn({ ETCDCTL_USER: "root:secret", ETCDCTL_INSECURE_TRANSPORT: "true" }),
+    credentials: readEtcdctlCredentials({ ETCDCTL_USER: "root:secret", ETCDCTL_INSECURE_TRANSPORT: "true" }),
     backup: { to: backupTo, intervalMs: 100, keep: 1 },
     token: { joinUrl: formatJoinUrl("http://localhost", KEY), secretFile: "" },
     nameServers: config.nameServers,
@@ -43,7 +43,7 @@ test("a member with users shows a failed backup until the next one is stored, wi
     if (seen.length === 1) rmSync(backupTo);
     else stop.abort(new Error("stopped"));
   };
-  const clock: Machine["clock"] = (signal) => ({ ...clockUntil(signal), date: Date.now });
+  const clock: Machine["clock"] = (signal) => ({ ...createAbortableClock(signal), date: Date.now });
   const local = {
     machine: { logger: silentLogger, clock, policy: { takesBackups: true } },
     token: { name: KEY.token },

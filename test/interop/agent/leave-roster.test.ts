@@ -1,22 +1,22 @@
 /** How `quorate leave` checks the health of a learner, which rejects the check that is used for voters. */
 import { expect, test } from "vitest";
-import { credentialsIn, operatorAccess } from "#agent/member/cluster-access.ts";
+import { openOperatorAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { member } from "#test/discovery/support/signed-messages.ts";
 import { ETCDS, quorateNode } from "#test/support/lab/binaries.ts";
-import { etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 test.for([...ETCDS, ["quorate", quorateNode] as const])(
   "a learner of %s counts as healthy exactly while it runs",
   async ([, needed], context) => {
     const [lab, server] = openLab(context, needed);
-    const voter = await startLoner(lab, server, "v");
-    const peerPort = await freePort();
+    const voter = await startSingleMember(lab, server, "v");
+    const peerPort = await getFreePort();
     const peerUrl = `http://127.0.0.1:${peerPort}`;
     await etcdctl(
       lab,
@@ -31,7 +31,7 @@ test.for([...ETCDS, ["quorate", quorateNode] as const])(
     );
     const flags = [`--initial-cluster=v=${voter.peerUrl},l=${peerUrl}`, "--initial-cluster-state=existing"];
     const learner = await startMember(lab, server, { name: "l", peerPort, flags });
-    await learner.program.says(READY);
+    await learner.program.waitForOutput(READY);
     const { clusterId, members } = await eventually("the voter lists the learner's name", async () => {
       const view = await getMembers(voter.peerUrl, { timeoutMs: 60_000 });
       return view.members.every(({ name }) => name !== "") ? view : undefined;
@@ -40,11 +40,11 @@ test.for([...ETCDS, ["quorate", quorateNode] as const])(
     const reported = members.map((each) => member(0, { ...each, id: formatId(each.id) }));
     const cluster = new LeaderCluster(
       { clusterId: formatId(clusterId), members: reported },
-      operatorAccess(credentialsIn({})),
+      openOperatorAccess(readEtcdctlCredentials({})),
     );
     lab.onClose(() => cluster.close());
-    expect((await cluster.roster()).healthy.size).toBe(2);
+    expect((await cluster.readRoster()).healthy.size).toBe(2);
     await learner.program.stop("SIGKILL");
-    expect((await cluster.roster()).healthy.size).toBe(1);
+    expect((await cluster.readRoster()).healthy.size).toBe(1);
   },
 );

@@ -1,12 +1,11 @@
 /** The status that an agent reads from its own member. */
 import { expect, test } from "vitest";
 import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
-import { credentialsIn } from "#agent/member/cluster-access.ts";
+import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { readMemberStatus } from "#agent/member/member-status.ts";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import {
-  both,
   ETCDS,
   type EtcdBinaries,
   etcd35,
@@ -14,12 +13,13 @@ import {
   etcd37,
   findProgram,
   quorateNode,
+  requireBoth,
 } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
-import { freePort } from "#test/support/ports.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 const SERVERS = [
   ...ETCDS,
@@ -31,8 +31,8 @@ const { signal } = new AbortController();
 
 /** The member listens on wildcards, and its advertised client URL leads nowhere. */
 async function planMember(lab: Lab, server: EtcdBinaries, name: string, scheme: string, ...extra: string[]) {
-  const peerPort = await freePort();
-  const clientPort = await freePort();
+  const peerPort = await getFreePort();
+  const clientPort = await getFreePort();
   const peerUrl = `${scheme}://127.0.0.1:${peerPort}`;
   const flags = [
     `--name=${name}`,
@@ -44,8 +44,8 @@ async function planMember(lab: Lab, server: EtcdBinaries, name: string, scheme: 
     ...extra,
   ];
   const settings = {
-    member: toMemberSettings(nodeConfig(...flags)),
-    credentials: credentialsIn({}),
+    member: toMemberSettings(buildNodeConfig(...flags)),
+    credentials: readEtcdctlCredentials({}),
   } as AgentSettings;
   const start = (others = "", state = "new") =>
     lab.start(name, server.etcd, [
@@ -87,10 +87,10 @@ test.for(SERVERS)(
       server,
       "l",
       "http",
-      `--listen-metrics-urls=http://127.0.0.1:${await freePort()}`,
+      `--listen-metrics-urls=http://127.0.0.1:${await getFreePort()}`,
     );
     expect(await readMemberStatus(voter.settings, signal)).toEqual({ role: "starting" });
-    await voter.start().says(READY);
+    await voter.start().waitForOutput(READY);
     await etcdctl(
       lab,
       server,
@@ -102,7 +102,7 @@ test.for(SERVERS)(
       "--learner",
       `--peer-urls=${learner.peerUrl}`,
     );
-    await learner.start(`v=${voter.peerUrl},`, "existing").says(READY);
+    await learner.start(`v=${voter.peerUrl},`, "existing").waitForOutput(READY);
     const { cluster } = await awaitStatus(learner.settings, { role: "follower", cluster: expect.anything() });
     const id = cluster?.members.find(({ isLearner }) => isLearner)?.id ?? "";
     const number: unknown = expect.any(Number);
@@ -121,7 +121,7 @@ test.for(SERVERS)(
 );
 
 test.for(SERVERS)("%s with mutual TLS and without a quorum has no fault", async ([, found], context) => {
-  const [lab, [server]] = openLab(context, both(found, findProgram("openssl")));
+  const [lab, [server]] = openLab(context, requireBoth(found, findProgram("openssl")));
   const { certFile, flags } = createTlsFlags(2);
   const { settings, start } = await planMember(lab, server, "a", "https", ...flags);
   start("b=https://127.0.0.1:2,");
@@ -133,17 +133,17 @@ test.for(SERVERS)("%s with mutual TLS and without a quorum has no fault", async 
 });
 
 test("an expired certificate is named, and does not look like a lost quorum", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, findProgram("openssl")));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, findProgram("openssl")));
   const { certFile, flags } = createTlsFlags(-1);
   const { settings, start } = await planMember(lab, etcd, "a", "https", ...flags);
-  await start().says(READY);
+  await start().waitForOutput(READY);
   const { fault } = await awaitStatus(settings, { role: "unknown" });
   expect(fault?.problem).toContain(`${certFile} expired`);
 });
 
 test("a member with a separate HTTP port is read there, with its own certificate", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, findProgram("openssl")));
-  const http = `--listen-client-http-urls=https://127.0.0.1:${await freePort()}`;
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, findProgram("openssl")));
+  const http = `--listen-client-http-urls=https://127.0.0.1:${await getFreePort()}`;
   const { settings, start } = await planMember(lab, etcd, "a", "https", http, ...createTlsFlags(2).flags);
   start();
   expect((await awaitStatus(settings, { role: "leader" })).traffic).toBeDefined();

@@ -6,7 +6,7 @@ import type { Lab } from "#test/support/lab/lab.ts";
 import { AgentCluster, type Protection } from "./agent-cluster.ts";
 import { awaitBackup } from "./await-backup.ts";
 import { awaitHealthy, expectExit } from "./operator.ts";
-import { reported } from "./under-join.ts";
+import { waitForReport } from "./under-join.ts";
 
 /** @param kinds The programs of the survivor, and of the member that is lost for a while. */
 export async function recoverAndRestore(
@@ -30,7 +30,7 @@ export async function recoverAndRestore(
       await expect(cluster.etcdctl(b, "user", "delete", "root")).rejects.toThrow("invalid auth management");
     await expect(cluster.etcdctl(a, "get", "key", `--rev=${first}`)).rejects.toThrow("has been compacted");
   };
-  const { clusterId } = await reported(cluster.joinUrl, "a", "b");
+  const { clusterId } = await waitForReport(cluster.joinUrl, "a", "b");
 
   await b.program.stop("SIGKILL");
   expectExit(
@@ -41,8 +41,11 @@ export async function recoverAndRestore(
   await awaitBackup(cluster.backups, 2);
   // The old member returns with a flag that somebody has left behind.
   const returned = await cluster.start({ ...b, kind: kinds[1], flags: ["--force-new-cluster"], env });
-  await returned.program.says(/ignoring --force-new-cluster.*promoted the learner/s);
-  expect(await reported(cluster.joinUrl, "a", "b")).toMatchObject({ generation: 2, replaces: [clusterId] });
+  await returned.program.waitForOutput(/ignoring --force-new-cluster.*promoted the learner/s);
+  expect(await waitForReport(cluster.joinUrl, "a", "b")).toMatchObject({
+    generation: 2,
+    replaces: [clusterId],
+  });
   await expectFirstState();
   const second = await cluster.put(a, "key", "a mistake");
   expect(second).toBeGreaterThan(first);

@@ -24,7 +24,7 @@ export function toMemberCommand({ etcd, command = [] }: EtcdBinaries): readonly 
   return [etcd === QUORATE ? "quorate" : etcd, ...command];
 }
 
-export function underJoin(etcd: EtcdBinaries, joinUrl: string, replaceAfter = "1s"): EtcdBinaries {
+export function withAgent(etcd: EtcdBinaries, joinUrl: string, replaceAfter = "1s"): EtcdBinaries {
   const command = [
     "join",
     "--discovery",
@@ -36,12 +36,12 @@ export function underJoin(etcd: EtcdBinaries, joinUrl: string, replaceAfter = "1
   return { ...etcd, etcd: QUORATE, command, hasAgent: isJoinUrl(joinUrl) };
 }
 
-export function asNode(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
-  return underJoin({ ...etcd, etcd: QUORATE, command: ["node"] }, joinUrl);
+export function withAgentAndNode(etcd: EtcdBinaries, joinUrl: string): EtcdBinaries {
+  return withAgent({ ...etcd, etcd: QUORATE, command: ["node"] }, joinUrl);
 }
 
 /** Waits until the token's report lists exactly these members, started and voting. */
-export function reported(joinUrl: string, ...names: string[]): Promise<Report> {
+export function waitForReport(joinUrl: string, ...names: string[]): Promise<Report> {
   return eventually(`the token lists ${names.join(", ")}`, async () => {
     const state = (await (await fetch(`${toPageUrl(joinUrl)}?signed`)).json()) as SignedState;
     const report = state.report && read<"report">(state.report);

@@ -5,36 +5,36 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { readCluster } from "#agent/member/read-cluster.ts";
-import { reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory } from "#agent/token/report-memory.ts";
 import { keepReporting } from "#agent/upkeep/keep-reporting.ts";
-import { tokenService } from "#client/http/token-service.ts";
+import { createTokenService } from "#client/http/token-service.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { notifiedSecondary } from "#test/discovery/support/notified-secondary.ts";
-import { domainOf } from "#test/discovery/support/token-label.ts";
+import { startFakeSecondary } from "#test/discovery/support/notified-secondary.ts";
+import { getTokenDomain } from "#test/discovery/support/token-label.ts";
 import {
-  both,
   ETCDS,
   etcd34,
   etcd37,
   findProgram,
   QUORATE,
   quorateNode,
+  requireBoth,
 } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import { etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { freePort } from "#test/support/ports.ts";
-import { storeFlags } from "#test/support/test-store.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { getStoreFlags } from "#test/support/test-store.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 const KEY = "k".repeat(32);
 
 /** Runs `quorate adopt`. Returns the join URL, which must be its only standard output. */
@@ -48,13 +48,13 @@ async function adopt(lab: Lab, flags: readonly string[], env = {}): Promise<stri
 function startReporter(lab: Lab, joinUrl: string, clientUrl: string) {
   const { url, key } = readJoinUrl(joinUrl);
   const token = new SignedToken(
-    tokenService(url, NO_TLS),
+    createTokenService(url, NO_TLS),
     must(key, () => "not signed"),
   );
   const member = new MemberConnection(clientUrl, {});
   const stop = new AbortController();
   const lines: string[] = [];
-  const memory = reportMemory(token.key.token);
+  const memory = openReportMemory(token.key.token);
   const running = keepReporting(
     { token, readCluster: () => readCluster(member), memory, date: Date.now },
     (ms) => sleep(ms / 20, undefined, { signal: stop.signal }),
@@ -76,7 +76,10 @@ test.concurrent.for([...ETCDS, ["etcd 3.7", etcd37], ["quorate node", quorateNod
   "%s shows its members to a user without any role, but not without a quorum",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);
-    const [service, { clientUrl }] = await Promise.all([sharedService(lab), startLoner(lab, etcd, "a")]);
+    const [service, { clientUrl }] = await Promise.all([
+      sharedService(lab),
+      startSingleMember(lab, etcd, "a"),
+    ]);
     const ctl = (line: string) => etcdctl(lab, etcd, [clientUrl], "3", ...line.split(" "));
     for (const line of ["user add root:r", "user add nobody:n", "user grant-role root root", "auth enable"])
       await ctl(line);
@@ -98,8 +101,8 @@ test.concurrent.for([...ETCDS, ["etcd 3.7", etcd37], ["quorate node", quorateNod
 );
 
 test("DNS follows a full replacement after all keys are deleted, and a lost token comes back", async (context) => {
-  const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));
-  const secondary = await notifiedSecondary(lab);
+  const [lab, [etcd, dig]] = openLab(context, requireBoth(etcd34, findProgram("dig")));
+  const secondary = await startFakeSecondary(lab);
   const keyFile = join(lab.dir, "new.key");
   writeFileSync(keyFile, `team ${KEY}\n`, { mode: 0o600 });
   const flags = ["--dns-allow-domain=example.test", `--dns-secondary=${secondary.address}`];
@@ -117,7 +120,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
     name: "old",
     flags: ["--discovery", await service.newToken("size=1"), "--strict-reconfig-check=false"],
   });
-  await founder.program.says(READY);
+  await founder.program.waitForOutput(READY);
   const url = await adopt(lab, [
     "--server",
     service.url,
@@ -132,7 +135,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   await resolves("old", "127.0.0.1");
   const before = { serial: await serial(), notifications: secondary.notifications };
 
-  const peerPort = await freePort();
+  const peerPort = await getFreePort();
   const peerUrl = `http://127.0.0.2:${peerPort}`;
   await etcdctl(lab, etcd, [founder.clientUrl], "3", "member", "add", "new", `--peer-urls=${peerUrl}`);
   const member = await startMember(lab, etcd, {
@@ -145,7 +148,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
       "--strict-reconfig-check=false",
     ],
   });
-  await member.program.says(READY);
+  await member.program.waitForOutput(READY);
   const second = startReporter(lab, url, member.clientUrl);
   await resolves("new", "127.0.0.2");
   await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "remove", founderId);
@@ -162,7 +165,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
     `0 0 ${member.clientPort} new.example.test.`,
   );
   // A token that owns a domain keeps its name in the zone, which `?domain` does not print.
-  const inZone = domainOf(new URL(bare).pathname.slice(1));
+  const inZone = getTokenDomain(new URL(bare).pathname.slice(1));
   expect(await lookUp(`_etcd-server._tcp.${inZone}`, "SRV")).toContain(` ${peerPort} `);
 
   // The token is lost twice: by a deletion, and with the registry of a service that now needs a key.
@@ -176,7 +179,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   expect(await lab.ok(QUORATE, again)).toMatch(/The token follows cluster \w+ \(new\)/);
   await eventually("the size is restored", async () => (await service.status(url)).size === 3 || undefined);
 
-  flags.push(`--new-key=${keyFile}`, ...storeFlags(join(lab.dir, "empty")));
+  flags.push(`--new-key=${keyFile}`, ...getStoreFlags(join(lab.dir, "empty")));
   await service.restart("SIGKILL");
   await second.logs("FILE --domain example.test");
   await lab.ok(QUORATE, [...again, "--access-key-file", keyFile]);
@@ -202,7 +205,7 @@ test("adopt works over TLS, and moves its token to a restored cluster only with 
       "--peer-auto-tls",
     ],
   });
-  await founder.program.says(READY);
+  await founder.program.waitForOutput(READY);
   const trust = `--discovery-cacert=${ca}`;
   const url = await adopt(
     lab,
@@ -221,7 +224,7 @@ test("adopt works over TLS, and moves its token to a restored cluster only with 
   await lab.ok(etcd.etcdctl, ["--endpoints", founder.clientUrl, "snapshot", "save", snapshot], { env });
   await lab.ok(etcd.etcdctl, ["snapshot", "restore", snapshot, "--data-dir", dataDir]);
   const restored = await startMember(lab, etcd, { name: "new", dataDir, flags: [] });
-  await restored.program.says(READY);
+  await restored.program.waitForOutput(READY);
   expect(await report(`${restored.clientUrl},${founder.clientUrl}`, "--yes")).toContain("different clusters");
   expect(await report(restored.clientUrl)).toContain("add --yes");
   expect(await report(restored.clientUrl, "--yes")).toContain("(new), and is for 1 member");

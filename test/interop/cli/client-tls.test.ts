@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 async function quorate(lab: Lab, ...args: string[]): Promise<{ code: number | null; output: string }> {
   const { code, output } = await lab.run(QUORATE, args);
@@ -18,11 +18,11 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
   const client = await authority.issue("client", ["DNS:client"]);
   const elsewhere = await authority.issue("elsewhere", ["DNS:elsewhere.test"]);
   const start = async (certificate: typeof own, ...more: string[]): Promise<string> => {
-    const url = `https://127.0.0.1:${await freePort()}`;
+    const url = `https://127.0.0.1:${await getFreePort()}`;
     const flags = ["--listen-http", url, "--listen-dns=", "--data", join(lab.dir, `data-${url.slice(-5)}`)];
     const files = ["--cert-file", certificate.cert, "--key-file", certificate.key];
     const service = lab.start("quorate", QUORATE, ["serve", ...flags, ...files, ...more]);
-    await service.says(/ready to serve discovery requests/);
+    await service.waitForOutput(/ready to serve discovery requests/);
     return url;
   };
   const url = await start(own, "--client-cert-auth", "--trusted-ca-file", authority.ca);
@@ -59,8 +59,8 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       `--signed=${kind === "signed"}`,
       ...files,
     );
-    const peer = `http://127.0.0.1:${await freePort()}`;
-    const served = `http://127.0.0.1:${await freePort()}`;
+    const peer = `http://127.0.0.1:${await getFreePort()}`;
+    const served = `http://127.0.0.1:${await getFreePort()}`;
     const urls = [
       `--listen-peer-urls=${peer}`,
       `--initial-advertise-peer-urls=${peer}`,
@@ -70,10 +70,10 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
     const discovery = `--discovery=${/^(?:https|quorate):\/\/\S+$/m.exec(created.output)?.[0]}`;
     const command =
       kind === "signed"
-        ? ["join", discovery, ...files, `--agent-port=${await freePort()}`, "--", "quorate", "node"]
+        ? ["join", discovery, ...files, `--agent-port=${await getFreePort()}`, "--", "quorate", "node"]
         : ["node", discovery, ...files];
     const node = lab.start(kind, QUORATE, [...command, `--name=${kind}`, ...urls]);
-    const [line] = await node.says(/ready to serve client requests|unknown authority/);
+    const [line] = await node.waitForOutput(/ready to serve client requests|unknown authority/);
     expect(line).toContain("ready");
     await node.stop("SIGKILL");
   }

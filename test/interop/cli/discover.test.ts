@@ -4,23 +4,30 @@
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { both, ETCDS, type EtcdBinaries, etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import {
-  allReady,
-  dataGoesInAndOut,
+  ETCDS,
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  QUORATE,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
+import {
+  checkPutAndGet,
+  listMemberNames,
   type Member,
-  memberNames,
   READY,
   REGISTERED,
-  startLoner,
   startMember,
+  startSingleMember,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { freePort } from "#test/support/ports.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
 /** The ways in which a user would pass the output to etcd in a shell. */
 const FORMS = {
@@ -40,8 +47,8 @@ async function startByDiscover(
   name: string,
   tokenUrl: string,
 ): Promise<Member> {
-  const clientPort = await freePort();
-  const peerPort = await freePort();
+  const clientPort = await getFreePort();
+  const peerPort = await getFreePort();
   const clientUrl = `http://127.0.0.1:${clientPort}`;
   const peerUrl = `http://127.0.0.1:${peerPort}`;
   const dataDir = join(lab.dir, `${name}-${peerPort}`);
@@ -80,15 +87,15 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     const service = await sharedService(lab);
     const token = await service.newToken("size=3");
     const first = await startByDiscover(lab, etcd, "env", "first", token);
-    await first.program.says(/1 of 3 members registered \(first\), waiting for 2 more/);
+    await first.program.waitForOutput(/1 of 3 members registered \(first\), waiting for 2 more/);
     const second = await startByDiscover(lab, etcd, "eval", "second", token);
     const third = await startByDiscover(lab, etcd, "flags", "third", token);
-    await allReady([first, second, third]);
-    await dataGoesInAndOut(lab, etcd, [first, second, third]);
-    expect(await memberNames(lab, etcd, third)).toEqual(["first", "second", "third"]);
+    await waitUntilReady([first, second, third]);
+    await checkPutAndGet(lab, etcd, [first, second, third]);
+    expect(await listMemberNames(lab, etcd, third)).toEqual(["first", "second", "third"]);
 
     const late = lab.start("late", QUORATE, discoverArgs(token, "late", "http://127.0.0.1:1"));
-    expect(await late.ends()).toMatchObject({ code: 3 });
+    expect(await late.waitForExit()).toMatchObject({ code: 3 });
     expect(late.output).toContain("discovery: cluster is full: the token is for 3 members");
 
     // A second run prints the same, so a unit file may run it at every start. etcd then uses its own log.
@@ -101,7 +108,7 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
       ...second,
       flags: ["--initial-cluster", `second=${second.peerUrl}`],
     });
-    await again.program.says(READY);
+    await again.program.waitForOutput(READY);
   });
 
   test("forms one cluster from members that use -discovery and members that use quorate discover", async (context) => {
@@ -109,27 +116,27 @@ describe.concurrent.each(ETCDS)("%s", (_name, found) => {
     const service = await sharedService(lab);
     const token = await service.newToken("size=3");
     const first = await startMember(lab, etcd, { name: "first", flags: ["-discovery", token] });
-    await first.program.says(REGISTERED);
+    await first.program.waitForOutput(REGISTERED);
     const second = await startByDiscover(lab, etcd, "env", "second", token);
-    await second.program.says(/2 of 3 members registered \(first, second\)/);
+    await second.program.waitForOutput(/2 of 3 members registered \(first, second\)/);
     const third = await startMember(lab, etcd, { name: "third", flags: ["-discovery", token] });
-    await allReady([first, second, third]);
-    await dataGoesInAndOut(lab, etcd, [first, second, third]);
-    expect(await memberNames(lab, etcd, second)).toEqual(["first", "second", "third"]);
+    await waitUntilReady([first, second, third]);
+    await checkPutAndGet(lab, etcd, [first, second, third]);
+    expect(await listMemberNames(lab, etcd, second)).toEqual(["first", "second", "third"]);
   });
 });
 
 test("etcd bootstraps with quorate discover from a token stored in a plain etcd 3.4", async (context) => {
-  const [lab, [etcd, backend]] = openLab(context, both(etcd35, etcd34));
-  const keeper = await startLoner(lab, backend, "keeper");
+  const [lab, [etcd, backend]] = openLab(context, requireBoth(etcd35, etcd34));
+  const keeper = await startSingleMember(lab, backend, "keeper");
   const token = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
   const first = await startByDiscover(lab, etcd, "env", "first", token);
   const second = await startMember(lab, etcd, { name: "second", flags: ["-discovery", token] });
-  await first.program.says(/2 of 3 members registered/);
+  await first.program.waitForOutput(/2 of 3 members registered/);
   const third = await startByDiscover(lab, etcd, "flags", "third", token);
-  await allReady([first, second, third]);
-  await dataGoesInAndOut(lab, etcd, [first, second, third]);
-  expect(await memberNames(lab, etcd, first)).toEqual(["first", "second", "third"]);
+  await waitUntilReady([first, second, third]);
+  await checkPutAndGet(lab, etcd, [first, second, third]);
+  expect(await listMemberNames(lab, etcd, first)).toEqual(["first", "second", "third"]);
 });
 
 test("etcd bootstraps with quorate discover although the service is killed between two registrations", async (context) => {
@@ -137,12 +144,12 @@ test("etcd bootstraps with quorate discover although the service is killed betwe
   const service = await Quorate.start(lab);
   const token = await service.newToken("size=2");
   const first = await startByDiscover(lab, etcd, "env", "first", token);
-  await first.program.says(/1 of 2 members registered/);
+  await first.program.waitForOutput(/1 of 2 members registered/);
   await service.program.stop("SIGKILL");
-  const [notice] = await first.program.says(/^.*trying again in.*$/m);
+  const [notice] = await first.program.waitForOutput(/^.*trying again in.*$/m);
   expect(notice).toMatch(/quorate: cannot reach .*trying again in/);
   await service.restart("SIGKILL");
   const second = await startByDiscover(lab, etcd, "env", "second", token);
-  await allReady([first, second]);
-  await dataGoesInAndOut(lab, etcd, [first, second]);
+  await waitUntilReady([first, second]);
+  await checkPutAndGet(lab, etcd, [first, second]);
 });

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { formatJoinUrl, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, memberNames, READY, startMember } from "#test/support/lab/etcd.ts";
+import { listMemberNames, type Member, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { reported } from "../agent/under-join.ts";
+import { waitForReport } from "../agent/under-join.ts";
 
 function readOrEmpty(path: string): string {
   try {
@@ -39,7 +39,7 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const secretFile = join(lab.dir, "secret");
   const configFile = join(lab.dir, "etcd.yaml");
   const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command, hasAgent: true });
-  const listed = (names: string): Promise<true> =>
+  const waitUntilListed = (names: string): Promise<true> =>
     eventually(`the report lists ${names}`, async () => {
       const { report } = (await (await fetch(`${url}?signed`)).json()) as { report?: { message: string } };
       const { members = [] } = JSON.parse(report?.message ?? "{}") as { members?: Record<string, string>[] };
@@ -49,12 +49,12 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
 
   // Each machine gets the secret in another way, and logs all that it can.
   const flags = ["--log-level=debug"];
-  const peer = `http://127.0.0.1:${await freePort()}`;
-  const client = `http://127.0.0.1:${await freePort()}`;
+  const peer = `http://127.0.0.1:${await getFreePort()}`;
+  const client = `http://127.0.0.1:${await getFreePort()}`;
   const urls = `listen-peer-urls: ${peer}\ninitial-advertise-peer-urls: ${peer}\nlisten-client-urls: ${client}\nadvertise-client-urls: ${client}\n`;
   writeFileSync(configFile, `name: a\ndiscovery: ${joinUrl}\n${urls}`);
   writeFileSync(secretFile, `${joinUrl}\n`);
-  const agentPort = `--agent-port=${await freePort()}`;
+  const agentPort = `--agent-port=${await getFreePort()}`;
   const startA = (env = {}) =>
     lab.start("a", QUORATE, ["join", agentPort, "--", etcd.etcd, `--config-file=${configFile}`], { env });
   const a = startA();
@@ -68,7 +68,7 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
     flags,
     env: { QUORATE_JOIN_URL: joinUrl, JOIN_URL: joinUrl },
   });
-  await Promise.all([a.says(READY), allReady([b, c]), listed("a,b,c")]);
+  await Promise.all([a.waitForOutput(READY), waitUntilReady([b, c]), waitUntilListed("a,b,c")]);
   const environments = [readMemberFile(b, "environ"), readMemberFile(c, "environ")];
 
   // The replacement spells the URL differently, which must not matter.
@@ -91,8 +91,8 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
       flags: ["--log-format=pretty"],
     },
   );
-  await Promise.all([listed("a,b,d"), proxy.program.says(/ready to proxy|proxy.*ready/i)]);
-  expect(await memberNames(lab, etcd, proxy)).toEqual(["a", "b", "d"]);
+  await Promise.all([waitUntilListed("a,b,d"), proxy.program.waitForOutput(/ready to proxy|proxy.*ready/i)]);
+  expect(await listMemberNames(lab, etcd, proxy)).toEqual(["a", "b", "d"]);
   const pages = await Promise.all(
     [
       `${b.clientUrl}/metrics`,
@@ -106,7 +106,7 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   // A member with data needs no service.
   await Promise.all([service.program.stop(), a.stop("SIGKILL")]);
   const restarted = startA({ QUORATE_PREVIOUS_JOIN_URL: formatJoinUrl(service.url, previous) });
-  await restarted.says(READY);
+  await restarted.waitForOutput(READY);
   environments.push(readMemberFile(d, "environ"), readMemberFile({ program: restarted }, "environ"));
   const running = commandLines();
   for (const file of [secretFile, configFile]) rmSync(file);
@@ -117,11 +117,11 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const logs = [a, restarted, service.program, ...members.map(({ program }) => program)].map(
     ({ output }) => output,
   );
-  const leaks = (texts: readonly string[]): string[] =>
+  const findLeaks = (texts: readonly string[]): string[] =>
     texts.flatMap((text) =>
       secrets.test(text) ? text.split("\n").filter((line) => secrets.test(line)) : [],
     );
-  expect(leaks([...logs, ...pages, ...environments, ...running])).toEqual([]);
+  expect(findLeaks([...logs, ...pages, ...environments, ...running])).toEqual([]);
   expect(files.filter((file) => secrets.test(readOrEmpty(file)))).toEqual([]);
   expect(running.filter((line) => line.includes(PASSWORD))).toEqual([]);
 });
@@ -153,7 +153,7 @@ test("a member with data starts without a usable join URL, keeps its token, and 
     flags: [],
     env: { QUORATE_JOIN_URL: joinUrl },
   });
-  const { clusterId } = await reported(joinUrl, "a");
+  const { clusterId } = await waitForReport(joinUrl, "a");
   await expect.poll(() => readAgentFile("state.json")).toContain(clusterId);
   await expect.poll(() => readAgentFile("quorate-report.json")).toContain(clusterId);
 
@@ -163,14 +163,14 @@ test("a member with data starts without a usable join URL, keeps its token, and 
   ] as const) {
     await member.program.stop();
     member = await startMember(lab, wrapped, { ...member, dataDir, flags: [], env });
-    await Promise.all([member.program.says(READY), member.program.says(problem)]);
+    await Promise.all([member.program.waitForOutput(READY), member.program.waitForOutput(problem)]);
     for (const name of ["state.json", "port.json", "quorate-report.json"])
       expect(readAgentFile(name)).toContain(token);
     expect(readAgentFile("state.json")).toContain(clusterId);
   }
 
   writeFileSync(file, formatJoinUrl("http://127.0.0.1:1", new TokenKey()));
-  await member.program.says(/is not the one that this member last used/);
+  await member.program.waitForOutput(/is not the one that this member last used/);
   writeFileSync(file, joinUrl);
-  await member.program.says(/the agent's port is open/);
+  await member.program.waitForOutput(/the agent's port is open/);
 });

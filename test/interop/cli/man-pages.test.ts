@@ -1,21 +1,21 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { flagsOf } from "#lib/flags/flags.ts";
+import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { write } from "#scripts/package/files.ts";
-import { shareFiles } from "#scripts/package/share.ts";
-import { allManuals } from "#test/cli/support/all-manuals.ts";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { generateShareFiles } from "#scripts/package/share.ts";
+import { loadAllManuals } from "#test/cli/support/all-manuals.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 test("the man pages pass mandoc and groff, and man shows every flag and example as it is typed", async (context) => {
-  const [lab] = openLab(context, both(findProgram("man"), findProgram("mandoc")));
-  const pages = [...(await shareFiles("1.2.3"))].filter(([file]) => file.startsWith("man/"));
+  const [lab] = openLab(context, requireBoth(findProgram("man"), findProgram("mandoc")));
+  const pages = [...(await generateShareFiles("1.2.3"))].filter(([file]) => file.startsWith("man/"));
   for (const [file, text] of pages) write(join(lab.dir, file), text);
   expect(await lab.ok("mandoc", ["-Tlint", "-Wwarning", ...pages.map(([file]) => file)])).toBe("");
 
   const env = { MANPATH: join(lab.dir, "man"), MANWIDTH: "120", LC_ALL: "C.UTF-8" };
   const shown = new Map<string, string>();
-  for (const [name, { flags, examples, subcommands }] of await allManuals()) {
+  for (const [name, { flags, examples, subcommands }] of await loadAllManuals()) {
     if (["quorate help", "quorate version"].includes(name)) continue;
     const page = name.split(" ", 2).join("-");
     if (!shown.has(page)) {
@@ -28,7 +28,7 @@ test("the man pages pass mandoc and groff, and man shows every flag and example 
     const lines = subcommands === undefined ? examples.flatMap((example) => example.split("\n")) : [];
     const typed = [
       ...lines.filter((line) => line !== name),
-      ...Object.keys(flagsOf(flags)).map((flag) => `--${flag}`),
+      ...Object.keys(mergeFlagGroups(flags)).map((flag) => `--${flag}`),
     ];
     expect(typed.filter((each) => !text.includes(each))).toEqual([]);
   }

@@ -5,11 +5,18 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, findProgram, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  etcd34,
+  etcd35,
+  findProgram,
+  QUORATE,
+  quorateNode,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { etcdctl, READY } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 /** Runs `quorate pki`, and returns the flags that it prints. */
 async function pki(lab: Lab, ...args: readonly string[]): Promise<string[]> {
@@ -18,7 +25,7 @@ async function pki(lab: Lab, ...args: readonly string[]): Promise<string[]> {
 }
 
 /** Returns the serial number of the certificate that a member presents to a new connection. */
-async function servedBy({ port }: TlsMember, dir: string): Promise<string> {
+async function fetchSerial({ port }: TlsMember, dir: string): Promise<string> {
   const read = (file: string): Buffer => readFileSync(join(dir, file));
   const files = { ca: read("ca.pem"), cert: read("root-client.pem"), key: read("root-client.key") };
   return new Promise((resolve, reject) => {
@@ -32,7 +39,10 @@ async function servedBy({ port }: TlsMember, dir: string): Promise<string> {
 }
 
 test("a mixed cluster works with pki's certificates while they are renewed and revoked", async (context) => {
-  const [lab, [[older, newer], ours]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
+  const [lab, [[older, newer], ours]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd34, etcd35), quorateNode),
+  );
   const dir = join(lab.dir, "pki");
   await pki(lab, "init");
   const commands = [[ours.etcd, "node"], [older.etcd], [newer.etcd]];
@@ -45,10 +55,10 @@ test("a mixed cluster works with pki's certificates while they are renewed and r
   const root = await pki(lab, "client", "--name", "root");
   const guest = await pki(lab, "client", "--name", "guest");
   const members = await startTlsCluster(lab, commands, (at) => flags[at] ?? []);
-  await Promise.all(members.map(async ({ program }) => program.says(READY)));
+  await Promise.all(members.map(async ({ program }) => program.waitForOutput(READY)));
 
   const urls = members.map(({ port }) => `https://127.0.0.1:${port}`);
-  const goesRound = async (value: string): Promise<void> => {
+  const expectReplicated = async (value: string): Promise<void> => {
     for (const url of urls) {
       expect(await etcdctl(lab, newer, [url], "3", ...root, "put", "key", `${value} ${url}`)).toBe("OK");
       for (const other of urls)
@@ -57,41 +67,41 @@ test("a mixed cluster works with pki's certificates while they are renewed and r
         );
     }
   };
-  await goesRound("first");
+  await expectReplicated("first");
 
-  const before = await Promise.all(members.map(async (member) => servedBy(member, dir)));
+  const before = await Promise.all(members.map(async (member) => fetchSerial(member, dir)));
   await pki(lab, "renew", "--within", "1000d");
-  const after = await Promise.all(members.map(async (member) => servedBy(member, dir)));
+  const after = await Promise.all(members.map(async (member) => fetchSerial(member, dir)));
   expect(after.filter((serial) => before.includes(serial))).toEqual([]);
   // A restarted member connects with renewed certificates on both sides.
   const [first] = members;
-  const again = await first?.again(flags[0] ?? []);
-  await again?.program.says(READY);
-  await goesRound("renewed");
+  const again = await first?.restart(flags[0] ?? []);
+  await again?.program.waitForOutput(READY);
+  await expectReplicated("renewed");
 
   for (const url of urls) expect(await etcdctl(lab, newer, [url], "3", ...guest, "get", "none")).toBe("");
   await pki(lab, "revoke", "pki/guest-client.pem");
   for (const url of urls) {
-    const refused = await lab.run(newer.etcdctl, [
+    const rejected = await lab.run(newer.etcdctl, [
       `--endpoints=${url}`,
       "--command-timeout=2s",
       ...guest,
       "get",
       "none",
     ]);
-    expect(refused.code).not.toBe(0);
+    expect(rejected.code).not.toBe(0);
   }
-  await goesRound("revoked");
+  await expectReplicated("revoked");
 });
 
 test("quorate serve accepts the flags that pki server prints, and rejects revoked clients", async (context) => {
   const [lab, curl] = openLab(context, findProgram("curl"));
   await pki(lab, "init");
   const flags = await pki(lab, "server", "--name=s", "--hosts=127.0.0.1");
-  const url = `https://127.0.0.1:${await freePort()}`;
+  const url = `https://127.0.0.1:${await getFreePort()}`;
   await lab
     .start("service", QUORATE, ["serve", `--listen-http=${url}`, "--listen-dns=", ...flags])
-    .says(/ready to serve/);
+    .waitForOutput(/ready to serve/);
   const request = [
     "-fsS",
     "--cacert",

@@ -2,12 +2,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
-const NEEDED = both(findProgram("script"), findProgram("curl"));
+const NEEDED = requireBoth(findProgram("script"), findProgram("curl"));
 const SERVE = "serve --listen-dns 127.0.0.1:0 --listen-http";
 
 interface Terminal {
@@ -16,7 +16,7 @@ interface Terminal {
   interrupt(): Promise<readonly string[]>;
 }
 
-function onTerminal(lab: Lab, name: string, args: string, env: Record<string, string> = {}): Terminal {
+function startOnTerminal(lab: Lab, name: string, args: string, env: Record<string, string> = {}): Terminal {
   // The named pipe acts as the keyboard. It is opened for reading and writing, so that it never reaches EOF.
   const shell = `mkfifo ${name}.keys; exec script -qec "exec $0 $1" /dev/null 0<>${name}.keys`;
   const program = lab.start(name, "sh", ["-c", shell, QUORATE, args], { env: { NO_COLOR: "1", ...env } });
@@ -24,7 +24,7 @@ function onTerminal(lab: Lab, name: string, args: string, env: Record<string, st
     program,
     async interrupt() {
       writeFileSync(join(lab.dir, `${name}.keys`), "\u0003");
-      await program.ends();
+      await program.waitForExit();
       return program.output
         .replaceAll(/\^C|\d\d:\d\d:\d\d /g, "")
         .trimEnd()
@@ -34,48 +34,48 @@ function onTerminal(lab: Lab, name: string, args: string, env: Record<string, st
 }
 
 async function memberFlags(name: string): Promise<string> {
-  const peer = `http://127.0.0.1:${await freePort()}`;
-  const client = `http://127.0.0.1:${await freePort()}`;
+  const peer = `http://127.0.0.1:${await getFreePort()}`;
+  const client = `http://127.0.0.1:${await getFreePort()}`;
   const peers = `--listen-peer-urls ${peer} --initial-advertise-peer-urls ${peer}`;
   return `--name ${name} ${peers} --listen-client-urls ${client} --advertise-client-urls ${client}`;
 }
 
 /** Runs the banner's command, and returns the discovery URL. */
 async function followBanner(lab: Lab, { program }: Terminal, env = {}): Promise<string> {
-  const [, command = ""] = await program.says(/^ {2}(curl .*)\r\n/m);
+  const [, command = ""] = await program.waitForOutput(/^ {2}(curl .*)\r\n/m);
   return lab.ok("sh", ["-c", `${command} -sSf --noproxy '*'`], { env });
 }
 
 test("on a terminal, a service, a member and a proxy each log only a few lines", async (context) => {
   const [lab] = openLab(context, NEEDED);
-  const service = onTerminal(lab, "service", `${SERVE} http://127.0.0.1:0 --max-size 2`);
+  const service = startOnTerminal(lab, "service", `${SERVE} http://127.0.0.1:0 --max-size 2`);
   const url = await followBanner(lab, service);
   const node = async (name: string, more = ""): Promise<Terminal> =>
-    onTerminal(lab, name, `node ${await memberFlags(name)} --discovery ${url} ${more}`);
+    startOnTerminal(lab, name, `node ${await memberFlags(name)} --discovery ${url} ${more}`);
   const first = await node("a", "--log-outputs stderr,a.log");
-  await first.program.says(/waiting for 1 more/);
+  await first.program.waitForOutput(/waiting for 1 more/);
   const second = await node("b", "--log-format console");
-  await second.program.says(/\tinfo\tnode\/start\tready to serve client requests\r/);
-  await first.program.says(/ready to serve client requests/);
+  await second.program.waitForOutput(/\tinfo\tnode\/start\tready to serve client requests\r/);
+  await first.program.waitForOutput(/ready to serve client requests/);
   const proxy = await node("c");
-  await proxy.program.says(/ready to proxy/);
+  await proxy.program.waitForOutput(/ready to proxy/);
 
   // A stalled machine adds warnings and elections.
-  const story = (lines: readonly string[]): string[] => [
+  const summarize = (lines: readonly string[]): string[] => [
     ...new Set(
       lines
         .filter((line) => !/^WARN|^handed over|^connected to|^waiting for a leader/.test(line))
         .map((line) => line.replaceAll(/http:\S+/g, "URL").replace(/^member .* is the leader.*/, "LEADER")),
     ),
   ];
-  expect(story(await proxy.interrupt())).toEqual([
+  expect(summarize(await proxy.interrupt())).toEqual([
     "all members registered (a, b)",
     "the cluster is full, so this node becomes a proxy",
     "forwarding to the members endpoints=URL",
     "ready to proxy client requests client-urls=URL",
     "shutting down",
   ]);
-  expect(story(await first.interrupt())).toEqual([
+  expect(summarize(await first.interrupt())).toEqual([
     "1 of 2 members registered (a), waiting for 1 more",
     "           start the other members with --discovery=URL or open URL to see which have registered",
     "all members registered (a, b)",
@@ -99,33 +99,38 @@ test("the banner's command works with a private CA, a host name, a key and a wil
   const KEY = "k".repeat(32);
   writeFileSync(join(lab.dir, "keys"), `team ${KEY}\n`, { mode: 0o600 });
   const tls = "--cert-file pki/web-server.pem --key-file pki/web-server.key";
-  const service = onTerminal(lab, "service", `${SERVE} https://0.0.0.0:0 ${tls} --new-key keys`);
+  const service = startOnTerminal(lab, "service", `${SERVE} https://0.0.0.0:0 ${tls} --new-key keys`);
   expect(await followBanner(lab, service, { KEY })).toMatch(/^https:\/\/[\w.]+:\d+\/[0-9a-f]{32}$/);
   await service.interrupt();
 });
 
 test("a node that cannot start prints one red line, unless its variable or its file asks for JSON", async (context) => {
   const [lab] = openLab(context, NEEDED);
-  const fails = async (name: string, args: string, env: Record<string, string>): Promise<string> => {
-    const { program } = onTerminal(lab, name, `node ${args}`, env);
-    expect(await program.ends()).toMatchObject({ code: 1 });
+  const runToFailure = async (name: string, args: string, env: Record<string, string>): Promise<string> => {
+    const { program } = startOnTerminal(lab, name, `node ${args}`, env);
+    expect(await program.waitForExit()).toMatchObject({ code: 1 });
     return program.output;
   };
-  const colored = await fails("a", "--listen-peer-urls http://192.0.2.1:1", { NO_COLOR: "", TERM: "xterm" });
+  const colored = await runToFailure("a", "--listen-peer-urls http://192.0.2.1:1", {
+    NO_COLOR: "",
+    TERM: "xterm",
+  });
   expect(colored.replaceAll("\u001b", "^")).toMatch(
     /^\S+ \^\[31mFATAL\S+ cannot start: cannot listen .*\r\n$/,
   );
-  expect(await fails("b", "--max-learners=-1", { ETCD_LOG_FORMAT: "json" })).toMatch(/^(\{.*\}\r\n)+$/);
+  expect(await runToFailure("b", "--max-learners=-1", { ETCD_LOG_FORMAT: "json" })).toMatch(
+    /^(\{.*\}\r\n)+$/,
+  );
   writeFileSync(join(lab.dir, "c.yaml"), "log-format: json\nmax-learners: -1\n");
-  expect(await fails("c", "--config-file c.yaml", {})).toMatch(/^(\{.*\}\r\n)+$/);
+  expect(await runToFailure("c", "--config-file c.yaml", {})).toMatch(/^(\{.*\}\r\n)+$/);
 });
 
 test("join prints readable lines, and leaves etcd's own lines as they are", async (context) => {
-  const [lab, [, { etcd }]] = openLab(context, both(NEEDED, etcd35));
-  const service = onTerminal(lab, "service", `${SERVE} http://127.0.0.1:0 --max-size 1`);
+  const [lab, [, { etcd }]] = openLab(context, requireBoth(NEEDED, etcd35));
+  const service = startOnTerminal(lab, "service", `${SERVE} http://127.0.0.1:0 --max-size 1`);
   const url = await followBanner(lab, service);
-  const machine = onTerminal(lab, "a", `join --discovery ${url} -- ${etcd} ${await memberFlags("a")}`);
-  await machine.program.says(/^\{"level":"info".*"msg":"ready to serve client requests"/m);
+  const machine = startOnTerminal(lab, "a", `join --discovery ${url} -- ${etcd} ${await memberFlags("a")}`);
+  await machine.program.waitForOutput(/^\{"level":"info".*"msg":"ready to serve client requests"/m);
   expect((await machine.interrupt()).join("\n")).toMatch(
     /^all members registered \(a\)\nstarting etcd; its own log follows/,
   );

@@ -6,13 +6,18 @@
 import { describe, expect, test } from "vitest";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { common, compareScripts, referenceTranscript, transcripts } from "../v3/etcdctl/compare.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import {
+  compareScripts,
+  getReferenceTranscript,
+  keepCommonOutput,
+  pairTranscripts,
+} from "../v3/etcdctl/compare.ts";
 import { CTL } from "../v3/etcdctl/known.ts";
-import { scripts, typeScript } from "../v3/etcdctl/session.ts";
-import { hostedCtl } from "./host.ts";
+import { runScript, scripts } from "../v3/etcdctl/session.ts";
+import { startHostedCtl } from "./host.ts";
 
-const sharedCtl = shared(hostedCtl);
+const sharedCtl = shareAcrossTests(startHostedCtl);
 
 describe("etcdctl 3.5 against a quorate node", () => {
   compareScripts(etcd35, []);
@@ -21,9 +26,14 @@ describe("etcdctl 3.5 against a quorate node", () => {
 test.concurrent.for(scripts)("quorate ctl matches etcdctl on the script $name", async (script, context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [theirs, own] = await Promise.all([
-    referenceTranscript(lab, etcd, script),
-    typeScript(lab, "ctl", { ...etcd, version: "its-own" }, await sharedCtl(lab), script),
+    getReferenceTranscript(lab, etcd, script),
+    runScript(lab, "ctl", { ...etcd, version: "its-own" }, await sharedCtl(lab), script),
   ]);
-  const { expected, actual } = transcripts(script, theirs.map(common), own.map(common), CTL);
+  const { expected, actual } = pairTranscripts(
+    script,
+    theirs.map(keepCommonOutput),
+    own.map(keepCommonOutput),
+    CTL,
+  );
   expect(actual).toBe(expected);
 });

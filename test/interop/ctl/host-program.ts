@@ -12,7 +12,7 @@ import { inspect } from "node:util";
 import { runCli } from "#cli/run.ts";
 
 /** The parts of `process` that each command sees as its own. */
-interface Line {
+interface CommandProcess {
   readonly env: Readonly<Record<string, string>>;
   readonly stdin: Readable;
   readonly stdout: Writable;
@@ -20,7 +20,7 @@ interface Line {
   readonly exit: (code: number) => void;
 }
 
-const lines = new AsyncLocalStorage<Line>();
+const lines = new AsyncLocalStorage<CommandProcess>();
 
 for (const name of ["env", "stdin", "stdout", "stderr", "exit"] as const) {
   const own: unknown = process[name];
@@ -29,23 +29,25 @@ for (const name of ["env", "stdin", "stdout", "stderr", "exit"] as const) {
 
 const server = createServer((socket) => {
   createInterface(socket).once("line", (pid) => {
-    void runFor(`/proc/${pid}`).then((code) => socket.end(`${code}\n`));
+    void runCommand(`/proc/${pid}`).then((code) => socket.end(`${code}\n`));
   });
 });
 server.listen(0, "127.0.0.1", () => console.log(`port ${(server.address() as AddressInfo).port}`));
 
 /** Runs the command of a stand-in process, and returns its exit code. */
-async function runFor(caller: string): Promise<number> {
+async function runCommand(caller: string): Promise<number> {
   // Skip the shell and its script.
-  const argv = wordsIn(`${caller}/cmdline`).slice(2);
-  const env = Object.fromEntries(wordsIn(`${caller}/environ`).map((word) => word.split(/=(.*)/s, 2)));
-  const stdout = outputTo(`${caller}/fd/5`);
-  const stderr = outputTo(`${caller}/fd/6`);
+  const argv = readNulSeparated(`${caller}/cmdline`).slice(2);
+  const env = Object.fromEntries(
+    readNulSeparated(`${caller}/environ`).map((word) => word.split(/=(.*)/s, 2)),
+  );
+  const stdout = openOutput(`${caller}/fd/5`);
+  const stderr = openOutput(`${caller}/fd/6`);
   // The reader may have exited. The command handles errors on standard output itself.
   stderr.on("error", () => undefined);
   let input: Readable | undefined;
   const code = await new Promise<number>((exit) => {
-    const line: Line = {
+    const line: CommandProcess = {
       env,
       // It is opened on first use, because other commands may have an input that cannot be opened.
       get stdin() {
@@ -66,10 +68,10 @@ async function runFor(caller: string): Promise<number> {
   return code;
 }
 
-const wordsIn = (file: string): string[] => readFileSync(file, "utf8").split("\0").slice(0, -1);
+const readNulSeparated = (file: string): string[] => readFileSync(file, "utf8").split("\0").slice(0, -1);
 
 /** Writes at once, so that both kinds of output keep their order. */
-function outputTo(file: string): Writable {
+function openOutput(file: string): Writable {
   const fd = openSync(file, "a");
   return new Writable({
     write(chunk: Uint8Array, _encoding, done) {

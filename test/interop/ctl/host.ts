@@ -8,9 +8,9 @@ import type { Lab } from "#test/support/lab/lab.ts";
 const REAL = ["watch", "lock", "elect", "keep-alive", "snapshot"];
 
 /** Starts `host-program.ts`, and returns the path of a shell script that passes its command to that host. */
-export async function hostedCtl(lab: Lab): Promise<string> {
+export async function startHostedCtl(lab: Lab): Promise<string> {
   const host = lab.start("ctl", process.execPath, [join(import.meta.dirname, "host-program.ts")]);
-  const [, port = ""] = await host.says(/^port (\d+)$/m);
+  const [, port = ""] = await host.waitForOutput(/^port (\d+)$/m);
   const file = join(lab.dir, "quorate-ctl");
   const isReal = REAL.map((name) => `*' ${name} '*`).join("|");
   writeFileSync(

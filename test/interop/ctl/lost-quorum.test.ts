@@ -1,12 +1,12 @@
 /** `quorate ctl` against a cluster that loses its quorum because a second member is added and never started. */
 import { expect, test } from "vitest";
 import { quorateNode } from "#test/support/lab/binaries.ts";
-import { READY, startAgain, startLoner } from "#test/support/lab/etcd.ts";
+import { READY, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 test("ctl warns when a new member costs the quorum, and its advice works without one", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
-  const member = await startLoner(lab, node, "n1");
+  const member = await startSingleMember(lab, node, "n1");
   const endpoints = `--endpoints=${member.clientUrl}`;
   const ctl = (line: string): ReturnType<typeof lab.run> =>
     lab.run(node.etcd, ["ctl", endpoints, ...line.split(" ")]);
@@ -33,10 +33,10 @@ test("ctl warns when a new member costs the quorum, and its advice works without
   expect.soft(listed.output).toMatch(/may be out of date[^]*unstarted, , http:\/\/127\.0\.0\.1:2,/);
   expect.soft(status.code).toBe(0);
   expect(listedInV2).toContain('"name":"","peerURLs":["http://127.0.0.1:2"]');
-  await member.program.says(/no quorum until the new member starts/);
+  await member.program.waitForOutput(/no quorum until the new member starts/);
 
   const alone = await startAgain(lab, node, member, { flags: ["--force-new-cluster"] });
-  await alone.program.says(READY);
+  await alone.program.waitForOutput(READY);
   expect(await ctl("put k v")).toMatchObject({ code: 0, output: "OK\n" });
   expect((await ctl("member add n2 --peer-urls=http://127.0.0.1:4")).output).toMatch(warning);
 });

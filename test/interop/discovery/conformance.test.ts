@@ -6,13 +6,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
 import { type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { byStore } from "#test/support/test-store.ts";
+import { selectByStore } from "#test/support/test-store.ts";
 
 /** Indexes are relative to the token's creation, which is 1. Tokens are replaced by `t`. */
-interface Answer {
+interface Reply {
   readonly status: number;
   readonly type: string | null;
   readonly index: number | undefined;
@@ -29,7 +29,7 @@ interface Step {
   /** The path below the token. `$N` stands for the relative index N. */
   readonly path: string;
   readonly value?: string;
-  readonly decided?: { readonly why: string; readonly answer: Partial<Answer> };
+  readonly decided?: { readonly why: string; readonly answer: Partial<Reply> };
 }
 
 // The IDs are not in registration order, so that sorting has a visible effect.
@@ -40,7 +40,7 @@ const error = (errorCode: number, message: string, index: number): unknown => ({
 const invalid = (index: number): unknown => error(209, "Invalid field", index);
 
 /** The lifecycle of a token, in order. Every step causes the same events in both backends. */
-const LIFE: readonly Step[] = [
+const LIFECYCLE: readonly Step[] = [
   { title: "GET of an unknown token", path: READ },
   { title: "GET of an unknown token's size", path: `/_config/size${READ}` },
   { title: "HEAD of an unknown token", method: "HEAD", path: "" },
@@ -180,10 +180,10 @@ const LIFE: readonly Step[] = [
 ];
 
 /** The index of an unknown token, after one event of another token. */
-const OTHER_INDEX = byStore({ sqlite: 1, etcd: 0 });
+const OTHER_INDEX = selectByStore({ sqlite: 1, etcd: 0 });
 
 /** Requests that etcd accepts and quorate rejects. Each runs on a new token of size 4. */
-const REFUSED: readonly Step[] = [
+const REJECTED: readonly Step[] = [
   {
     title: "PUT of the same size",
     method: "PUT",
@@ -263,7 +263,7 @@ const REFUSED: readonly Step[] = [
 ];
 
 /** A client of one backend, etcd or quorate. */
-class Side {
+class Backend {
   readonly #url: string;
   #token = "";
   /** The last event before the token was made. */
@@ -288,7 +288,7 @@ class Side {
     return fetch(`${this.#url}/${this.#token}${numbered}`, { method, ...body });
   }
 
-  async read(response: Response, sorted = false): Promise<Answer> {
+  async read(response: Response, sorted = false): Promise<Reply> {
     const header = response.headers.get("x-etcd-index");
     const type = response.headers.get("content-type");
     const text = await response.text();
@@ -296,11 +296,11 @@ class Side {
       status: response.status,
       type,
       index: header === null ? undefined : Number(header) - this.#base,
-      body: type === "application/json" && text !== "" ? this.#relative(text, sorted) : text,
+      body: type === "application/json" && text !== "" ? this.#normalize(text, sorted) : text,
     };
   }
 
-  async answer(step: Step): Promise<Answer> {
+  async request(step: Step): Promise<Reply> {
     return this.read(await this.send(step), step.path.includes("sorted=true"));
   }
 
@@ -308,7 +308,7 @@ class Side {
    * Makes indexes relative and replaces tokens by `t`. Each side words its `cause` differently, so only its presence
    * matters. etcd returns a list in arbitrary order unless sorting was requested.
    */
-  #relative(json: string, sorted: boolean): unknown {
+  #normalize(json: string, sorted: boolean): unknown {
     return JSON.parse(json, (name, value: unknown) => {
       if (name === "nodes" && !sorted)
         return (value as Node[]).toSorted((a, b) => a.createdIndex - b.createdIndex);
@@ -320,9 +320,15 @@ class Side {
 }
 
 /** Starts both backends with separate registries. */
-async function bothSides(lab: Lab, binaries: EtcdBinaries): Promise<readonly [etcd: Side, ours: Side]> {
-  const [keeper, service] = await Promise.all([startLoner(lab, binaries, "keeper"), Quorate.start(lab)]);
-  return [new Side(keeper.clientUrl), new Side(service.url)];
+async function startBackends(
+  lab: Lab,
+  binaries: EtcdBinaries,
+): Promise<readonly [etcd: Backend, ours: Backend]> {
+  const [keeper, service] = await Promise.all([
+    startSingleMember(lab, binaries, "keeper"),
+    Quorate.start(lab),
+  ]);
+  return [new Backend(keeper.clientUrl), new Backend(service.url)];
 }
 
 interface Transcript {
@@ -331,12 +337,15 @@ interface Transcript {
 }
 
 /** Pairs quorate's responses with the expected ones: etcd's, with the deliberate differences applied. */
-async function transcript(sides: readonly [Side, Side], steps: readonly Step[]): Promise<Transcript> {
+async function recordTranscript(
+  sides: readonly [Backend, Backend],
+  steps: readonly Step[],
+): Promise<Transcript> {
   const [etcd, quorate] = sides;
   const ours: unknown[] = [];
   const expected: unknown[] = [];
   for (const step of steps) {
-    const [theirs, answer] = await Promise.all([etcd.answer(step), quorate.answer(step)]);
+    const [theirs, answer] = await Promise.all([etcd.request(step), quorate.request(step)]);
     const { title, decided } = step;
     ours.push({ title, differs: !isDeepStrictEqual(theirs, answer), ...answer });
     expected.push({ title, differs: decided !== undefined, ...theirs, ...decided?.answer });
@@ -347,31 +356,31 @@ async function transcript(sides: readonly [Side, Side], steps: readonly Step[]):
 const SIZE: Step = { title: "PUT of the size", method: "PUT", path: "/_config/size", value: "4" };
 
 test("a custom token behaves as in etcd from creation to deletion, except for the listed differences", async (context) => {
-  const sides = await bothSides(...openLab(context, etcd34));
+  const sides = await startBackends(...openLab(context, etcd34));
   for (const side of sides) await side.begin("life");
-  const { ours, expected } = await transcript(sides, LIFE);
+  const { ours, expected } = await recordTranscript(sides, LIFECYCLE);
   expect(ours).toEqual(expected);
 });
 
 test("quorate deliberately differs from etcd on invalid registrations and size changes", async (context) => {
-  const sides = await bothSides(...openLab(context, etcd34));
-  for (const [at, step] of REFUSED.entries()) {
+  const sides = await startBackends(...openLab(context, etcd34));
+  for (const [at, step] of REJECTED.entries()) {
     for (const side of sides) await side.begin(`refused-${at}`);
-    const { ours, expected } = await transcript(sides, [SIZE, step]);
+    const { ours, expected } = await recordTranscript(sides, [SIZE, step]);
     expect(ours).toEqual(expected);
   }
 });
 
 test("a long poll sends its headers at once and its body with the event, as in etcd", async (context) => {
-  const sides = await bothSides(...openLab(context, etcd34));
+  const sides = await startBackends(...openLab(context, etcd34));
   const events = await Promise.all(
     sides.map(async (side) => {
       await side.begin("poll");
-      await side.answer(SIZE);
+      await side.request(SIZE);
       // Resolves with the headers, when nothing has happened yet.
       const poll = await side.send({ title: "a poll", path: "?recursive=true&wait=true&waitIndex=$2" });
       const value = "m1=http://127.0.0.1:1";
-      await side.answer({ title: "", method: "PUT", path: `/${FIRST}?prevExist=false`, value });
+      await side.request({ title: "", method: "PUT", path: `/${FIRST}?prevExist=false`, value });
       return side.read(poll);
     }),
   );

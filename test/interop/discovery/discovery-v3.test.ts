@@ -3,36 +3,43 @@
  * other with `--discovery-token` through this service, a real etcd, or a cluster of nodes.
  */
 import { describe, expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd35,
+  etcd36,
+  etcd37,
+  quorateNode,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import {
-  allReady,
   etcdctl,
+  listMemberNames,
   type Member,
-  memberNames,
   READY,
   REGISTERED,
   startAgain,
-  startLoner,
   startMember,
+  startSingleMember,
   WAITING,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { freePort } from "#test/support/ports.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { STORE } from "#test/support/test-store.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
-const folderOf = (token: string): string => `/_etcd/registry/${token}`;
-const tokenOf = (url: string): string => url.slice(url.lastIndexOf("/") + 1);
+const getTokenPrefix = (token: string): string => `/_etcd/registry/${token}`;
+const parseToken = (url: string): string => url.slice(url.lastIndexOf("/") + 1);
 
 /**
  * Bootstraps three members from a token, and restarts the first. Returns that member's log output after the restart.
  */
-async function threeByToken(
+async function bootstrapThree(
   lab: Lab,
   etcd: EtcdBinaries,
   node: EtcdBinaries,
@@ -42,25 +49,25 @@ async function threeByToken(
 ): Promise<string> {
   const flags = ["--discovery-token", token, "--discovery-endpoints", endpoints];
   const first = await startMember(lab, node, { name: "m1", flags });
-  await first.program.says(WAITING);
+  await first.program.waitForOutput(WAITING);
   await whileWaiting();
   const others: Member[] = [];
   for (const name of ["m2", "m3"]) others.push(await startMember(lab, node, { name, flags }));
   const members = [first, ...others];
-  await allReady(members);
+  await waitUntilReady(members);
   await etcdctl(lab, etcd, [first.clientUrl], "3", "put", "k", "v");
   expect(await etcdctl(lab, etcd, [others[1]?.clientUrl ?? ""], "3", "get", "k", "--print-value-only")).toBe(
     "v",
   );
-  expect(await memberNames(lab, etcd, first)).toEqual(["m1", "m2", "m3"]);
+  expect(await listMemberNames(lab, etcd, first)).toEqual(["m1", "m2", "m3"]);
 
   const late = await startMember(lab, node, { name: "late", flags });
-  expect(await late.program.ends()).toMatchObject({ code: 1 });
+  expect(await late.program.waitForExit()).toMatchObject({ code: 1 });
   expect(late.program.output).toContain("discovery: cluster is full");
   // A restarted member uses its log and skips discovery.
   await first.program.stop("SIGTERM");
   const again = await startMember(lab, node, { ...first, flags });
-  await again.program.says(READY);
+  await again.program.waitForOutput(READY);
   return again.program.output;
 }
 
@@ -68,18 +75,18 @@ const IGNORED = "discovery token is ignored since cluster already initialized";
 
 /** Starts a watch with etcdctl 3.5. */
 function watch(lab: Lab, etcd: EtcdBinaries, endpoint: string, token: string, revision: number): Program {
-  const range = [`${folderOf(token)}/members`, `${folderOf(token)}/membert`];
+  const range = [`${getTokenPrefix(token)}/members`, `${getTokenPrefix(token)}/membert`];
   // The service may be gone for a while before the client has connected.
   const args = ["--endpoints", endpoint, "--dial-timeout=60s", "watch", "--rev", String(revision), ...range];
   return lab.start("etcdctl watch", etcd.etcdctl, args);
 }
 
-const needed = both(etcd35, quorateNode);
+const needed = requireBoth(etcd35, quorateNode);
 /** The programs that support v3 discovery, each with an etcdctl. */
 const KINDS = [
   ["a quorate node", needed],
-  ["etcd 3.6", both(etcd35, etcd36)],
-  ["etcd 3.7", both(etcd35, etcd37)],
+  ["etcd 3.6", requireBoth(etcd35, etcd36)],
+  ["etcd 3.7", requireBoth(etcd35, etcd37)],
 ] as const;
 
 describe.concurrent("v3 discovery through quorate serve", () => {
@@ -87,7 +94,7 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     const [lab, [etcd, node]] = openLab(context, found);
     const service = await sharedService(lab);
     const url = await service.newToken("size=3");
-    expect(await threeByToken(lab, etcd, node, tokenOf(url), service.url)).toContain(IGNORED);
+    expect(await bootstrapThree(lab, etcd, node, parseToken(url), service.url)).toContain(IGNORED);
     expect(await service.status(url)).toMatchObject({ size: 3, missing: 0 });
   });
 
@@ -97,9 +104,9 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     const url = await service.newToken();
     const flags = ["--discovery-token", url, "--discovery-endpoints", service.url];
     const member = await startMember(lab, node, { name: "m1", flags });
-    expect(await member.program.ends()).toMatchObject({ code: 1 });
+    expect(await member.program.waitForExit()).toMatchObject({ code: 1 });
     expect(member.program.output).toContain(
-      `expected a token, not a discovery URL; use --discovery-token ${tokenOf(url)}`,
+      `expected a token, not a discovery URL; use --discovery-token ${parseToken(url)}`,
     );
   });
 
@@ -109,7 +116,7 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     const ctl = async (...args: readonly string[]): Promise<string> =>
       etcdctl(lab, etcd, [service.url], "3", ...args);
     const token = "3F2504E0-4F89-41D3-9A0C-0305E82C3301";
-    const folder = folderOf(token);
+    const folder = getTokenPrefix(token);
     await ctl("put", `${folder}/_config/size`, "2");
     expect(await ctl("get", `${folder}/_config/size`, "--print-value-only")).toBe("2");
     expect(await ctl("put", `${folder}/members/a1`, "m1=http://127.0.0.1:1")).toBe("OK");
@@ -122,12 +129,12 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     expect(listed).toMatchObject({ header: { revision: 3 }, kvs: [{ create_revision: 3, mod_revision: 3 }] });
     const watching = watch(lab, etcd, service.url, token, 4);
     const late = watch(lab, etcd, service.url, token, 3);
-    await late.says(/m1=http/);
+    await late.waitForOutput(/m1=http/);
     // The client reconnects and resumes after the last revision that it saw.
     await service.restart("SIGKILL");
     await ctl("put", `${folder}/members/a2`, "m2=http://127.0.0.1:2");
-    await watching.says(/PUT\n.*\/members\/a2\nm2=http:\/\/127.0.0.1:2/);
-    await late.says(/PUT\n.*\/members\/a2\nm2=http:\/\/127.0.0.1:2/);
+    await watching.waitForOutput(/PUT\n.*\/members\/a2\nm2=http:\/\/127.0.0.1:2/);
+    await late.waitForOutput(/PUT\n.*\/members\/a2\nm2=http:\/\/127.0.0.1:2/);
     expect(late.output.match(/m1=http/g)).toHaveLength(1);
     expect(watching.output).not.toMatch(/m1=|compacted|canceled/);
   });
@@ -138,21 +145,21 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     const v3First = await service.newToken("size=2");
     const v3Flags = (url: string): string[] => [
       "--discovery-token",
-      tokenOf(url),
+      parseToken(url),
       "--discovery-endpoints",
       service.url,
     ];
     const first = await startMember(lab, node, { name: "m1", flags: v3Flags(v3First) });
-    await first.program.says(REGISTERED);
+    await first.program.waitForOutput(REGISTERED);
     const second = await startMember(lab, etcd, { name: "m2", flags: ["--discovery", v3First] });
-    expect(await second.program.ends()).toMatchObject({ code: 1 });
+    expect(await second.program.waitForExit()).toMatchObject({ code: 1 });
     expect(second.program.output).toContain("used --discovery-token (v3)");
 
     const v2First = await service.newToken("size=2");
     const third = await startMember(lab, etcd, { name: "m3", flags: ["--discovery", v2First] });
-    await third.program.says(REGISTERED);
+    await third.program.waitForOutput(REGISTERED);
     const fourth = await startMember(lab, node, { name: "m4", flags: v3Flags(v2First) });
-    expect(await fourth.program.ends()).toMatchObject({ code: 1 });
+    expect(await fourth.program.waitForExit()).toMatchObject({ code: 1 });
     expect(fourth.program.output).toContain("used a discovery URL (v2)");
   });
 
@@ -168,12 +175,12 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     const files = ["--discovery-cert", tls.cert, "--discovery-key", tls.key, "--discovery-cacert", tls.ca];
     const flags = ["--discovery-token", token, "--discovery-endpoints", service.url];
     const ctl = ["--cert", tls.cert, "--key", tls.key, "--cacert", tls.ca];
-    await etcdctl(lab, etcd, [service.url], "3", ...ctl, "put", `${folderOf(token)}/_config/size`, "1");
+    await etcdctl(lab, etcd, [service.url], "3", ...ctl, "put", `${getTokenPrefix(token)}/_config/size`, "1");
     const member = await startMember(lab, node, { name: "m1", flags: [...flags, ...files] });
-    await member.program.says(READY);
-    const stranger = await startMember(lab, node, { name: "m2", flags });
-    await stranger.program.says(/failed to get cluster status from discovery service/);
-    expect(await memberNames(lab, etcd, member)).toEqual(["m1"]);
+    await member.program.waitForOutput(READY);
+    const withoutCertificate = await startMember(lab, node, { name: "m2", flags });
+    await withoutCertificate.program.waitForOutput(/failed to get cluster status from discovery service/);
+    expect(await listMemberNames(lab, etcd, member)).toEqual(["m1"]);
   });
 });
 
@@ -181,31 +188,31 @@ describe.concurrent("v3 discovery through quorate serve", () => {
 describe.runIf(STORE === "sqlite").concurrent("v3 discovery through another server", () => {
   test("works with a real etcd that compacts its history while a node waits", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
-    const registry = await startLoner(lab, etcd, "registry");
+    const registry = await startSingleMember(lab, etcd, "registry");
     const ctl = async (...args: readonly string[]): Promise<string> =>
       etcdctl(lab, etcd, [registry.clientUrl], "3", ...args);
-    await ctl("put", `${folderOf("T")}/_config/size`, "3");
-    const log = await threeByToken(lab, etcd, node, "T", registry.clientUrl, async () => {
+    await ctl("put", `${getTokenPrefix("T")}/_config/size`, "3");
+    const log = await bootstrapThree(lab, etcd, node, "T", registry.clientUrl, async () => {
       for (const value of ["1", "2", "3"]) await ctl("put", "other", value);
       await ctl("compact", "6");
       // The revision that the node watches gets compacted. etcd's own client would miss all further members.
       const again = await startAgain(lab, etcd, registry, { flags: [] });
-      await again.program.says(READY);
+      await again.program.waitForOutput(READY);
     });
     expect(log).toContain(IGNORED);
   });
 
   test("works with a real etcd with auth, and a wrong password stops the node at once", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
-    const registry = await startLoner(lab, etcd, "registry");
+    const registry = await startSingleMember(lab, etcd, "registry");
     const ctl = async (...args: readonly string[]): Promise<string> =>
       etcdctl(lab, etcd, [registry.clientUrl], "3", ...args);
-    await ctl("put", `${folderOf("T")}/_config/size`, "1");
+    await ctl("put", `${getTokenPrefix("T")}/_config/size`, "1");
     await ctl("user", "add", "root:pw");
     await ctl("user", "grant-role", "root", "root");
     await ctl("auth", "enable");
     // Nothing listens at the first endpoint.
-    const endpoints = `http://127.0.0.1:${await freePort()},${registry.clientUrl}`;
+    const endpoints = `http://127.0.0.1:${await getFreePort()},${registry.clientUrl}`;
     const flags = ["--discovery-token", "T", "--discovery-endpoints", endpoints, "--discovery-user", "root"];
     // On a busy machine, checking a password can take longer than the default of two seconds.
     flags.push("--discovery-dial-timeout=60s");
@@ -213,19 +220,19 @@ describe.runIf(STORE === "sqlite").concurrent("v3 discovery through another serv
       name: "m1",
       flags: [...flags, "--discovery-password", "no"],
     });
-    expect(await wrong.program.ends()).toMatchObject({ code: 1 });
+    expect(await wrong.program.waitForExit()).toMatchObject({ code: 1 });
     expect(wrong.program.output).toContain("etcdserver: authentication failed, invalid user ID or password");
     const right = await startMember(lab, node, {
       name: "m1",
       flags: [...flags, "--discovery-password", "pw"],
     });
-    await right.program.says(READY);
+    await right.program.waitForOutput(READY);
   });
 
   test("works with a quorate node whose size key was set with etcdctl", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
-    const registry = await startLoner(lab, node, "registry");
-    await etcdctl(lab, etcd, [registry.clientUrl], "3", "put", `${folderOf("T")}/_config/size`, "3");
-    expect(await threeByToken(lab, etcd, node, "T", registry.clientUrl)).toContain(IGNORED);
+    const registry = await startSingleMember(lab, node, "registry");
+    await etcdctl(lab, etcd, [registry.clientUrl], "3", "put", `${getTokenPrefix("T")}/_config/size`, "3");
+    expect(await bootstrapThree(lab, etcd, node, "T", registry.clientUrl)).toContain(IGNORED);
   });
 });

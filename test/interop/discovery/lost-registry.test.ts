@@ -1,14 +1,14 @@
 /** The service loses its registry while clusters run. */
 import { expect, test } from "vitest";
-import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
+import { etcd34, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { byStore } from "#test/support/test-store.ts";
-import { asNode, reported, underJoin } from "../agent/under-join.ts";
+import { selectByStore } from "#test/support/test-store.ts";
+import { waitForReport, withAgent, withAgentAndNode } from "../agent/under-join.ts";
 
 test("tokens and DNS names come back with the next reports after a registry loss, and a replacement then works", async (context) => {
-  const [lab, [etcd, dig]] = openLab(context, both(etcd34, findProgram("dig")));
+  const [lab, [etcd, dig]] = openLab(context, requireBoth(etcd34, findProgram("dig")));
   const service = await Quorate.start(lab);
   const ports = async (domain: string): Promise<number[]> => {
     const server = ["@127.0.0.1", "-p", service.dns.replace(/.*:/, "")];
@@ -18,18 +18,18 @@ test("tokens and DNS names come back with the next reports after a registry loss
       .map((record) => Number(record.split(" ")[2]))
       .toSorted((x, y) => x - y);
   };
-  const found = async (kind: typeof underJoin, ...names: string[]) => {
+  const found = async (kind: typeof withAgent, ...names: string[]) => {
     const url = await service.newSignedToken(names.length);
     const members = await Promise.all(
       names.map((name) => startMember(lab, kind(etcd, url), { name, flags: [] })),
     );
-    const { clusterId } = await reported(url, ...names);
-    return { url, members, clusterId, domain: await service.domain(url) };
+    const { clusterId } = await waitForReport(url, ...names);
+    return { url, members, clusterId, domain: await service.fetchDomain(url) };
   };
   // A quiet cluster reads its token only every 20 seconds, so one store is enough for that wait.
   const [busy, ...quiet] = await Promise.all([
-    found(underJoin, "a", "b", "c"),
-    ...byStore({ sqlite: ["lone"], etcd: [] }).map((name) => found(asNode, name)),
+    found(withAgent, "a", "b", "c"),
+    ...selectByStore({ sqlite: ["lone"], etcd: [] }).map((name) => found(withAgentAndNode, name)),
   ]);
   const isLeader = await Promise.all(
     busy.members.map(async ({ clientUrl }) =>
@@ -53,10 +53,10 @@ test("tokens and DNS names come back with the next reports after a registry loss
   expect((await fetch(openToken)).status).toBe(404);
   // A new leader reads the token at once.
   await victim?.program.stop("SIGKILL");
-  expect(await reported(busy.url, "a", "b", "c")).toMatchObject({ size: 3, clusterId: busy.clusterId });
+  expect(await waitForReport(busy.url, "a", "b", "c")).toMatchObject({ size: 3, clusterId: busy.clusterId });
 
-  const d = await startMember(lab, underJoin(etcd, busy.url), { name: "d", flags: [] });
-  await reported(busy.url, "d", ...survivors.map(({ name }) => name));
+  const d = await startMember(lab, withAgent(etcd, busy.url), { name: "d", flags: [] });
+  await waitForReport(busy.url, "d", ...survivors.map(({ name }) => name));
   expect(await etcdctl(lab, etcd, [d.clientUrl], "3", "get", "--print-value-only", "key")).toBe("before");
   for (const { domain, members } of [{ ...busy, members: [...survivors, d] }, ...quiet])
     await expect

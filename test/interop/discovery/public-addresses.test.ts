@@ -45,5 +45,5 @@ test.for([
 ] as const)("--public %s", async ([, address, flags, line], context) => {
   context.skip(process.getuid?.() !== 0, "network namespaces need root");
   const [lab] = openLab(context, findProgram("unshare"));
-  await expect(serve(lab, address, ...flags).says(line)).resolves.toBeDefined();
+  await expect(serve(lab, address, ...flags).waitForOutput(line)).resolves.toBeDefined();
 });

@@ -6,10 +6,10 @@ import { ETCDS, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
 test.concurrent.for(ETCDS)(
   "%s exits on a signed token, and prints an error that names quorate join",
@@ -20,12 +20,12 @@ test.concurrent.for(ETCDS)(
     const url = toPageUrl(joinUrl);
     for (const [at, discovery] of [url, `${service.url}/${new TokenKey().token}`].entries()) {
       const { program } = await startMember(lab, etcd, { name: `m${at}`, flags: ["--discovery", discovery] });
-      expect(await program.ends()).toMatchObject({ code: 1 });
+      expect(await program.waitForExit()).toMatchObject({ code: 1 });
       expect(program.output).toMatch(/this is a signed token.*quorate join/);
     }
     // etcd does not know the scheme, so it cannot send the secret to the service.
     const { program } = await startMember(lab, etcd, { name: "whole", flags: ["--discovery", joinUrl] });
-    await program.says(/unsupported protocol scheme/);
+    await program.waitForOutput(/unsupported protocol scheme/);
     expect(await service.status(url)).toMatchObject({ members: [] });
   },
 );
@@ -38,6 +38,6 @@ test.for([
   const service = await sharedService(lab);
   const flags = ["--discovery-token", new TokenKey().token, "--discovery-endpoints", service.url];
   const { program } = await startMember(lab, etcd, { name: "a", flags });
-  expect(await program.ends()).toMatchObject({ code: 1 });
+  expect(await program.waitForExit()).toMatchObject({ code: 1 });
   expect(program.output).toContain("quorate join");
 });

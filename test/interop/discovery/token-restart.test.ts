@@ -1,6 +1,12 @@
 /** The service goes away in the middle of a bootstrap and comes back on its registry: no member is lost. */
 import { describe, expect, test } from "vitest";
-import { allReady, dataGoesInAndOut, memberNames, startMember, WAITING } from "#test/support/lab/etcd.ts";
+import {
+  checkPutAndGet,
+  listMemberNames,
+  startMember,
+  WAITING,
+  waitUntilReady,
+} from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
 
@@ -15,17 +21,17 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     await service.restart(signal);
 
     const first = await startMember(lab, etcd, { name: "first", flags });
-    await first.program.says(WAITING);
+    await first.program.waitForOutput(WAITING);
     await service.restart(signal);
     const second = await startMember(lab, etcd, { name: "second", flags });
-    await second.program.says(WAITING);
+    await second.program.waitForOutput(WAITING);
     await service.restart(signal);
     const third = await startMember(lab, etcd, { name: "third", flags });
 
     const members = [first, second, third];
-    await allReady(members);
-    await dataGoesInAndOut(lab, etcd, members);
-    expect(await memberNames(lab, etcd, third)).toEqual(["first", "second", "third"]);
+    await waitUntilReady(members);
+    await checkPutAndGet(lab, etcd, members);
+    expect(await listMemberNames(lab, etcd, third)).toEqual(["first", "second", "third"]);
     const listed = (await service.status(discovery)).members.map(({ name }) => name);
     expect(listed).toEqual(["first", "second", "third"]);
   });
@@ -36,9 +42,9 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     const flags = ["-discovery", await service.newToken("size=1")];
     await service.program.stop("SIGKILL");
     const only = await startMember(lab, etcd, { name: "only", flags });
-    await only.program.says(/connection refused/);
+    await only.program.waitForOutput(/connection refused/);
     await service.restart("SIGKILL");
-    await allReady([only]);
-    expect(await memberNames(lab, etcd, only)).toEqual(["only"]);
+    await waitUntilReady([only]);
+    expect(await listMemberNames(lab, etcd, only)).toEqual(["only"]);
   });
 });

@@ -3,29 +3,29 @@ import { describe, expect, test } from "vitest";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type CuttingProxy, startCuttingProxy } from "#test/support/lab/cutting-proxy.ts";
 import {
-  allReady,
-  dataGoesInAndOut,
-  memberNames,
+  checkPutAndGet,
+  listMemberNames,
   REGISTERED,
   startAgain,
   startMember,
   WAITING,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { freePort } from "#test/support/ports.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
 /** Creates a token of size 2, and returns flags that reach it through a breakable connection. */
-async function behindAWire(
+async function createTokenBehindWire(
   lab: Lab,
   service: Quorate,
 ): Promise<{ token: string; wire: CuttingProxy; flags: string[] }> {
   const token = new URL(await service.newToken("size=2")).pathname;
-  const wire = await startCuttingProxy(lab, Number(new URL(service.url).port), await freePort());
+  const wire = await startCuttingProxy(lab, Number(new URL(service.url).port), await getFreePort());
   return { token, wire, flags: ["-discovery", `${wire.url}${token}`] };
 }
 
@@ -39,8 +39,8 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     const members = await Promise.all(
       ["first", "second", "third"].map((name) => startMember(lab, etcd, { name, flags })),
     );
-    await allReady(members);
-    await dataGoesInAndOut(lab, etcd, members);
+    await waitUntilReady(members);
+    await checkPutAndGet(lab, etcd, members);
     // The registrations did not bypass the proxy.
     expect(proxy.program.output.match(/request PUT http:\/\//g)).toHaveLength(3);
   });
@@ -55,10 +55,10 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     expect(discovery).toMatch(/^https:/);
     const options = { flags: ["-discovery", discovery], env: { SSL_CERT_FILE: ca } };
     const first = await startMember(lab, etcd, { name: "first", ...options });
-    await first.program.says(WAITING);
+    await first.program.waitForOutput(WAITING);
     const second = await startMember(lab, etcd, { name: "second", ...options });
-    await allReady([first, second]);
-    await dataGoesInAndOut(lab, etcd, [first, second]);
+    await waitUntilReady([first, second]);
+    await checkPutAndGet(lab, etcd, [first, second]);
   });
 
   test("polls again without backing off when a long poll times out", async (context) => {
@@ -67,13 +67,13 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
     const discovery = await service.newToken("size=2");
     const flags = ["-discovery", discovery];
     const first = await startMember(lab, etcd, { name: "first", flags });
-    await first.program.says(WAITING);
+    await first.program.waitForOutput(WAITING);
     // The member's poll began before these two consecutive ones, so it has also ended.
     for (let polls = 0; polls < 2; polls++)
       expect(await service.curl(`${discovery}?wait=true&recursive=true`)).toBe("");
     const second = await startMember(lab, etcd, { name: "second", flags });
-    await allReady([first, second]);
-    await dataGoesInAndOut(lab, etcd, [first, second]);
+    await waitUntilReady([first, second]);
+    await checkPutAndGet(lab, etcd, [first, second]);
     // The poll ended normally, not with a failure that makes etcd back off.
     expect(first.program.output).not.toMatch(/error #0|retry connecting|retrying in/);
   });
@@ -81,38 +81,38 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test("joins after a restart when the response to its registration was lost", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);
-    const { token, wire, flags } = await behindAWire(lab, service);
-    const lost = wire.dropAnswer("PUT");
+    const { token, wire, flags } = await createTokenBehindWire(lab, service);
+    const lost = wire.dropResponse("PUT");
     const first = await startMember(lab, etcd, { name: "first", flags });
     await lost;
-    expect(await first.program.ends()).toMatchObject({ code: 1 });
+    expect(await first.program.waitForExit()).toMatchObject({ code: 1 });
     expect((await service.status(token)).members.map(({ name }) => name)).toEqual(["first"]);
 
     const again = await startAgain(lab, etcd, first, { flags });
-    await again.program.says(REGISTERED);
+    await again.program.waitForOutput(REGISTERED);
     const second = await startMember(lab, etcd, { name: "second", flags });
-    await allReady([again, second]);
-    await dataGoesInAndOut(lab, etcd, [again, second]);
+    await waitUntilReady([again, second]);
+    await checkPutAndGet(lab, etcd, [again, second]);
   });
 
   test("joins after a restart when the connection broke during the final registration", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);
-    const { wire, flags } = await behindAWire(lab, service);
+    const { wire, flags } = await createTokenBehindWire(lab, service);
     const first = await startMember(lab, etcd, { name: "first", flags });
-    await first.program.says(WAITING);
+    await first.program.waitForOutput(WAITING);
 
     // The paused service sees the request and the closed connection together when it resumes.
     const broken = wire.breakAfter("PUT", () => service.program.kill("SIGSTOP"));
     const second = await startMember(lab, etcd, { name: "second", flags });
     await broken;
     service.program.kill("SIGCONT");
-    expect(await second.program.ends()).toMatchObject({ code: 1 });
-    await first.program.says(/found 2 needed peer\(s\)|found all needed peers/);
+    expect(await second.program.waitForExit()).toMatchObject({ code: 1 });
+    await first.program.waitForOutput(/found 2 needed peer\(s\)|found all needed peers/);
 
     const again = await startAgain(lab, etcd, second, { flags });
-    await allReady([first, again]);
-    await dataGoesInAndOut(lab, etcd, [first, again]);
-    expect(await memberNames(lab, etcd, first)).toEqual(["first", "second"]);
+    await waitUntilReady([first, again]);
+    await checkPutAndGet(lab, etcd, [first, again]);
+    expect(await listMemberNames(lab, etcd, first)).toEqual(["first", "second"]);
   });
 });

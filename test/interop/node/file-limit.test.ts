@@ -5,11 +5,11 @@ import { Agent, type IncomingMessage, request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { both, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
-import { type Member, startLoner } from "#test/support/lab/etcd.ts";
+import { findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { type Member, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
-const NEEDED = both(quorateNode, findProgram("prlimit"));
+const NEEDED = requireBoth(quorateNode, findProgram("prlimit"));
 /** Large enough to need the database's thread. */
 const PUT = { key: btoa("key"), value: btoa("v".repeat(20_000)) };
 
@@ -34,12 +34,12 @@ async function describeState(lab: Lab, { program, peerPort }: Member): Promise<s
 test("idle connections to two ports leave a reserve of descriptors", async (context) => {
   const [lab, [quorate, prlimit]] = openLab(context, NEEDED);
   const limited = { ...quorate, etcd: prlimit, command: ["--nofile=400", quorate.etcd, "node"] };
-  const member = await startLoner(lab, limited, "m");
+  const member = await startSingleMember(lab, limited, "m");
   await holdConnections(lab, member.clientPort, 300);
-  await member.program.says(/too many open connections/);
+  await member.program.waitForOutput(/too many open connections/);
   const mark = member.program.mark();
   await holdConnections(lab, member.peerPort, 300);
-  await member.program.says(/too many open connections/, mark).catch(async (cause: unknown) => {
+  await member.program.waitForOutput(/too many open connections/, mark).catch(async (cause: unknown) => {
     throw new Error(await describeState(lab, member), { cause });
   });
   expect(readdirSync(`/proc/${member.program.pid}/fd`).length).toBeLessThan(360);
@@ -47,7 +47,7 @@ test("idle connections to two ports leave a reserve of descriptors", async (cont
 
 test("a node without descriptors for its database's thread keeps writing, and starts it later", async (context) => {
   const [lab, [quorate, prlimit]] = openLab(context, NEEDED);
-  const member = await startLoner(lab, quorate, "m");
+  const member = await startSingleMember(lab, quorate, "m");
   const limit = (count: number): Promise<string> =>
     lab.ok(prlimit, [`--pid=${member.program.pid}`, `--nofile=${count}:`]);
   // All requests share one connection, because the node cannot accept another.

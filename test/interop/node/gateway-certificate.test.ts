@@ -20,10 +20,19 @@ test.for([...ETCDS, ["a quorate node", quorateNode] as const])(
     const peer = [`--peer-cert-file=${named.cert}`, `--peer-key-file=${named.key}`];
     const flags = [...tls, ...peer, "--client-cert-auth", "--bcrypt-cost=4"];
     const { program, clientUrl } = await startMember(lab, etcd, { name: "m", scheme: "https", flags });
-    await program.says(READY);
+    await program.waitForOutput(READY);
     const post = ({ cert, key }: typeof named, path: string, body: object, token = ""): Promise<string> => {
-      const shown = ["--cacert", authority.ca, "--cert", cert, "--key", key, "-H", `Authorization: ${token}`];
-      return lab.ok("curl", ["-sS", ...shown, `${clientUrl}/v3/${path}`, "-d", JSON.stringify(body)]);
+      const tlsFlags = [
+        "--cacert",
+        authority.ca,
+        "--cert",
+        cert,
+        "--key",
+        key,
+        "-H",
+        `Authorization: ${token}`,
+      ];
+      return lab.ok("curl", ["-sS", ...tlsFlags, `${clientUrl}/v3/${path}`, "-d", JSON.stringify(body)]);
     };
     const login = { name: "root", password: "secret" };
     expect(await post(named, "auth/user/add", login)).toContain('"header"');
@@ -34,8 +43,8 @@ test.for([...ETCDS, ["a quorate node", quorateNode] as const])(
     const pair = { key: btoa("k") };
     expect(await post(nameless, "kv/put", pair, token)).toContain('"revision":"2"');
     expect(await post(nameless, "kv/put", pair)).toContain("user name is empty");
-    const refusal = (await post(named, "kv/put", pair, token)).trim();
-    expect(ERRORS).toContain(`### \`${refusal}\``);
-    expect((await post(named, "kv/put", pair)).trim()).toBe(refusal);
+    const rejection = (await post(named, "kv/put", pair, token)).trim();
+    expect(ERRORS).toContain(`### \`${rejection}\``);
+    expect((await post(named, "kv/put", pair)).trim()).toBe(rejection);
   },
 );

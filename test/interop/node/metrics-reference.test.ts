@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { quorateNode } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 
@@ -11,7 +11,7 @@ const read = (file: string): string => readFileSync(join(import.meta.dirname, ".
 
 test("docs/reference/metrics.md lists exactly the metrics that are exported", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
-  const { clientUrl } = await startLoner(lab, node, "m");
+  const { clientUrl } = await startSingleMember(lab, node, "m");
   // Nothing answers at the CA's address, but the service has the certificate's metrics.
   const acme = [
     "--public=localhost",

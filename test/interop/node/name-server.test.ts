@@ -1,28 +1,35 @@
 /** With `--name-server`, nodes and real etcds bootstrap from the service's records, which the system cannot resolve. */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd34, etcd35, QUORATE, quorateAs } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  pinQuorateTo,
+  QUORATE,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import {
-  allHealthy,
-  allReady,
   etcdctl,
   type Member,
   PROXY_READY,
-  startLoner,
   startMember,
+  startSingleMember,
+  waitUntilHealthy,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
-const ALL = both(both(etcd34, etcd35), quorateAs("3.4"));
+const ALL = requireBoth(requireBoth(etcd34, etcd35), pinQuorateTo("3.4"));
 
 /** Declares members at 127.0.0.1, which the service publishes as `mN.a.test`. */
 async function declare(lab: Lab, scheme: "http" | "https", size: number) {
   const service = await Quorate.start(lab, { flags: ["--dns-allow-domain=a.test"] });
-  const ports = await Promise.all(Array.from({ length: size }, () => freePort()));
+  const ports = await Promise.all(Array.from({ length: size }, () => getFreePort()));
   const declared = ports.map((port, at) => `member=m${at}=${scheme}://127.0.0.1:${port}`);
-  const domain = await service.domain(
+  const domain = await service.fetchDomain(
     await service.newToken(`size=${size}&domain=a.test&${declared.join("&")}`),
   );
   const nameServer = `--name-server=${service.dns}`;
@@ -33,7 +40,7 @@ async function declare(lab: Lab, scheme: "http" | "https", size: number) {
   const start = async (kind: EtcdBinaries, at: number, more: readonly string[] = []): Promise<Member> => {
     const command =
       kind.command === undefined ? ["join", nameServer, "--", kind.etcd] : [...kind.command, nameServer];
-    const peerPort = ports[at] ?? (await freePort());
+    const peerPort = ports[at] ?? (await getFreePort());
     // Only the peers use TLS. The first member advertises its name, and the others their addresses.
     const peerUrl = (host: string): string => `${scheme}://${host}:${peerPort}`;
     const flags = [`--discovery-srv=${domain}`, `--listen-peer-urls=${peerUrl("127.0.0.1")}`, ...more];
@@ -63,20 +70,20 @@ test.concurrent.for(["http", "https"] as const)(
     const startAll = (): Promise<Member[]> =>
       Promise.all([older, newer, node].map((kind, at) => start(kind, at, tls)));
     const first = await startAll();
-    await allReady(first);
+    await waitUntilReady(first);
     await etcdctl(lab, newer, [first[0]?.clientUrl ?? ""], "3", "put", "greeting", "hello");
     const proxies = await Promise.all(
       [older, node].map((kind, at) => start(kind, 3 + at, [...tls, "--proxy=on"])),
     );
     for (const { program, clientUrl } of proxies) {
-      await program.says(new RegExp(`${PROXY_READY.source}|listening for client requests`));
+      await program.waitForOutput(new RegExp(`${PROXY_READY.source}|listening for client requests`));
       const listed = async (): Promise<string> => (await fetch(`${clientUrl}/v2/members`)).text();
       await context.expect.poll(listed).toContain('"m1"');
     }
 
     await Promise.all([service, ...first, ...proxies].map(({ program }) => program.stop("SIGKILL")));
     const again = await startAll();
-    await allReady(again);
+    await waitUntilReady(again);
     for (const { clientUrl } of again)
       expect(await etcdctl(lab, newer, [clientUrl], "3", "get", "--print-value-only", "greeting")).toBe(
         "hello",
@@ -88,25 +95,25 @@ test("if certificates have only host names, join fails, but nodes work even afte
   const [lab, [[, etcd], node]] = openLab(context, ALL);
   const { service, start } = await declare(lab, "https", 2);
   const tls = await peerTls(lab, "DNS:m0.a.test", "DNS:m1.a.test");
-  const { program: refused } = await start(etcd, 0, tls);
-  expect(await refused.ends()).toMatchObject({ code: 1 });
-  expect(refused.output).toContain("add each member's IP address to its peer certificate");
+  const { program: rejected } = await start(etcd, 0, tls);
+  expect(await rejected.waitForExit()).toMatchObject({ code: 1 });
+  expect(rejected.output).toContain("add each member's IP address to its peer certificate");
 
   const [stays, restarts] = await Promise.all([start(node, 0, tls), start(node, 1, tls)]);
-  await allReady([stays, restarts]);
+  await waitUntilReady([stays, restarts]);
   await restarts.program.stop("SIGKILL");
-  await allReady([await start(node, 1, tls)]);
+  await waitUntilReady([await start(node, 1, tls)]);
   await service.program.stop("SIGKILL");
-  await allHealthy([stays]);
+  await waitUntilHealthy([stays]);
   expect(await etcdctl(lab, etcd, [stays.clientUrl], "3", "member", "list")).toContain("https://m1.a.test:");
   await etcdctl(lab, etcd, [stays.clientUrl], "3", "put", "greeting", "hello");
 });
 
 test("ctl finds a member through the name server, for both its SRV record and its address", async (context) => {
-  const [lab, node] = openLab(context, quorateAs("3.4"));
-  const { port } = new URL((await startLoner(lab, node, "m")).clientUrl);
+  const [lab, node] = openLab(context, pinQuorateTo("3.4"));
+  const { port } = new URL((await startSingleMember(lab, node, "m")).clientUrl);
   const service = await Quorate.start(lab);
   const token = await service.newToken(`size=1&member=m=http://127.0.0.1:2380&client-port=${port}`);
-  const flags = [`--discovery-srv=${await service.domain(token)}`, `--name-server=${service.dns}`];
+  const flags = [`--discovery-srv=${await service.fetchDomain(token)}`, `--name-server=${service.dns}`];
   expect(await lab.ok(QUORATE, ["ctl", ...flags, "put", "k", "v"])).toBe("OK");
 });

@@ -20,7 +20,7 @@ interface Case {
   readonly both?: RegExp;
 }
 
-interface Refusal {
+interface Rejection {
   readonly code: number | null;
   /** The reason without Go's bracketed details. */
   readonly reason: string;
@@ -174,7 +174,7 @@ const FILES: readonly Case[] = [
 ];
 
 /** Extracts the last logged `error`, the last line, or the text above the usage. */
-function reasonOf(stderr: string): string {
+function extractReason(stderr: string): string {
   const [first = ""] = stderr.split("\n");
   const parsed = stderr.split("\n").filter((line) => line.startsWith("{"));
   const entries = parsed.map((line) => JSON.parse(line) as { level: string; msg: string; error?: string });
@@ -182,13 +182,16 @@ function reasonOf(stderr: string): string {
   return entries.findLast(({ error }) => error !== undefined)?.error ?? fatal?.msg ?? first;
 }
 
-function shown({ argv = [], env = {}, file }: Case): string {
+function describeCase({ argv = [], env = {}, file }: Case): string {
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const text = file === undefined ? [] : [`FILE ${JSON.stringify(file)}`];
   return [...variables, ...argv, ...text].join(" ") || "nothing";
 }
 
-async function ours(argv: readonly string[], env: Readonly<Record<string, string>>): Promise<Refusal> {
+async function runQuorateNode(
+  argv: readonly string[],
+  env: Readonly<Record<string, string>>,
+): Promise<Rejection> {
   let stderr = "";
   vi.spyOn(process.stderr, "write").mockImplementation((text) => {
     stderr += String(text);
@@ -196,7 +199,7 @@ async function ours(argv: readonly string[], env: Readonly<Record<string, string
   });
   for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
   const code = await node.run(argv, []);
-  return { code, reason: reasonOf(stderr) };
+  return { code, reason: extractReason(stderr) };
 }
 
 afterEach(() => {
@@ -209,7 +212,7 @@ describe.each([
   ["a variable", VARIABLES],
   ["a file", FILES],
 ])("quorate node accepts or rejects %s as etcd does", (_kind, cases) => {
-  test.for(cases.map((each) => ({ name: shown(each), each })))("$name", async ({ each }, context) => {
+  test.for(cases.map((each) => ({ name: describeCase(each), each })))("$name", async ({ each }, context) => {
     const [lab, etcd] = openLab(context, etcd35);
     const argv = [...(each.argv ?? [])];
     if (each.file !== undefined) {
@@ -223,8 +226,8 @@ describe.each([
       env: { PATH: process.env["PATH"] ?? "", ...each.env },
       timeout: 10_000,
     });
-    const theirs: Refusal = { code: status, reason: reasonOf(stderr) };
-    const own = await ours(argv, each.env ?? {});
+    const theirs: Rejection = { code: status, reason: extractReason(stderr) };
+    const own = await runQuorateNode(argv, each.env ?? {});
     expect(own.code).toBe(theirs.code);
     expect(theirs.reason).not.toBe("");
     const words = each.both ?? new RegExp(`^${theirs.reason.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`);

@@ -5,11 +5,18 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
-import { allHealthy, allReady, etcdctl, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import {
+  etcdctl,
+  READY,
+  startMember,
+  startSingleMember,
+  waitUntilHealthy,
+  waitUntilReady,
+} from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 const REMOVED = /the member has been permanently removed from the cluster/;
 
@@ -24,7 +31,7 @@ test("a cluster grows from one member to three, and shrinks back to one", async 
   await cluster.add(node);
   await cluster.add(node);
   await cluster.fill(cluster.members, 200, "together");
-  const grown = await cluster.agreedTree();
+  const grown = await cluster.waitForSameTree();
   expect(grown).toContain("together-199");
 
   const leader = await cluster.leader();
@@ -38,23 +45,23 @@ test("a cluster grows from one member to three, and shrinks back to one", async 
   }
   expect(cluster.members).toHaveLength(1);
   await cluster.fill(cluster.members, 50, "alone-again");
-  expect(await cluster.agreedTree()).toContain("alone-again-49");
+  expect(await cluster.waitForSameTree()).toContain("alone-again-49");
 
   // A removed member notices its removal when it restarts.
   const back = await startMember(lab, node, { ...second, flags: [] });
-  expect(await back.program.ends()).toMatchObject({ code: 0 });
+  expect(await back.program.waitForExit()).toMatchObject({ code: 0 });
 });
 
 test("a member moves to another address with its data", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
-  const peerPorts = [await freePort(), await freePort(), await freePort()];
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
+  const peerPorts = [await getFreePort(), await getFreePort(), await getFreePort()];
   const list = peerPorts.map((port, at) => `m${at + 1}=http://127.0.0.1:${port}`).join(",");
   const members = await Promise.all(
     peerPorts.map(async (peerPort, at) =>
       startMember(lab, node, { name: `m${at + 1}`, peerPort, flags: ["--initial-cluster", list] }),
     ),
   );
-  await allReady(members);
+  await waitUntilReady(members);
   const [first, , third] = members;
   if (first === undefined || third === undefined) throw new Error("three members");
   const ctl = async (...args: readonly string[]): Promise<string> =>
@@ -62,19 +69,19 @@ test("a member moves to another address with its data", async (context) => {
   await ctl("set", "/before", "the move");
 
   await third.program.stop("SIGTERM");
-  await allHealthy([first]);
+  await waitUntilHealthy([first]);
   const id = /^(\w+): name=m3 /m.exec(await ctl("member", "list"))?.[1];
-  const peerPort = await freePort();
-  const clientPort = await freePort();
+  const peerPort = await getFreePort();
+  const clientPort = await getFreePort();
   await ctl("member", "update", id ?? "", `http://127.0.0.1:${peerPort}`);
   await ctl("set", "/during", "the move");
   const dataDir = join(lab.dir, "elsewhere");
   cpSync(third.dataDir, dataDir, { recursive: true });
   const moved = await startMember(lab, node, { name: "m3", peerPort, clientPort, dataDir, flags: [] });
-  await moved.program.says(READY);
+  await moved.program.waitForOutput(READY);
   expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "get", "/during")).toBe("the move");
   await first.program.stop("SIGKILL");
-  await allHealthy([moved]);
+  await waitUntilHealthy([moved]);
   await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "set", "/after", "the move");
   expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "member", "list")).toContain(
     `peerURLs=http://127.0.0.1:${peerPort}`,
@@ -87,12 +94,12 @@ test("a cluster that has lost its majority is rebuilt from one data directory", 
   const [first, second, third] = cluster.members;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three members");
   await cluster.fill(cluster.members, 100, "kept");
-  const tree = await cluster.agreedTree();
+  const tree = await cluster.waitForSameTree();
   for (const { program } of cluster.members) await program.stop("SIGKILL");
   const alone = await startMember(lab, node, { ...first, flags: ["--force-new-cluster"] });
-  await alone.program.says(READY);
-  const asked = await fetch(`${alone.clientUrl}/v2/keys/?recursive=true&sorted=true&quorum=true`);
-  expect(await asked.text()).toBe(tree);
+  await alone.program.waitForOutput(READY);
+  const response = await fetch(`${alone.clientUrl}/v2/keys/?recursive=true&sorted=true&quorum=true`);
+  expect(await response.text()).toBe(tree);
   const listed = (await (await fetch(`${alone.clientUrl}/v2/members`)).json()) as {
     members: { id: string }[];
   };
@@ -100,14 +107,17 @@ test("a cluster that has lost its majority is rebuilt from one data directory", 
   // Later starts do not use the flag.
   await alone.program.stop("SIGKILL");
   const again = await startMember(lab, node, { ...first, flags: [] });
-  await again.program.says(READY);
+  await again.program.waitForOutput(READY);
   const put = await fetch(`${again.clientUrl}/v2/keys/more?value=1`, { method: "PUT" });
   expect(put.status).toBe(201);
 });
 
 test("etcd and quorate both start from the real etcdctl's backup of a node", async (context) => {
-  const [lab, [[etcd, newer], node]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
-  const member = await startLoner(lab, node, "m");
+  const [lab, [[etcd, newer], node]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd34, etcd35), quorateNode),
+  );
+  const member = await startSingleMember(lab, node, "m");
   const env = { ETCDCTL_API: "2" };
   for (let at = 0; at < 20; at++)
     await etcdctl(lab, etcd, [member.clientUrl], "2", "set", `/k${at}`, `${at}`);
@@ -117,7 +127,7 @@ test("etcd and quorate both start from the real etcdctl's backup of a node", asy
     const dataDir = join(lab.dir, `backup-for-${binaries.version}`);
     await lab.ok(etcd.etcdctl, ["backup", "--data-dir", member.dataDir, "--backup-dir", dataDir], { env });
     const restored = await startMember(lab, binaries, { name: "m", dataDir, flags: ["--force-new-cluster"] });
-    await restored.program.says(READY);
+    await restored.program.waitForOutput(READY);
     expect(await etcdctl(lab, etcd, [restored.clientUrl], "2", "--no-sync", "get", "/k19")).toBe("19");
     expect(await etcdctl(lab, etcd, [restored.clientUrl], "2", "--no-sync", "set", "/new", "1")).toBe("1");
     await restored.program.stop("SIGKILL");

@@ -4,7 +4,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Authority, type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -16,7 +16,10 @@ function peerFlags({ cert, key }: Certificate, { ca }: Authority): string[] {
 }
 
 test("a mixed cluster works with mutual TLS, and rejects a peer with the wrong common name", async (context) => {
-  const [lab, [[older, newer], curl]] = openLab(context, both(both(etcd34, etcd35), findProgram("curl")));
+  const [lab, [[older, newer], curl]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd34, etcd35), findProgram("curl")),
+  );
   const authority = await makeAuthority(lab);
   const peer = await authority.issue("peer", ["IP:127.0.0.1"]);
   const client = await authority.issue("client", ["IP:127.0.0.1"]);
@@ -24,36 +27,39 @@ test("a mixed cluster works with mutual TLS, and rejects a peer with the wrong c
   const flags = [...serving, ...peerFlags(peer, authority), "--peer-cert-allowed-cn", "peer"];
   const commands = [[QUORATE, "node"], [older.etcd], [newer.etcd]];
   const members = await startTlsCluster(lab, commands, () => flags);
-  await Promise.all(members.map(async ({ program }) => program.says(READY)));
+  await Promise.all(members.map(async ({ program }) => program.waitForOutput(READY)));
 
-  const ask = async ({ port }: TlsMember, ...more: string[]): Promise<string> => {
+  const curlMember = async ({ port }: TlsMember, ...more: string[]): Promise<string> => {
     const shown = ["--cacert", authority.ca, "--cert", client.cert, "--key", client.key];
     const argv = ["-sS", ...shown, ...more, `https://127.0.0.1:${port}/v2/keys/a?quorum=true`];
     return (await promisify(execFile)(curl, argv)).stdout;
   };
   for (const [at, member] of members.entries()) {
-    expect(await ask(member, "-XPUT", "-d", `value=${at}`)).toContain(`"value":"${at}"`);
-    for (const other of members) expect(await ask(other)).toContain(`"value":"${at}"`);
+    expect(await curlMember(member, "-XPUT", "-d", `value=${at}`)).toContain(`"value":"${at}"`);
+    for (const other of members) expect(await curlMember(other)).toContain(`"value":"${at}"`);
   }
 
   // Our node learns why etcd rejects it, and rejects an etcd with the wrong name.
   const evil = peerFlags(await authority.issue("evil", ["IP:127.0.0.1"]), authority);
   const [ours, , theirs] = members;
-  const refused = await ours?.again([...serving, ...evil]);
-  await refused?.program.says(/remote error: tls: bad certificate/);
-  const strict = await refused?.again(flags);
-  await strict?.program.says(READY);
-  await theirs?.again([...serving, ...evil]);
-  await strict?.program.says(
+  const rejected = await ours?.restart([...serving, ...evil]);
+  await rejected?.program.waitForOutput(/remote error: tls: bad certificate/);
+  const strict = await rejected?.restart(flags);
+  await strict?.program.waitForOutput(READY);
+  await theirs?.restart([...serving, ...evil]);
+  await strict?.program.waitForOutput(
     /rejected connection on peer endpoint.*client certificate authentication failed/,
   );
 });
 
 test("a mixed cluster works with automatic certificates, and a node serves http and https on one port", async (context) => {
-  const [lab, [[older, newer], curl]] = openLab(context, both(both(etcd34, etcd35), findProgram("curl")));
+  const [lab, [[older, newer], curl]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd34, etcd35), findProgram("curl")),
+  );
   const commands = [[QUORATE, "node"], [older.etcd], [newer.etcd]];
   const members = await startTlsCluster(lab, commands, () => ["--auto-tls", "--peer-auto-tls"]);
-  await Promise.all(members.map(async ({ program }) => program.says(READY)));
+  await Promise.all(members.map(async ({ program }) => program.waitForOutput(READY)));
   const [ours] = members;
   const response = await fetch(`http://127.0.0.1:${ours?.port}/v2/keys/a?value=1`, { method: "PUT" });
   expect(response.status).toBe(201);

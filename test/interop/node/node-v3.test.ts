@@ -3,9 +3,9 @@
  * `v3-mixed.test.ts` has more on mixed clusters.
  */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd35, etcd36, quorateNode } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd35, etcd36, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
-import { allReady, etcdctl, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 
@@ -23,7 +23,7 @@ class Client {
     this.#etcd = etcd;
   }
 
-  ask({ clientUrl }: Addressed, ...args: readonly string[]): Promise<string> {
+  run({ clientUrl }: Addressed, ...args: readonly string[]): Promise<string> {
     return etcdctl(this.#lab, this.#etcd, [clientUrl], "3", ...args);
   }
 
@@ -31,65 +31,68 @@ class Client {
     let next = 0;
     const write = async (): Promise<void> => {
       for (let at = next++; at < count; at = next++)
-        await this.ask(member, "put", `fill/${at % 20}`, `${value}-${at}`);
+        await this.run(member, "put", `fill/${at % 20}`, `${value}-${at}`);
     };
     await Promise.all(Array.from({ length: 6 }, write));
   }
 
-  async hashOf(member: Addressed): Promise<string> {
+  async fetchHash(member: Addressed): Promise<string> {
     // After a linearizable read, the member has applied all writes.
-    await this.ask(member, "get", "nothing");
-    return (await this.ask(member, "endpoint", "hashkv")).split(", ").at(-1)?.trim() ?? "";
+    await this.run(member, "get", "nothing");
+    return (await this.run(member, "endpoint", "hashkv")).split(", ").at(-1)?.trim() ?? "";
   }
 
   /** Returns the distinct hashes. */
-  async hashesOf(members: readonly Addressed[]): Promise<ReadonlySet<string>> {
-    return new Set(await Promise.all(members.map((member) => this.hashOf(member))));
+  async fetchHashes(members: readonly Addressed[]): Promise<ReadonlySet<string>> {
+    return new Set(await Promise.all(members.map((member) => this.fetchHash(member))));
   }
 }
 
 test("a single node keeps its keys, leases and compaction across a kill", async (context) => {
-  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, quorate]] = openLab(context, requireBoth(etcd35, quorateNode));
   const cluster = await Cluster.found(lab, [quorate], { flags: FLAGS });
   const [member] = cluster.members;
   if (member === undefined) throw new Error("no member");
   const client = new Client(lab, etcd);
   await client.fill(member, 70, "v");
-  const [, lease = ""] = /lease (\S+) granted/.exec(await client.ask(member, "lease", "grant", "300")) ?? [];
-  await client.ask(member, "put", `--lease=${lease}`, "leased", "v");
-  await client.ask(member, "compact", "30");
-  await client.ask(member, "put", "last", "word");
-  const hash = await client.hashOf(member);
+  const [, lease = ""] = /lease (\S+) granted/.exec(await client.run(member, "lease", "grant", "300")) ?? [];
+  await client.run(member, "put", `--lease=${lease}`, "leased", "v");
+  await client.run(member, "compact", "30");
+  await client.run(member, "put", "last", "word");
+  const hash = await client.fetchHash(member);
   await cluster.restart(member);
-  expect(await client.hashOf(member)).toBe(hash);
-  expect(await client.ask(member, "get", "last")).toBe("last\nword");
-  expect(await client.ask(member, "lease", "timetolive", lease, "--keys")).toContain(
+  expect(await client.fetchHash(member)).toBe(hash);
+  expect(await client.run(member, "get", "last")).toBe("last\nword");
+  expect(await client.run(member, "lease", "timetolive", lease, "--keys")).toContain(
     "attached keys([leased])",
   );
-  await expect(client.ask(member, "get", "fill/0", "--rev=29")).rejects.toThrow(
+  await expect(client.run(member, "get", "fill/0", "--rev=29")).rejects.toThrow(
     "required revision has been compacted",
   );
 });
 
 test("etcd 3.6, etcd 3.5 and a node keep equal hashes under each of them as leader", async (context) => {
-  const [lab, [[older, newer], quorate]] = openLab(context, both(both(etcd35, etcd36), quorateNode));
+  const [lab, [[older, newer], quorate]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd35, etcd36), quorateNode),
+  );
   const flags = ["--discovery", await (await Quorate.start(lab)).newToken()];
   const members = await Promise.all(
     [older, newer, quorate].map((kind, at) => startMember(lab, kind, { name: `m${at}`, flags })),
   );
-  await allReady(members);
+  await waitUntilReady(members);
   // A v2 quorum read, such as etcd 3.5's health check, would crash etcd 3.6 permanently.
   const clientUrl = members.at(-1)?.clientUrl ?? "";
   expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('"health":"true"');
   expect(await (await fetch(`${clientUrl}/v2/keys/?quorum=true`)).text()).toContain("runs etcd 3.6");
   const client = new Client(lab, older);
   for (const heir of members) {
-    const status = await Promise.all(members.map((member) => client.ask(member, "endpoint", "status")));
+    const status = await Promise.all(members.map((member) => client.run(member, "endpoint", "status")));
     const fields = status.map((line) => line.split(", "));
     const leader = fields.findIndex(([, , , , leads]) => leads === "true");
     const [, id = ""] = fields[members.indexOf(heir)] ?? [];
-    if (members[leader] !== heir) await client.ask(members[leader] ?? heir, "move-leader", id);
+    if (members[leader] !== heir) await client.run(members[leader] ?? heir, "move-leader", id);
     await Promise.all(members.map((member) => client.fill(member, 30, `${member.name}-under-${heir.name}`)));
-    expect((await client.hashesOf(members)).size).toBe(1);
+    expect((await client.fetchHashes(members)).size).toBe(1);
   }
 });

@@ -5,9 +5,16 @@ import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType } from "#raft/message.ts";
 import { RaftMember } from "#test/node/peer/support/raft-member.ts";
 import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { allHealthy, etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
+import {
+  etcdctl,
+  type Member,
+  READY,
+  startAgain,
+  startMember,
+  waitUntilHealthy,
+} from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 interface Mixed {
@@ -19,7 +26,7 @@ interface Mixed {
 
 /** Starts two etcds that expect a third founder named `ours`. */
 async function startTwo(lab: Lab, etcd: EtcdBinaries, more: readonly string[] = []): Promise<Mixed> {
-  const ports = [await freePort(), await freePort(), await freePort()] as const;
+  const ports = [await getFreePort(), await getFreePort(), await getFreePort()] as const;
   const names = ["a", "b", "ours"];
   const founders = ports.map((port, at) => ({
     name: names[at] ?? "",
@@ -44,15 +51,20 @@ async function startOurs(
 }
 
 /** Runs a v2 etcdctl command against this member only. */
-function ask(lab: Lab, etcd: EtcdBinaries, member: Member, ...args: readonly string[]): Promise<string> {
+function runEtcdctl(
+  lab: Lab,
+  etcd: EtcdBinaries,
+  member: Member,
+  ...args: readonly string[]
+): Promise<string> {
   return etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
 }
 
 /** Our member never campaigns, so the leader must transfer its leadership. */
 async function takeLeadership(ours: RaftMember): Promise<void> {
   ours.node.transferLeader(ours.id);
-  ours.crank();
-  await ours.until("our leadership", () => ours.isLeader);
+  ours.processReady();
+  await ours.waitUntil("our leadership", () => ours.isLeader);
 }
 
 describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s", (_name, found) => {
@@ -61,44 +73,44 @@ describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s"
     const mixed = await startTwo(lab, etcd);
     const [a, b] = mixed.etcds;
     const ours = await startOurs(lab, mixed);
-    await Promise.all([a.program.says(READY), b.program.says(READY)]);
-    await ours.until("connections to both", () =>
+    await Promise.all([a.program.waitForOutput(READY), b.program.waitForOutput(READY)]);
+    await ours.waitUntil("connections to both", () =>
       ours.members.every(({ id }) => id === ours.id || ours.transport.activeSince(id) !== undefined),
     );
 
-    await ask(lab, etcd, a, "set", "/first", "through the streams");
-    await ours.until("the first entry", () => ours.hasApplied("through the streams"));
+    await runEtcdctl(lab, etcd, a, "set", "/first", "through the streams");
+    await ours.waitUntil("the first entry", () => ours.hasApplied("through the streams"));
 
     // Without b, each entry needs our acknowledgement; without a leader, our vote.
     await b.program.stop("SIGKILL");
-    await allHealthy([a]);
-    await ask(lab, etcd, a, "set", "/second", "by our acknowledgement");
-    await ours.until("the second entry", () => ours.hasApplied("by our acknowledgement"));
+    await waitUntilHealthy([a]);
+    await runEtcdctl(lab, etcd, a, "set", "/second", "by our acknowledgement");
+    await ours.waitUntil("the second entry", () => ours.hasApplied("by our acknowledgement"));
     await a.program.stop("SIGKILL");
     ours.received.clear();
     const again = await startAgain(lab, etcd, a, { flags: mixed.flags });
-    await again.program.says(READY);
-    await ask(lab, etcd, again, "set", "/third", "by our vote");
+    await again.program.waitForOutput(READY);
+    await runEtcdctl(lab, etcd, again, "set", "/third", "by our vote");
     expect(ours.received).toContain(MessageType.vote);
 
     await takeLeadership(ours);
-    await allHealthy([again]);
-    await ask(lab, etcd, again, "set", "/fourth", "led by us");
-    await ours.until("the fourth entry", () => ours.hasApplied("led by us"));
+    await waitUntilHealthy([again]);
+    await runEtcdctl(lab, etcd, again, "set", "/fourth", "led by us");
+    await ours.waitUntil("the fourth entry", () => ours.hasApplied("led by us"));
     expect(ours.received).toContain(MessageType.timeoutNow);
     expect(ours.received).toContain(MessageType.prop);
-    expect(await ask(lab, etcd, again, "get", "--quorum", "/fourth")).toBe("led by us");
+    expect(await runEtcdctl(lab, etcd, again, "get", "--quorum", "/fourth")).toBe("led by us");
 
     // The other etcd catches up from our log.
     const back = await startAgain(lab, etcd, b, { flags: mixed.flags });
-    await back.program.says(READY);
-    expect(await ask(lab, etcd, back, "get", "--quorum", "/fourth")).toBe("led by us");
+    await back.program.waitForOutput(READY);
+    expect(await runEtcdctl(lab, etcd, back, "get", "--quorum", "/fourth")).toBe("led by us");
 
     const remote = await getMembers(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
     expect(remote.members.map(({ id }) => id)).toEqual(ours.members.map(({ id }) => id));
     const version = await getVersion(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
     expect(version.server).toBe(etcd.version);
-    expect(ours.stats.counters(ours.idOf("b")).sentBytes).toBeGreaterThan(0);
+    expect(ours.stats.getCounters(ours.getFounderId("b")).sentBytes).toBeGreaterThan(0);
   });
 
   test("receive a snapshot, send it to a wiped member, and learn of their removal", async (context) => {
@@ -106,34 +118,34 @@ describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s"
     // The strict check would reject the removal for 5 s after b has started.
     const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5", "--strict-reconfig-check=false"]);
     const [a, b] = mixed.etcds;
-    await Promise.all([a.program.says(READY), b.program.says(READY)]);
-    for (let i = 0; i < 8; i += 1) await ask(lab, etcd, a, "set", "/k", `${i}`);
-    await a.program.says(/saved snapshot/);
-    await b.program.says(/saved snapshot/);
+    await Promise.all([a.program.waitForOutput(READY), b.program.waitForOutput(READY)]);
+    for (let i = 0; i < 8; i += 1) await runEtcdctl(lab, etcd, a, "set", "/k", `${i}`);
+    await a.program.waitForOutput(/saved snapshot/);
+    await b.program.waitForOutput(/saved snapshot/);
 
     const ours = await startOurs(lab, mixed, false);
-    await ours.until("the snapshot", () => ours.snapshot !== undefined);
+    await ours.waitUntil("the snapshot", () => ours.snapshot !== undefined);
     expect(JSON.parse(Buffer.from(ours.snapshot?.data ?? []).toString("utf8"))).toHaveProperty("Root");
     expect(ours.database.length).toBeGreaterThan(4_096);
-    await ask(lab, etcd, a, "set", "/k", "after the snapshot");
-    await ours.until("the entry after it", () => ours.hasApplied("after the snapshot"));
+    await runEtcdctl(lab, etcd, a, "set", "/k", "after the snapshot");
+    await ours.waitUntil("the entry after it", () => ours.hasApplied("after the snapshot"));
 
     // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
     // remembered b's progress would send a commit index at which etcd panics.
     await b.program.stop("SIGKILL");
     rmSync(b.dataDir, { recursive: true });
-    await allHealthy([a]);
-    await ask(lab, etcd, a, "set", "/k", "without b");
-    await ours.until("the entry without b", () => ours.hasApplied("without b"));
+    await waitUntilHealthy([a]);
+    await runEtcdctl(lab, etcd, a, "set", "/k", "without b");
+    await ours.waitUntil("the entry without b", () => ours.hasApplied("without b"));
     await takeLeadership(ours);
     const back = await startAgain(lab, etcd, b, {
       flags: [...mixed.flags, "--initial-cluster-state", "existing"],
     });
-    await back.program.says(READY);
-    expect(await ask(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
-    expect(ours.stats.counters(ours.idOf("b")).snapshotSendSuccess).toBeGreaterThan(0);
+    await back.program.waitForOutput(READY);
+    expect(await runEtcdctl(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
+    expect(ours.stats.getCounters(ours.getFounderId("b")).snapshotSendSuccess).toBeGreaterThan(0);
 
-    await ask(lab, etcd, back, "member", "remove", formatId(ours.id));
-    await ours.until("the news of its removal", () => ours.isRemovedSelf);
+    await runEtcdctl(lab, etcd, back, "member", "remove", formatId(ours.id));
+    await ours.waitUntil("the news of its removal", () => ours.isRemovedSelf);
   });
 });

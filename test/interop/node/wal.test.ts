@@ -8,7 +8,7 @@ import { layOutFile } from "#etcd/bbolt/writer.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
 import { listSegments } from "#etcd/wal/log-reader.ts";
-import { createWal, openWal, validMarks } from "#etcd/wal/wal.ts";
+import { createWal, openWal, readValidMarks } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Entry } from "#raft/message.ts";
@@ -16,43 +16,43 @@ import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, UNSHARE } from "#test/support/lab/namespace.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { request } from "#test/wire/proto/support/requests.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 
 /** Starts a member, lets it take a snapshot, and kills it in the middle of its work. */
-async function killedMember(lab: Lab, etcd: EtcdBinaries): Promise<Member> {
-  const peerPort = await freePort();
+async function startAndKillMember(lab: Lab, etcd: EtcdBinaries): Promise<Member> {
+  const peerPort = await getFreePort();
   const flags = ["--snapshot-count", "10", "--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
   const member = await startMember(lab, etcd, { name: "alone", peerPort, flags });
-  await member.program.says(READY);
+  await member.program.waitForOutput(READY);
   await etcdctl(lab, etcd, [member.clientUrl], "3", "put", "in-v3", "three");
   for (let n = 0; n < 25; n += 1) await put(member, `/before/${n}`, `${n}`);
   // etcd saves snapshots in the background.
-  await member.program.says(/saved snapshot/);
+  await member.program.waitForOutput(/saved snapshot/);
   await member.program.stop("SIGKILL");
   return member;
 }
 
 async function put(member: Member, key: string, value: string): Promise<void> {
-  const answer = await fetch(`${member.clientUrl}/v2/keys${key}`, {
+  const response = await fetch(`${member.clientUrl}/v2/keys${key}`, {
     method: "PUT",
     body: new URLSearchParams({ value }),
   });
-  expect(answer.status).toBeLessThan(300);
+  expect(response.status).toBeLessThan(300);
 }
 
 async function get(member: Member, key: string): Promise<string | undefined> {
-  const answer = await fetch(`${member.clientUrl}/v2/keys${key}`);
-  return ((await answer.json()) as { node?: { value?: string } }).node?.value;
+  const response = await fetch(`${member.clientUrl}/v2/keys${key}`);
+  return ((await response.json()) as { node?: { value?: string } }).node?.value;
 }
 
 /** Rewrites a data directory into another one with our code, using many segments. */
-async function rewritten(lab: Lab, from: string): Promise<string> {
+async function rewriteDataDir(lab: Lab, from: string): Promise<string> {
   const to = join(lab.dir, "ours");
   mkdirSync(join(to, "member"), { recursive: true, mode: 0o700 });
-  const marks = validMarks(join(from, "member/wal"));
+  const marks = readValidMarks(join(from, "member/wal"));
   const source = await SnapshotFolder.open(join(from, "member/snap"), silentLogger);
   const snapshot = must(await source.loadNewest(marks), () => "a snapshot was taken");
   const { wal: old, contents } = await openWal(
@@ -79,15 +79,15 @@ async function rewritten(lab: Lab, from: string): Promise<string> {
 
   const target = await SnapshotFolder.open(join(to, "member/snap"), silentLogger);
   await target.save(snapshot);
-  writeFileSync(join(to, "member/snap/db"), copyOfDatabase(join(from, "member/snap/db")));
+  writeFileSync(join(to, "member/snap/db"), rewriteDatabase(join(from, "member/snap/db")));
   return to;
 }
 
 /** Reads a database with our code, and encodes it again. */
-function copyOfDatabase(path: string): Buffer {
+function rewriteDatabase(path: string): Buffer {
   const reader = BboltReader.open(path);
   try {
-    const buckets = reader.bucketNames().map((name) => ({ name, items: () => reader.items(name) }));
+    const buckets = reader.listBuckets().map((name) => ({ name, items: () => reader.items(name) }));
     return Buffer.concat([...layOutFile(buckets, Number(reader.txid)).chunks()]);
   } finally {
     reader.close();
@@ -97,12 +97,12 @@ function copyOfDatabase(path: string): Buffer {
 describe.each(ETCDS)("%s", (_name, found) => {
   test("starts from a log, snapshot and database that quorate wrote, and quorate continues its log", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const killed = await killedMember(lab, etcd);
-    const dataDir = await rewritten(lab, killed.dataDir);
+    const killed = await startAndKillMember(lab, etcd);
+    const dataDir = await rewriteDataDir(lab, killed.dataDir);
 
     const lock = lockDataDir(dataDir);
     const again = await startAgain(lab, etcd, killed, { flags: [], dataDir });
-    await again.program.says(READY);
+    await again.program.waitForOutput(READY);
     lock.release();
     expect(() => lockDataDir(dataDir)).toThrow(/in use: process \d+ \(possibly etcd\) has locked/);
     expect(await get(again, "/before/0")).toBe("0");
@@ -114,7 +114,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     await again.program.stop("SIGKILL");
 
     const directory = join(dataDir, "member/wal");
-    const mark = must(validMarks(directory).at(-1), () => "there is a mark");
+    const mark = must(readValidMarks(directory).at(-1), () => "there is a mark");
     const { wal, contents } = await openWal({ directory, logger: silentLogger }, mark);
     const written = contents.entries.map(({ data }) => decodePayload(data));
     expect(written).toContainEqual({
@@ -127,20 +127,20 @@ describe.each(ETCDS)("%s", (_name, found) => {
     const hardState = { ...contents.hardState, commit: entry.index };
     await wal.append([{ entries: [entry], hardState }], true);
     const tooEarly = await startAgain(lab, etcd, again, { flags: [], dataDir });
-    expect((await tooEarly.program.ends()).code).not.toBe(0);
+    expect((await tooEarly.program.waitForExit()).code).not.toBe(0);
     expect(tooEarly.program.output).toContain("file already locked");
     await wal.close();
 
     const third = await startAgain(lab, etcd, again, { flags: [], dataDir });
-    await third.program.says(READY);
+    await third.program.waitForOutput(READY);
     expect(await get(third, "/by-us")).toBe("ours");
     expect(await get(third, "/by-etcd")).toBe("theirs");
   });
 
   test("restores a snapshot file that we wrote", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const killed = await killedMember(lab, etcd);
-    const database = copyOfDatabase(join(killed.dataDir, "member/snap/db"));
+    const killed = await startAndKillMember(lab, etcd);
+    const database = rewriteDatabase(join(killed.dataDir, "member/snap/db"));
     const file = join(lab.dir, "backup.db");
     writeFileSync(file, Buffer.concat([database, createHash("sha256").update(database).digest()]));
     const status = await lab.ok(etcd.etcdctl, ["snapshot", "status", file, "-w", "json"], {
@@ -164,14 +164,14 @@ describe.each(ETCDS)("%s", (_name, found) => {
       { env: { ETCDCTL_API: "3" } },
     );
     const again = await startAgain(lab, etcd, killed, { flags: [], dataDir });
-    await again.program.says(READY);
+    await again.program.waitForOutput(READY);
     expect(await etcdctl(lab, etcd, [again.clientUrl], "3", "get", "--print-value-only", "in-v3")).toBe(
       "three",
     );
     expect(globSync("member/wal/*.wal", { cwd: dataDir })).toHaveLength(1);
     await again.program.stop();
     // We can read the output of etcd's tools.
-    expect(validMarks(join(dataDir, "member/wal")).length).toBeGreaterThan(1);
+    expect(readValidMarks(join(dataDir, "member/wal")).length).toBeGreaterThan(1);
   });
 });
 

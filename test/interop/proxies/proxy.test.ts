@@ -5,16 +5,16 @@ import { describe, expect, test } from "vitest";
 import { ETCDS, type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import {
-  allHealthy,
-  allReady,
   etcdctl,
   type Member,
   startAgain,
   startMember,
+  waitUntilHealthy,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 const SERVES = /v2 proxy started listening on client requests/;
 
@@ -28,11 +28,11 @@ interface RunningProxy {
 }
 
 async function startProxy(lab: Lab, name: string, flags: readonly string[]): Promise<RunningProxy> {
-  const url = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await getFreePort()}`;
   const dataDir = join(lab.dir, name);
   const own = ["--name", name, "--data-dir", dataDir, "--listen-client-urls", url];
   const program = lab.start(name, QUORATE, ["node", ...own, ...flags]);
-  await program.says(SERVES);
+  await program.waitForOutput(SERVES);
   return { program, url, dataDir };
 }
 
@@ -44,19 +44,19 @@ interface Cluster {
 
 async function startCluster(lab: Lab, etcd: EtcdBinaries): Promise<Cluster> {
   const names = ["m1", "m2", "m3"];
-  const ports = await Promise.all(names.map(async () => freePort()));
+  const ports = await Promise.all(names.map(async () => getFreePort()));
   const all = names.map((name, at) => `${name}=http://127.0.0.1:${ports[at]}`).join(",");
   const flags = ["--initial-cluster", all];
   const members = await Promise.all(
     names.map(async (name, at) => startMember(lab, etcd, { name, peerPort: ports[at] ?? 0, flags })),
   );
-  await allReady(members);
+  await waitUntilReady(members);
   return { members, flags };
 }
 
 async function v2(url: string, path: string, init?: RequestInit): Promise<{ status: number; text: string }> {
-  const answer = await fetch(`${url}${path}`, init);
-  return { status: answer.status, text: await answer.text() };
+  const response = await fetch(`${url}${path}`, init);
+  return { status: response.status, text: await response.text() };
 }
 
 describe.each(ETCDS)("%s", (_name, found) => {
@@ -83,14 +83,14 @@ describe.each(ETCDS)("%s", (_name, found) => {
     });
     const poll = v2(proxy.url, "/v2/keys/a?wait=true&waitIndex=1");
     expect(JSON.parse((await poll).text)).toMatchObject({ node: { value: "one" } });
-    await watch.says(/one/);
+    await watch.waitForOutput(/one/);
 
     const [first, ...others] = members;
     await first?.program.stop("SIGKILL");
-    await allHealthy(others);
+    await waitUntilHealthy(others);
     await ctl("2", DIRECT, "set", "/a", "two");
     await ctl("3", "put", "b", "two");
-    await watch.says(/two/);
+    await watch.waitForOutput(/two/);
     expect(await ctl("2", DIRECT, "get", "--quorum", "/a")).toBe("two");
 
     await Promise.all(others.map(async ({ program }) => program.stop("SIGKILL")));
@@ -101,7 +101,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
       /etcd_proxy_dropped_total\{method="GET",proxying_error="zero_endpoints"\} [1-9]/,
     );
     const back = await Promise.all(members.map(async (member) => startAgain(lab, etcd, member, { flags })));
-    await allReady(back);
+    await waitUntilReady(back);
     await expect.poll(async () => (await v2(proxy.url, "/v2/keys/a?quorum=true")).status).toBe(200);
     expect(await ctl("3", "get", "b", "--print-value-only")).toBe("two");
 
@@ -119,10 +119,10 @@ describe.each(ETCDS)("%s", (_name, found) => {
     const { cert, key } = await authority.issue("member", ["IP:127.0.0.1"]);
     const tls = ["--cert-file", cert, "--key-file", key, "--trusted-ca-file", authority.ca];
     const peerTls = tls.map((flag) => flag.replace(/^--/, "--peer-"));
-    const peerPort = await freePort();
+    const peerPort = await getFreePort();
     const flags = ["--initial-cluster", `m1=https://127.0.0.1:${peerPort}`, ...tls, ...peerTls];
     const member = await startMember(lab, etcd, { name: "m1", peerPort, scheme: "https", flags });
-    await allReady([member]);
+    await waitUntilReady([member]);
 
     const proxy = await startProxy(lab, "p1", ["--proxy", "on", ...flags]);
     await etcdctl(lab, etcd, [proxy.url], "2", DIRECT, "set", "/a", "one");

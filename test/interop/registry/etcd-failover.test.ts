@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { Txn } from "#wire/etcd/keyspace.ts";
@@ -17,17 +17,17 @@ test("the etcd client fails over from a faulty member, but never to another clus
   const [lab, etcd] = openLab(context, etcd35);
   const [cluster, stranger] = await Promise.all([
     Cluster.found(lab, [etcd, etcd, etcd], { flags: [] }),
-    startLoner(lab, etcd, "stranger"),
+    startSingleMember(lab, etcd, "stranger"),
   ]);
   const all = cluster.members.map(({ clientUrl }) => clientUrl);
   let published = all.slice(0, 1);
   const client = new EtcdClient({ endpoints: () => Promise.resolve(published), probeKey: "probe" });
   const keyspace = new EtcdKeyspace(client);
   lab.onClose(() => client.close());
-  await keyspace.txn(PUT, PATIENCE_MS);
+  await keyspace.txn(PUT, WAIT_TIMEOUT_MS);
   published = all;
 
-  const survives = async (fail: (member: ClusterMember) => unknown): Promise<ClusterMember> => {
+  const expectFailover = async (fail: (member: ClusterMember) => unknown): Promise<ClusterMember> => {
     const watch = keyspace.watch({ key: "other" }, 0, context.signal)[Symbol.asyncIterator]();
     await watch.next();
     const member = must(
@@ -36,21 +36,21 @@ test("the etcd client fails over from a faulty member, but never to another clus
     );
     await fail(member);
     await expect(watch.next()).rejects.toMatchObject({ outcome: "unavailable" });
-    expect((await keyspace.range(KEY, PATIENCE_MS)).count).toBe(1);
+    expect((await keyspace.range(KEY, WAIT_TIMEOUT_MS)).count).toBe(1);
     expect(client.endpoint).not.toBe(member.clientUrl);
     return member;
   };
 
-  const paused = await survives(async ({ program }) => {
+  const paused = await expectFailover(async ({ program }) => {
     program.kill("SIGSTOP");
-    await expect(keyspace.txn(PUT, PATIENCE_MS)).rejects.toMatchObject({ outcome: "unknown" });
+    await expect(keyspace.txn(PUT, WAIT_TIMEOUT_MS)).rejects.toMatchObject({ outcome: "unknown" });
   });
   paused.program.kill("SIGCONT");
-  await survives(({ name }) => {
+  await expectFailover(({ name }) => {
     for (const other of cluster.members) cluster.links.cut(name, other.name);
   });
-  cluster.links.mend();
-  await survives(({ program }) => program.stop("SIGKILL"));
+  cluster.links.heal();
+  await expectFailover(({ program }) => program.stop("SIGKILL"));
 
   published = [stranger.clientUrl];
   await Promise.all(cluster.members.map(({ program }) => program.stop("SIGKILL")));

@@ -2,27 +2,27 @@
 import { Resolver } from "node:dns/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { FaceClient, utf8 } from "#test/discovery/v3/client.ts";
+import { utf8, V3TestClient } from "#test/discovery/v3/client.ts";
 import { etcd34, etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
-import { eventually, onceAccepted } from "#test/support/lab/eventually.ts";
+import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 
 async function statuses({ url }: Quorate, ...paths: readonly string[]): Promise<number[]> {
   return Promise.all(paths.map(async (path) => (await fetch(new URL(path, url))).status));
 }
 
-function resolverOf({ dns }: Quorate): Resolver {
+function createResolver({ dns }: Quorate): Resolver {
   const resolver = new Resolver();
   resolver.setServers([dns]);
   return resolver;
 }
 
-async function serialAt(front: Quorate): Promise<number> {
-  return (await resolverOf(front).resolveSoa("discovery.internal")).serial;
+async function querySerial(front: Quorate): Promise<number> {
+  return (await createResolver(front).resolveSoa("discovery.internal")).serial;
 }
 
 async function compact(ctl: (...args: string[]) => Promise<string>): Promise<void> {
@@ -33,11 +33,11 @@ async function compact(ctl: (...args: string[]) => Promise<string>): Promise<voi
 test("many networks cannot fill a small store, and a compaction frees their history", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const store = await startMember(lab, etcd, { name: "store", flags: ["--quota-backend-bytes=4000000"] });
-  await store.program.says(READY);
+  await store.program.waitForOutput(READY);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
   const flags = ["--store=etcd", `--store-endpoints=${store.clientUrl}`, "--trust-proxy=127.0.0.1"];
   const front = await Quorate.start(lab, { flags });
-  await front.program.says(/has never been compacted/);
+  await front.program.waitForOutput(/has never been compacted/);
   expect(await front.curl("/metrics")).toContain('quorate_storage_bytes{of="limit"} 2000000');
   const url = await front.newToken("size=1");
   let networks = 0;
@@ -54,7 +54,7 @@ test("many networks cannot fill a small store, and a compaction frees their hist
   expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
   expect(await ctl("alarm", "list")).toBe("");
   // The front end frees the older half of the history at each compaction that it sees.
-  await onceAccepted(/the registry is nearly full/, async () => {
+  await retryUntilAccepted(/the registry is nearly full/, async () => {
     await ctl("put", "any", "");
     await compact(ctl);
     const response = await create(2000);
@@ -65,41 +65,44 @@ test("many networks cannot fill a small store, and a compaction frees their hist
 test("front ends agree, delete expired tokens, and report a store that is down or full", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const store = await startMember(lab, etcd, { name: "store", flags: ["--quota-backend-bytes=1000000"] });
-  await store.program.says(READY);
+  await store.program.waitForOutput(READY);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
   const flags = ["--store=etcd", `--store-endpoints=${store.clientUrl}`];
   const [a, b] = await Promise.all([
-    Quorate.start(lab, { flags: [...flags, "--dns-threads=1"], dns: `127.0.0.1:${await freePort()}` }),
+    Quorate.start(lab, { flags: [...flags, "--dns-threads=1"], dns: `127.0.0.1:${await getFreePort()}` }),
     Quorate.start(lab, { flags: [...flags, "--token-ttl=1s", "--gc-interval=1s"] }),
   ]);
 
   // A recreated token gets higher indexes than its predecessor had, even after the tombstone is gone.
-  const custom = await b.customToken("again", 1);
-  await b.program.says(/"forgotten":1/);
-  await a.customToken("again", 1);
+  const custom = await b.createCustomToken("again", 1);
+  await b.program.waitForOutput(/"forgotten":1/);
+  await a.createCustomToken("again", 1);
   expect(JSON.parse(await b.curl(custom))).toMatchObject({ node: { createdIndex: 4 } });
 
   // A v3 client resumes after the revision in any header, so that must be the token's index and not etcd's revision.
   const token = new URL(await a.newToken("size=1")).pathname;
   const key = `/_etcd/registry${token}/members/a1`;
-  const watch = new FaceClient(b.url).watch();
+  const watch = new V3TestClient(b.url).watch();
   watch.send({ createRequest: newWatchCreateRequest({ key: utf8(key) }) });
   expect(await watch.next()).toMatchObject({ created: true, header: { revision: 2 } });
-  expect(await new FaceClient(a.url).put(key, "a=http://10.0.0.1:2380")).toMatchObject({
+  expect(await new V3TestClient(a.url).put(key, "a=http://10.0.0.1:2380")).toMatchObject({
     header: { revision: 3 },
   });
   expect(await watch.next()).toMatchObject({ header: { revision: 3 }, events: [{ kv: { modRevision: 3 } }] });
-  await eventually("the serials agree", async () => (await serialAt(a)) === (await serialAt(b)) || undefined);
+  await eventually(
+    "the serials agree",
+    async () => (await querySerial(a)) === (await querySerial(b)) || undefined,
+  );
 
   // A slow store may already have caused a warning at the start.
   const mark = b.program.mark();
   store.program.kill("SIGSTOP");
-  await b.program.says(/etcd cluster is unreachable/, mark);
+  await b.program.waitForOutput(/etcd cluster is unreachable/, mark);
   expect(await statuses(b, token, custom, "/new", "/health", "/readyz")).toEqual([200, 503, 503, 503, 503]);
   expect((await fetch(`${b.url}/new`)).headers.get("Retry-After")).toBe("1");
   expect(await b.curl("/metrics")).toContain("quorate_store_up 0");
   store.program.kill("SIGCONT");
-  await b.program.says(/etcd cluster is reachable again/, mark);
+  await b.program.waitForOutput(/etcd cluster is reachable again/, mark);
   expect(b.program.output.slice(mark).match(/"level":"(?:warn|error)"/g)).toHaveLength(1);
 
   const filler = JSON.stringify({ key: "AAAA", value: "A".repeat(1_600_000) });
@@ -118,8 +121,8 @@ test("front ends start before their store, and follow it through restores", asyn
   const [lab, etcd] = openLab(context, etcd35);
   const member = {
     name: "store",
-    clientPort: await freePort(),
-    peerPort: await freePort(),
+    clientPort: await getFreePort(),
+    peerPort: await getFreePort(),
     flags: ["--heartbeat-interval=20", "--election-timeout=200"],
   };
   const clientUrl = `http://127.0.0.1:${member.clientPort}`;
@@ -128,12 +131,12 @@ test("front ends start before their store, and follow it through restores", asyn
   const flags = ["--store=etcd", `--store-endpoints=${clientUrl}`];
   const fronts = await Promise.all([Quorate.start(lab, { flags }), Quorate.start(lab, { flags })]);
   const [a, b] = fronts;
-  const everywhere = (what: string, holds: (front: Quorate) => Promise<boolean>) =>
+  const waitForAllFrontEnds = (what: string, holds: (front: Quorate) => Promise<boolean>) =>
     eventually(what, async () => (await Promise.all(fronts.map(holds))).every(Boolean) || undefined);
 
   expect(await statuses(a, "/new", "/health", "/readyz")).toEqual([503, 503, 503]);
   let store = await startMember(lab, etcd, member);
-  await everywhere("the store is found", async (front) => (await front.curl("/readyz")) === "OK");
+  await waitForAllFrontEnds("the store is found", async (front) => (await front.curl("/readyz")) === "OK");
   const token = new URL(await a.newToken()).pathname;
   const snapshot = join(lab.dir, "snapshot.db");
   await ctl("snapshot", "save", snapshot);
@@ -153,29 +156,29 @@ test("front ends start before their store, and follow it through restores", asyn
     );
     store = await startMember(lab, etcd, { ...member, dataDir });
   };
-  const domain = await a.domain(token);
-  const inDns = (text: string) =>
-    everywhere(`DNS has ${text}`, async (front) =>
-      (await resolverOf(front).resolveTxt(domain)).flat().includes(text),
+  const domain = await a.fetchDomain(token);
+  const waitForDns = (text: string) =>
+    waitForAllFrontEnds(`DNS has ${text}`, async (front) =>
+      (await createResolver(front).resolveTxt(domain)).flat().includes(text),
     );
 
   for (const extra of [["--bump-revision=1000000", "--mark-compacted"], []]) {
     await a.curl("--fail-with-body", "-XPUT", "-dvalue=a=http://10.0.0.1:2380", `${token}/a1`);
-    await inDns("registered=1");
-    const serial = await serialAt(b);
+    await waitForDns("registered=1");
+    const serial = await querySerial(b);
     const poll = await fetch(`${b.url}${token}?wait=true&recursive=true&waitIndex=4`);
     const polled = poll.text().catch(() => "cut off");
     await restore(...extra);
     expect(await polled).toBe("cut off");
-    await everywhere("the serial rises", async (front) => (await serialAt(front)) > serial);
-    await inDns("registered=0");
+    await waitForAllFrontEnds("the serial rises", async (front) => (await querySerial(front)) > serial);
+    await waitForDns("registered=0");
   }
 
   // Another cluster ID could also mean wrong endpoints, so the operator must confirm it with a restart.
   await store.program.stop("SIGKILL");
-  await everywhere("the store is missed", async (front) => (await front.curl("/readyz")) !== "OK");
+  await waitForAllFrontEnds("the store is missed", async (front) => (await front.curl("/readyz")) !== "OK");
   await restore("--initial-cluster-token=other");
-  await a.program.says(/restart to use the new cluster/);
+  await a.program.waitForOutput(/restart to use the new cluster/);
   await a.restart("SIGTERM");
   expect(await a.status(token)).toMatchObject({ missing: 3 });
 });

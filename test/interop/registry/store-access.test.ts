@@ -7,7 +7,6 @@ import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
-  both,
   ETCDS,
   type EtcdBinaries,
   etcd35,
@@ -15,13 +14,14 @@ import {
   etcd37,
   findProgram,
   quorateNode,
+  requireBoth,
 } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
-import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
@@ -38,7 +38,7 @@ async function startSecured(lab: Lab, etcd: EtcdBinaries) {
     scheme: "https",
     flags: [...tls, "--peer-auto-tls", "--bcrypt-cost=4"],
   });
-  await program.says(READY);
+  await program.waitForOutput(READY);
   const ctl = (line: string): Promise<string> =>
     etcdctl(
       lab,
@@ -121,12 +121,12 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
   expect(service.program.output).not.toContain("secret");
 
   await eventually("the client has logged in again", () =>
-    keyspace.range({ key: "/quorate/test" }, PATIENCE_MS),
+    keyspace.range({ key: "/quorate/test" }, WAIT_TIMEOUT_MS),
   );
-  const lock = must(await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS), () => "the lock is taken");
+  const lock = must(await keyspace.tryLock("/quorate/test", 600, WAIT_TIMEOUT_MS), () => "the lock is taken");
   const isHeld = async (): Promise<boolean> =>
-    (await keyspace.txn({ compare: [lock.fence], success: [] }, PATIENCE_MS)).succeeded;
-  expect([await isHeld(), await keyspace.tryLock("/quorate/test", 600, PATIENCE_MS)]).toEqual([
+    (await keyspace.txn({ compare: [lock.fence], success: [] }, WAIT_TIMEOUT_MS)).succeeded;
+  expect([await isHeld(), await keyspace.tryLock("/quorate/test", 600, WAIT_TIMEOUT_MS)]).toEqual([
     true,
     undefined,
   ]);
@@ -135,7 +135,10 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
 });
 
 test("the service follows the SRV records when the store moves to another port", async (context) => {
-  const [lab, [[etcd, dnsmasq]]] = openLab(context, both(both(etcd35, findProgram("dnsmasq")), namespaces));
+  const [lab, [[etcd, dnsmasq]]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd35, findProgram("dnsmasq")), namespaces),
+  );
   const place = await openNamespace(lab, { nameserver: "127.0.0.1", hosts: ["127.0.0.1 a.store.test"] });
   const startAt = async (clientPort: number) => {
     const record = `--srv-host=_etcd-client._tcp.store.test,a.store.test,${clientPort}`;
@@ -152,7 +155,7 @@ test("the service follows the SRV records when the store moves to another port",
       clientPort,
       peerPort: 2380,
     });
-    await Promise.all([dns.says(/started/), program.says(READY)]);
+    await Promise.all([dns.waitForOutput(/started/), program.waitForOutput(READY)]);
     return [dns, program];
   };
   const first = await startAt(2379);

@@ -1,9 +1,9 @@
 /** Backups that contain v2 keys, and their restore with `--force-new-cluster`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, ETCDS, etcd34, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { ETCDS, etcd34, etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, STEADY } from "#test/support/lab/cluster.ts";
-import { etcdctl, READY, startAgain, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, READY, startAgain, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 const V2 = { env: { ETCDCTL_API: "2" } };
@@ -11,7 +11,7 @@ const V2 = { env: { ETCDCTL_API: "2" } };
 test.for(ETCDS)(
   "the etcdctl of %s backs up a running node that has snapshots, and restores it as a healthy cluster of one",
   async ([, found], context) => {
-    const [lab, [etcd, node]] = openLab(context, both(found, quorateNode));
+    const [lab, [etcd, node]] = openLab(context, requireBoth(found, quorateNode));
     const cluster = await Cluster.found(lab, [node, node, node], {
       flags: [...STEADY, "--snapshot-count=5"],
     });
@@ -29,7 +29,7 @@ test.for(ETCDS)(
       dataDir,
       flags: ["--force-new-cluster"],
     });
-    await program.says(READY);
+    await program.waitForOutput(READY);
     const [id = ""] = (await ctl(clientUrl, "member", "list")).split(":");
     await ctl(clientUrl, "member", "update", id, peerUrl);
     expect(await ctl(clientUrl, "member", "list")).toBe(
@@ -41,20 +41,20 @@ test.for(ETCDS)(
 );
 
 test("a node restores etcdctl 3.4's backup of a member that has a snapshot and the default peer URL", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
   const peerUrl = "http://localhost:2380";
   const flags = [`--initial-advertise-peer-urls=${peerUrl}`, "--snapshot-count=5"];
   const member = await startMember(lab, etcd, { name: "m", flags });
-  await member.program.says(READY);
+  await member.program.waitForOutput(READY);
   const ctl = (...args: readonly string[]) =>
     etcdctl(lab, etcd, [member.clientUrl], "2", "--no-sync", ...args);
   for (let at = 0; at <= 8; at++) await ctl("set", `/k${at}`, `${at}`);
-  await member.program.says(/saved snapshot/);
+  await member.program.waitForOutput(/saved snapshot/);
   const dataDir = join(lab.dir, "backup");
   await lab.ok(etcd.etcdctl, ["backup", "--data-dir", member.dataDir, "--backup-dir", dataDir], V2);
 
   const again = await startAgain(lab, node, member, { flags: ["--force-new-cluster"], dataDir });
-  await again.program.says(READY);
+  await again.program.waitForOutput(READY);
   await ctl("set", "/new", "written");
   expect(await ctl("get", "/k7")).toBe("7");
   expect(await ctl("member", "list")).toMatch(
@@ -64,8 +64,8 @@ test("a node restores etcdctl 3.4's backup of a member that has a snapshot and t
 
 // If this fails, `quorate ctl backup` is no longer needed.
 test("etcdctl backup --with-v3 cannot read a node's v3 database", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
-  const { program, dataDir } = await startLoner(lab, node, "m");
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const { program, dataDir } = await startSingleMember(lab, node, "m");
   await program.stop("SIGTERM");
   const flags = ["--with-v3", "--data-dir", dataDir, "--backup-dir", "copy"];
   const { code, output } = await lab.run(etcd.etcdctl, ["backup", ...flags], V2);
@@ -80,7 +80,7 @@ test.for([
   "%s starts with both kinds of keys from quorate ctl backup --with-v3",
   async ([, found], context) => {
     const [lab, kind] = openLab(context, found);
-    const member = await startLoner(lab, kind, "m");
+    const member = await startSingleMember(lab, kind, "m");
     const ctl = (api: "2" | "3", ...args: readonly string[]) =>
       etcdctl(lab, kind, [member.clientUrl], api, ...args);
     await ctl("2", "set", "/kept", "old");
@@ -91,7 +91,7 @@ test.for([
     expect(await lab.ok(QUORATE, ["ctl", "backup", ...flags], V2)).toBe("");
 
     const again = await startAgain(lab, kind, member, { flags: ["--force-new-cluster"], dataDir });
-    await again.program.says(READY);
+    await again.program.waitForOutput(READY);
     expect(await ctl("2", "get", "/kept")).toBe("old");
     expect(await ctl("3", "get", "kept")).toBe("kept\nnew");
   },

@@ -1,7 +1,7 @@
 /** Every v2 command of etcdctl 3.4 gives the same output and exit code against a quorate node and etcd 3.4. */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
-import { type Member, PATIENT, startLoner } from "#test/support/lab/etcd.ts";
+import { type EtcdBinaries, etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { type Member, PATIENT, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 /** The commands run in this order. `$PEER` is the member's peer URL, and `$ID` its ID. */
@@ -99,9 +99,9 @@ const COMMANDS: readonly string[] = [
   "cluster-health",
 ];
 
-async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Promise<string[]> {
-  const member = await startLoner(lab, binaries, "m");
-  const id = await idOf(member);
+async function recordTranscript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Promise<string[]> {
+  const member = await startSingleMember(lab, binaries, "m");
+  const id = await fetchMemberId(member);
   const lines: string[] = [];
   for (const command of COMMANDS) {
     const args = command
@@ -109,19 +109,19 @@ async function transcript(lab: Lab, binaries: EtcdBinaries, etcdctl: string): Pr
       .map((word) => (word === "$PEER" ? member.peerUrl : word === "$ID" ? id : word));
     const argv = ["--endpoints", member.clientUrl, ...PATIENT[2], ...args];
     const { code, output } = await lab.run(etcdctl, argv, { env: { ETCDCTL_API: "2" } });
-    lines.push(`$ etcdctl ${command}\n${masked(output, member, id)}(${code})`);
+    lines.push(`$ etcdctl ${command}\n${maskOutput(output, member, id)}(${code})`);
   }
   return lines;
 }
 
-async function idOf({ clientUrl }: Member): Promise<string> {
+async function fetchMemberId({ clientUrl }: Member): Promise<string> {
   const { members } = (await (await fetch(`${clientUrl}/v2/members`)).json()) as {
     members: { id: string }[];
   };
   return members[0]?.id ?? "";
 }
 
-function masked(output: string, { clientUrl, peerUrl }: Member, id: string): string {
+function maskOutput(output: string, { clientUrl, peerUrl }: Member, id: string): string {
   return output
     .replaceAll(clientUrl, "$CLIENT")
     .replaceAll(peerUrl, "$PEER")
@@ -131,14 +131,14 @@ function masked(output: string, { clientUrl, peerUrl }: Member, id: string): str
 }
 
 test("every v2 command of etcdctl prints the same with a node as with etcd", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
-  const expected = await transcript(lab, etcd, etcd.etcdctl);
-  expect(await transcript(lab, node, etcd.etcdctl)).toEqual(expected);
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
+  const expected = await recordTranscript(lab, etcd, etcd.etcdctl);
+  expect(await recordTranscript(lab, node, etcd.etcdctl)).toEqual(expected);
 });
 
 test("etcdctl watches a node, and runs a command at each change", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
-  const { clientUrl } = await startLoner(lab, node, "m");
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
+  const { clientUrl } = await startSingleMember(lab, node, "m");
   const env = { ETCDCTL_API: "2" };
   const flags = ["--endpoints", clientUrl, ...PATIENT[2]];
   const set = async (value: string): Promise<string> =>
@@ -159,6 +159,6 @@ test("etcdctl watches a node, and runs a command at each change", async (context
   for (let at = 0; !watcher.output.includes("set=") || !printer.output.includes("[set]"); at++)
     await set(`${at}`);
   await set("last");
-  expect(await watcher.says(/set=last/)).not.toBeNull();
-  expect(await printer.says(/\[set\] \/watched\/key\nlast/)).not.toBeNull();
+  expect(await watcher.waitForOutput(/set=last/)).not.toBeNull();
+  expect(await printer.waitForOutput(/\[set\] \/watched\/key\nlast/)).not.toBeNull();
 });

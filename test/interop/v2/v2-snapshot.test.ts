@@ -7,14 +7,14 @@ import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { ETCDS } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 test.for(ETCDS)("%s starts from a snapshot that we saved", async ([, found], context) => {
   const [lab, etcd] = openLab(context, found);
-  const peerPort = await freePort();
+  const peerPort = await getFreePort();
   const flags = ["--snapshot-count", "5", "--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
   const member = await startMember(lab, etcd, { name: "alone", peerPort, flags });
-  await member.program.says(READY);
+  await member.program.waitForOutput(READY);
   const url = [member.clientUrl];
   const folder = join(member.dataDir, "member/snap");
   for (let n = 0; globSync("*.snap", { cwd: folder }).length === 0; n += 1) {
@@ -28,13 +28,13 @@ test.for(ETCDS)("%s starts from a snapshot that we saved", async ([, found], con
   const store = new TreeStore();
   store.recover(snapshot.data);
   const now = BigInt(Date.now()) * 1_000_000n;
-  const life = { expiration: now + 3_600_000_000_000n, refresh: false };
-  store.set("/1/ours/dir", true, "", life, now);
+  const ttl = { expiration: now + 3_600_000_000_000n, refresh: false };
+  store.set("/1/ours/dir", true, "", ttl, now);
   store.set("/1/ours/dir/key", false, "<ours> \u2028 😀", { expiration: undefined, refresh: false }, now);
   writeFileSync(file, Buffer.concat(encodeSnapFile({ ...snapshot, data: store.save() })));
 
   const again = await startAgain(lab, etcd, member, { flags });
-  await again.program.says(READY);
+  await again.program.waitForOutput(READY);
   const answer = await fetch(`${again.clientUrl}/v2/keys/ours?recursive=true`);
   const body: unknown = await answer.json();
   expect(body).toMatchObject({

@@ -9,7 +9,7 @@ import { LiveStore } from "#test/node/state/v2store/support/live.ts";
 import { TRANSCRIPTS } from "#test/node/state/v2store/support/transcript-files.ts";
 import { parseScript, runScript } from "#test/raft/support/datadriven.ts";
 import { etcd34 } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 const TTL = /"expiration":"T"(?:,"ttl":(-?[1-9]\d*))?/g;
@@ -28,7 +28,7 @@ test.for(TRANSCRIPTS.map((file) => ({ name: basename(file), file })))(
   "etcd 3.4 responds as recorded in $name",
   async ({ name, file }, context) => {
     const [lab, etcd] = openLab(context, etcd34);
-    const member = await startLoner(lab, etcd, "alone");
+    const member = await startSingleMember(lab, etcd, "alone");
     const live = new LiveStore(member.clientUrl);
     const text = readFileSync(file, "utf8");
     const answers: string[] = [];

@@ -17,7 +17,7 @@ import {
 } from "etcd3";
 import { describe, expect, type TestContext, test } from "vitest";
 import { type EtcdBinaries, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
-import { type Member, startAgain, startLoner } from "#test/support/lab/etcd.ts";
+import { type Member, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 const KINDS: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = [
@@ -25,7 +25,7 @@ const KINDS: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = 
   ["quorate", quorateNode],
 ];
 
-interface Setting {
+interface Fixture {
   readonly lab: Lab;
   readonly kind: EtcdBinaries;
   readonly member: Member;
@@ -34,9 +34,9 @@ interface Setting {
   readonly connect: (options?: Partial<IOptions>) => Etcd3;
 }
 
-async function settingFor(context: TestContext, found: Found<EtcdBinaries>): Promise<Setting> {
+async function setUp(context: TestContext, found: Found<EtcdBinaries>): Promise<Fixture> {
   const [lab, kind] = openLab(context, found);
-  const member = await startLoner(lab, kind, "alone");
+  const member = await startSingleMember(lab, kind, "alone");
   const connect = (options: Partial<IOptions> = {}): Etcd3 => {
     const client = new Etcd3({ hosts: member.clientUrl, ...options });
     lab.onClose(() => client.close());
@@ -46,21 +46,21 @@ async function settingFor(context: TestContext, found: Found<EtcdBinaries>): Pro
 }
 
 /** Collects `count` puts and deletes from a watcher, as text. */
-async function told(watcher: Watcher, count: number): Promise<readonly string[]> {
-  const heard: string[] = [];
+async function collectEvents(watcher: Watcher, count: number): Promise<readonly string[]> {
+  const received: string[] = [];
   return new Promise((resolve) => {
-    const hear = (what: string, { key, value }: IKeyValue): void => {
-      heard.push(`${what} ${key.toString()} ${value.toString()}`.trim());
-      if (heard.length === count) resolve(heard);
+    const record = (what: string, { key, value }: IKeyValue): void => {
+      received.push(`${what} ${key.toString()} ${value.toString()}`.trim());
+      if (received.length === count) resolve(received);
     };
-    watcher.on("put", (kv) => hear("put", kv));
-    watcher.on("delete", (kv) => hear("delete", kv));
+    watcher.on("put", (kv) => record("put", kv));
+    watcher.on("delete", (kv) => record("delete", kv));
   });
 }
 
 describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) => {
   test("reads and writes keys and ranges, with conditions and namespaces", async (context) => {
-    const { client } = await settingFor(context, found);
+    const { client } = await setUp(context, found);
     for (const key of ["b/2", "b/1", "a", "c"]) await client.put(key).value(`of ${key}`);
     expect(await client.get("a").string()).toBe("of a");
     expect(await client.get("absent").string()).toBeNull();
@@ -89,7 +89,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
   });
 
   test("renews and revokes leases, and notices expired and lost ones", async (context) => {
-    const { client } = await settingFor(context, found);
+    const { client } = await setUp(context, found);
     const lease = client.lease(60);
     await lease.put("leased").value("x");
     const id = await lease.grant();
@@ -102,7 +102,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
     expect(await client.get("leased").string()).toBeNull();
 
     const watcher = await client.watch().key("short").create();
-    const events = told(watcher, 2);
+    const events = collectEvents(watcher, 2);
     const short = client.lease(4, { autoKeepAlive: false });
     await short.put("short").value("x");
     expect(await events).toEqual(["put short x", "delete short"]);
@@ -118,7 +118,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
   });
 
   test("holds a lock exclusively until it is released", async (context) => {
-    const { client, connect } = await settingFor(context, found);
+    const { client, connect } = await setUp(context, found);
     const other = connect();
     const lock = await client.lock("mutex").ttl(10).acquire();
     await expect(other.lock("mutex").acquire()).rejects.toThrow(EtcdLockFailedError);
@@ -128,7 +128,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
   });
 
   test("elects candidates in order, and observes each leader", async (context) => {
-    const { client, connect } = await settingFor(context, found);
+    const { client, connect } = await setUp(context, found);
     const election = client.election("singers", 60);
     const first = await election.campaign("ann").wait();
     const observer = await connect().election("singers").observe();
@@ -154,7 +154,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
   });
 
   test("loses none of forty concurrent increments in software transactions", async (context) => {
-    const { client } = await settingFor(context, found);
+    const { client } = await setUp(context, found);
     await client.put("counter").value(0);
     const increment = (): Promise<void> =>
       client.stm({ retries: 100 }).transact(async (tx) => {
@@ -166,9 +166,9 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
   });
 
   test("resumes a watch after the server is killed and restarted", async (context) => {
-    const { lab, kind, member, client } = await settingFor(context, found);
+    const { lab, kind, member, client } = await setUp(context, found);
     const watcher = await client.watch().prefix("w/").create();
-    const events = told(watcher, 5);
+    const events = collectEvents(watcher, 5);
     await client.put("w/1").value("before");
     await client.put("w/2").value("before");
     await client.delete().key("w/1");
@@ -176,7 +176,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
     await member.program.stop("SIGKILL");
     await broken;
     const back = await startAgain(lab, kind, member, { flags: [] });
-    await back.program.says(/ready to serve client requests/);
+    await back.program.waitForOutput(/ready to serve client requests/);
     const fresh = new Etcd3({ hosts: back.clientUrl });
     lab.onClose(() => fresh.close());
     await fresh.put("w/3").value("after");
@@ -193,7 +193,7 @@ describe.concurrent.each(KINDS)("the etcd3 npm client with %s", (_name, found) =
   });
 
   test("manages users and roles, whose permissions are enforced", async (context) => {
-    const { client, connect } = await settingFor(context, found);
+    const { client, connect } = await setUp(context, found);
     await client.put("r/a").value("readable");
     await client.role("root").create();
     await client.user("root").create("root's");

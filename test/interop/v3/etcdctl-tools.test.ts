@@ -1,7 +1,7 @@
 /** The commands of etcdctl that `quorate ctl` does not have, against quorate nodes. */
 import { expect, test } from "vitest";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
-import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
@@ -9,8 +9,8 @@ const V3 = { env: { ETCDCTL_API: "3" } };
 
 // A whole run takes a minute. An interrupted one also prints a verdict, which depends on the machine's speed.
 test("etcdctl check perf loads a node without errors, and then deletes its keys", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
-  const { clientUrl } = await startLoner(lab, node, "m");
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const { clientUrl } = await startSingleMember(lab, node, "m");
   const keys = async (): Promise<number> => {
     const printed = await etcdctl(
       lab,
@@ -40,16 +40,19 @@ test("etcdctl check perf loads a node without errors, and then deletes its keys"
 });
 
 test("etcdctl check datascale fills a node and reads its memory use", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
-  const { clientUrl } = await startLoner(lab, node, "m");
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const { clientUrl } = await startSingleMember(lab, node, "m");
   expect(await lab.ok(etcd.etcdctl, [`--endpoints=${clientUrl}`, "check", "datascale"], V3)).toMatch(
     /PASS: Approximate system memory used : -?[\d.]+ MB/,
   );
 });
 
 test("etcdctl make-mirror copies existing keys, puts and deletions from one node to another", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
-  const [from, to] = await Promise.all([startLoner(lab, node, "from"), startLoner(lab, node, "to")]);
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const [from, to] = await Promise.all([
+    startSingleMember(lab, node, "from"),
+    startSingleMember(lab, node, "to"),
+  ]);
   const change = (...args: readonly string[]) => etcdctl(lab, etcd, [from.clientUrl], "3", ...args);
   const copied = () => etcdctl(lab, etcd, [to.clientUrl], "3", "get", "", "--prefix");
   await change("put", "app/a", "1");

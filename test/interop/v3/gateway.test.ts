@@ -9,19 +9,19 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { replay } from "#test/node/api/v2/support/transcript.ts";
-import { gatewayPlace } from "#test/node/api/v3/gateway/support/place.ts";
-import { both, type EtcdBinaries, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { withGatewayMasks } from "#test/node/api/v3/gateway/support/gateway-masks.ts";
+import { type EtcdBinaries, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 const folder = join(import.meta.dirname, "../../node/api/v3/gateway/transcripts");
 
-async function answersOf(lab: Lab, binaries: EtcdBinaries, transcript: string): Promise<string> {
-  const { clientUrl, peerUrl, clientPort } = await startLoner(lab, binaries, "m");
-  const answer = await fetch(`${clientUrl}/v3/cluster/member/list`, { method: "POST" });
-  const { header } = (await answer.json()) as { header: { cluster_id: string; member_id: string } };
+async function recordResponses(lab: Lab, binaries: EtcdBinaries, transcript: string): Promise<string> {
+  const { clientUrl, peerUrl, clientPort } = await startSingleMember(lab, binaries, "m");
+  const response = await fetch(`${clientUrl}/v3/cluster/member/list`, { method: "POST" });
+  const { header } = (await response.json()) as { header: { cluster_id: string; member_id: string } };
   const ids = { clusterId: header.cluster_id, memberId: header.member_id };
-  return replay(transcript, gatewayPlace({ ...ids, port: clientPort, peerUrl, clientUrl }));
+  return replay(transcript, withGatewayMasks({ ...ids, port: clientPort, peerUrl, clientUrl }));
 }
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
@@ -30,7 +30,7 @@ const BLANK = new RegExp(`(${STRING})|, `, "g");
 const RELEASE = /"version":"3\.5\.\d\d"/g;
 const ERROR = new RegExp(`^(\\{"error":)?\\{"code":(\\d+),"message":(${STRING})\\}\\}?$`);
 
-function asReleased(transcript: string): string {
+function toReleasedFormat(transcript: string): string {
   const lines = transcript.split("\n").filter((line) => !line.startsWith("Www-Authenticate: "));
   let status = "";
   let lengthAt: number | undefined;
@@ -61,12 +61,12 @@ function asReleased(transcript: string): string {
 }
 
 test.for(readdirSync(folder))("etcd 3.5's gateway and a node's respond as in %s", async (name, context) => {
-  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, quorate]] = openLab(context, requireBoth(etcd35, quorateNode));
   const file = join(folder, name);
   const [said = "", ours] = await Promise.all(
-    [etcd, quorate].map((binaries) => answersOf(lab, binaries, readFileSync(file, "utf8"))),
+    [etcd, quorate].map((binaries) => recordResponses(lab, binaries, readFileSync(file, "utf8"))),
   );
-  const theirs = asReleased(said);
+  const theirs = toReleasedFormat(said);
   if (process.env["UPDATE"] === "1") writeFileSync(file, theirs);
   const expected = readFileSync(file, "utf8");
   expect(theirs).toBe(expected);

@@ -7,10 +7,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { type ChannelCredentials, Client, credentials } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { both, type Found, findGrpcio, findProgram } from "#test/support/lab/binaries.ts";
+import { type Found, findGrpcio, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { RECEIVE_BYTES_MAX, serve } from "#test/wire/grpc/support/serving.ts";
 import { type Methods, unary } from "#wire/grpc/service.ts";
@@ -70,12 +70,13 @@ async function curl(lab: Lab, program: string, ...args: string[]): Promise<strin
 test("curl gets plain HTTP responses from the gRPC server over HTTP/2", async (context) => {
   const [lab, program] = openLab(context, findProgram("curl"));
   const { address } = await serve({ fallback: describe });
-  const ask = (...args: string[]): Promise<string> => curl(lab, program, "--http2-prior-knowledge", ...args);
+  const request = (...args: string[]): Promise<string> =>
+    curl(lab, program, "--http2-prior-knowledge", ...args);
   const seen = { url: "/health?x=1", host: address, httpVersion: "1.1", bytes: 0, secure: false };
-  expect(JSON.parse(await ask(`http://${address}/health?x=1`))).toEqual({ ...seen, method: "GET" });
+  expect(JSON.parse(await request(`http://${address}/health?x=1`))).toEqual({ ...seen, method: "GET" });
   const file = join(lab.dir, "body");
   writeFileSync(file, Buffer.alloc(3_000_000, "x"));
-  const put = await ask("-T", file, `http://${address}/health?x=1`);
+  const put = await request("-T", file, `http://${address}/health?x=1`);
   expect(JSON.parse(put)).toEqual({ ...seen, method: "PUT", bytes: 3_000_000 });
   // This body has no declared length.
   const post = await lab.ok("sh", [
@@ -83,27 +84,33 @@ test("curl gets plain HTTP responses from the gRPC server over HTTP/2", async (c
     `head -c 200000 /dev/zero | ${program} -sS --http2-prior-knowledge -X POST -T - http://${address}/health?x=1`,
   ]);
   expect(JSON.parse(post)).toEqual({ ...seen, method: "POST", bytes: 200_000 });
-  const head = await ask("-I", `http://${address}/`);
+  const head = await request("-I", `http://${address}/`);
   expect(head).toMatch(/^HTTP\/2 200 \r\nx-first: 1\r\n/);
 });
 
 test("curl gets 405 for a gRPC request with the method GET", async (context) => {
   const [lab, program] = openLab(context, findProgram("curl"));
   const { address } = await serve();
-  const ask = (...args: string[]): Promise<string> =>
+  const request = (...args: string[]): Promise<string> =>
     curl(lab, program, "--http2-prior-knowledge", "-i", `http://${address}/test.Echo/Echo`, ...args);
-  const get = await ask("-H", "content-type: application/grpc");
+  const get = await request("-H", "content-type: application/grpc");
   expect(get).toMatch(/^HTTP\/2 405 \r\n[\s\S]*grpc-message: Received a HEADERS frame with :method "GET"/);
 });
 
 test("nghttp and h2load complete their gRPC calls without errors", async (context) => {
-  const [lab, [nghttp, h2load]] = openLab(context, both(findProgram("nghttp"), findProgram("h2load")));
+  const [lab, [nghttp, h2load]] = openLab(context, requireBoth(findProgram("nghttp"), findProgram("h2load")));
   const { address } = await serve({ fallback: describe });
   const body = join(lab.dir, "message");
   writeFileSync(body, Buffer.alloc(5));
   const grpc = ["-H", "content-type: application/grpc", "-H", "te: trailers", "-d", body];
-  const said = await lab.ok(nghttp, ["-nv", "--no-dep", "-m5", ...grpc, `http://${address}/test.Echo/Echo`]);
-  expect(said.match(/grpc-status: 0/g)).toHaveLength(5);
+  const printed = await lab.ok(nghttp, [
+    "-nv",
+    "--no-dep",
+    "-m5",
+    ...grpc,
+    `http://${address}/test.Echo/Echo`,
+  ]);
+  expect(printed.match(/grpc-status: 0/g)).toHaveLength(5);
   const load = await lab.ok(h2load, [
     "-c20",
     "-m50",
@@ -120,7 +127,7 @@ const WHO: Methods = new Map([
     "/test.Echo/Who",
     unary(
       () => undefined,
-      bytesOfLatin1,
+      encodeLatin1,
       (_request, call) => `${call.commonName} at ${call.remoteAddress.replace(/\d+$/, "PORT")}`,
     ),
   ],
@@ -153,8 +160,8 @@ test("over TLS, gRPC and plain HTTP share a listener, and the certificate identi
 
   const [ca, key, cert] = [authority.caFile, root.keyFile, root.certFile].map((file) => readFileSync(file));
   const secure = credentials.createSsl(ca ?? null, key ?? null, cert ?? null);
-  expect(await who(lab, address, secure)).toBe("root at 127.0.0.1:PORT");
-  expect(await who(lab, address, credentials.createInsecure())).toBe("undefined at 127.0.0.1:PORT");
+  expect(await fetchIdentity(lab, address, secure)).toBe("root at 127.0.0.1:PORT");
+  expect(await fetchIdentity(lab, address, credentials.createInsecure())).toBe("undefined at 127.0.0.1:PORT");
 
   const shown = ["--cacert", authority.caFile, "--key", root.keyFile, "--cert", root.certFile];
   const page = await curl(
@@ -180,7 +187,7 @@ test("over TLS, gRPC and plain HTTP share a listener, and the certificate identi
 
 const toBuffer = (text: string): Buffer => Buffer.from(text);
 
-function who(lab: Lab, address: string, as: ChannelCredentials): Promise<string> {
+function fetchIdentity(lab: Lab, address: string, as: ChannelCredentials): Promise<string> {
   // For an IP address, grpc-js would send a server name that Node's TLS rejects.
   const client = new Client(address, as, { "grpc.ssl_target_name_override": "server.test" });
   lab.onClose(() => client.close());

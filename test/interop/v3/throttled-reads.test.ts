@@ -2,7 +2,7 @@
 import { connect } from "node:http2";
 import { expect, test } from "vitest";
 import { quorateNode } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { message } from "#test/wire/grpc/support/frames.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
@@ -21,7 +21,7 @@ async function receivesValue(body: AsyncIterable<Uint8Array> | null): Promise<bo
 
 test("large ranges and watches on many connections all complete despite throttling", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
-  const { clientUrl } = await startLoner(lab, node, "a");
+  const { clientUrl } = await startSingleMember(lab, node, "a");
   const post = (path: string, request: object): Promise<Response> =>
     fetch(`${clientUrl}/v3/${path}`, { method: "POST", body: JSON.stringify(request) });
   const call = (method: string, request: Uint8Array): Promise<boolean> => {

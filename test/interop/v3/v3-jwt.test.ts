@@ -6,14 +6,14 @@ import { describe, expect, test } from "vitest";
 import { JwtTokens } from "#node/state/auth/jwt-tokens.ts";
 import { parseTokenFlag } from "#node/state/auth/token-flag.ts";
 import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { agreedVersion, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
+import { type Member, READY, startMember, waitForClusterVersion } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
-type Answer = Readonly<Record<string, unknown>>;
+type GatewayResponse = Readonly<Record<string, unknown>>;
 
 /** Writes keys for a signing method, and returns the value for `--auth-token`. */
-function flagOf(method: string, folder: string): string {
+function buildTokenFlag(method: string, folder: string): string {
   const file = (name: string, content: string | Buffer): string => {
     const path = join(folder, `${method}.${name}`);
     writeFileSync(path, content);
@@ -30,7 +30,7 @@ function flagOf(method: string, folder: string): string {
 }
 
 async function startWithUsers(lab: Lab, etcd: EtcdBinaries, authToken: string): Promise<Member> {
-  const peerPort = await freePort();
+  const peerPort = await getFreePort();
   const flags = [
     "--initial-cluster",
     `jwt=http://127.0.0.1:${peerPort}`,
@@ -40,24 +40,29 @@ async function startWithUsers(lab: Lab, etcd: EtcdBinaries, authToken: string): 
     "4",
   ];
   const member = await startMember(lab, etcd, { name: "jwt", peerPort, flags });
-  await member.program.says(READY);
-  await agreedVersion(member.clientUrl);
+  await member.program.waitForOutput(READY);
+  await waitForClusterVersion(member.clientUrl);
   await post(member, "auth/user/add", { name: "root", password: "secret" });
   await post(member, "auth/user/grant", { user: "root", role: "root" });
   await post(member, "auth/enable", {});
   return member;
 }
 
-async function post(member: Member, path: string, body: object, authorization = ""): Promise<Answer> {
-  const answer = await fetch(`${member.clientUrl}/v3/${path}`, {
+async function post(
+  member: Member,
+  path: string,
+  body: object,
+  authorization = "",
+): Promise<GatewayResponse> {
+  const response = await fetch(`${member.clientUrl}/v3/${path}`, {
     method: "POST",
     body: JSON.stringify(body),
     headers: authorization === "" ? {} : { authorization },
   });
-  return (await answer.json()) as Answer;
+  return (await response.json()) as GatewayResponse;
 }
 
-function tokensOf(authToken: string): JwtTokens {
+function createJwtTokens(authToken: string): JwtTokens {
   const options = parseTokenFlag(authToken);
   if (options.type !== "jwt") throw new Error(authToken);
   return new JwtTokens(options);
@@ -66,11 +71,11 @@ function tokensOf(authToken: string): JwtTokens {
 describe.each(ETCDS)("%s", (_, found) => {
   test.for(["RS256", "PS384", "ES384", "HS256"])("exchanges %s JWTs with us", async (method, context) => {
     const [lab, etcd] = openLab(context, found);
-    const authToken = flagOf(method, lab.dir);
+    const authToken = buildTokenFlag(method, lab.dir);
     const member = await startWithUsers(lab, etcd, authToken);
-    const tokens = tokensOf(authToken);
+    const tokens = createJwtTokens(authToken);
     const { token } = await post(member, "auth/authenticate", { name: "root", password: "secret" });
-    const caller = await tokens.callerOf(String(token));
+    const caller = await tokens.resolveToken(String(token));
     expect(caller).toEqual({ username: "root", authRevision: 3 });
     const ours = await tokens.sign("root", 3);
     expect(await post(member, "auth/user/list", {}, ours)).toMatchObject({ users: ["root"] });

@@ -1,17 +1,17 @@
 /** A read fails when its leader is lost, with the error that client libraries recognise as retryable. */
 import { expect, test } from "vitest";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { RawClient } from "./errors/client.ts";
 
 test("followers fail pending reads with 'leader changed' when the leader is lost", async (context) => {
-  const [lab, [etcd, quorate]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, quorate]] = openLab(context, requireBoth(etcd35, quorateNode));
   // Whichever member is lost, a quorate node remains.
   const cluster = await Cluster.found(lab, [etcd, quorate, quorate], { flags: [] });
   const read = async ({ clientPort }: ClusterMember): Promise<string> => {
     const client = new RawClient(`127.0.0.1:${clientPort}`);
-    return (await client.ask("etcdserverpb.KV/Range", { key: "YQ==" }).finally(() => client.close())).line;
+    return (await client.call("etcdserverpb.KV/Range", { key: "YQ==" }).finally(() => client.close())).line;
   };
   const leader = await cluster.leader();
   // A frozen leader keeps its connections open, so requests to it are lost.

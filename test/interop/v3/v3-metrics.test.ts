@@ -1,7 +1,7 @@
 /** Compares the names, types, labels and buckets at `/metrics` of etcd 3.5 and a node after the same requests. */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
-import { etcdctl, startLoner } from "#test/support/lab/etcd.ts";
+import { type EtcdBinaries, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 /** Metrics that only etcd has, with reasons. */
@@ -29,7 +29,7 @@ const NOT_THEIRS: readonly (readonly [names: RegExp, why: string])[] = [
  * Returns each series once as `name{labels} type`, with a histogram's buckets. Label order is kept, because scripts
  * match whole lines.
  */
-function shapes(text: string): Map<string, string> {
+function parseShapes(text: string): Map<string, string> {
   const found = new Map<string, { type: string; labels: Set<string>; bounds: Set<string> }>();
   for (const line of text.split("\n")) {
     const [, declared, type] = /^# TYPE (\S+) (\S+)/.exec(line) ?? [];
@@ -49,7 +49,7 @@ function shapes(text: string): Map<string, string> {
       // etcd omits a vector that has no samples.
       .filter(
         ([name, { type, labels, bounds }]) =>
-          isTold(text, name) || (type === "histogram" && bounds.size + labels.size > 0),
+          hasSample(text, name) || (type === "histogram" && bounds.size + labels.size > 0),
       )
       .map(([name, { type, labels, bounds }]) => [
         name,
@@ -58,25 +58,26 @@ function shapes(text: string): Map<string, string> {
   );
 }
 
-const isTold = (text: string, name: string): boolean => new RegExp(`^${name}(_count)?[ {]`, "m").test(text);
+const hasSample = (text: string, name: string): boolean =>
+  new RegExp(`^${name}(_count)?[ {]`, "m").test(text);
 
 /** Reads the metrics after one request of each kind. */
-async function measured(lab: Lab, binaries: EtcdBinaries): Promise<ReadonlyMap<string, string>> {
-  const { clientUrl } = await startLoner(lab, binaries, "m");
+async function collectMetrics(lab: Lab, binaries: EtcdBinaries): Promise<ReadonlyMap<string, string>> {
+  const { clientUrl } = await startSingleMember(lab, binaries, "m");
   const ctl = async (...args: string[]): Promise<string> => etcdctl(lab, binaries, [clientUrl], "3", ...args);
   await ctl("put", "a", "1");
   await ctl("get", "a");
   await ctl("lease", "grant", "100");
   await ctl("del", "a");
   await ctl("compact", "3", "--physical");
-  return shapes(await (await fetch(`${clientUrl}/metrics`)).text());
+  return parseShapes(await (await fetch(`${clientUrl}/metrics`)).text());
 }
 
 const isListed = (list: typeof NOT_OURS, name: string): boolean => list.some(([names]) => names.test(name));
 
 test("a node exports etcd 3.5's metrics, with the same names, labels and buckets", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
-  const [theirs, ours] = await Promise.all([measured(lab, etcd), measured(lab, node)]);
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const [theirs, ours] = await Promise.all([collectMetrics(lab, etcd), collectMetrics(lab, node)]);
   const common = [...theirs].filter(([name]) => !isListed(NOT_OURS, name));
   expect(common.length).toBeGreaterThan(80);
   expect(Object.fromEntries([...ours].filter(([name]) => !isListed(NOT_THEIRS, name)))).toEqual(

@@ -8,16 +8,16 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { readContents } from "#etcd/wal/contents.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { isKeyRange } from "#node/state/auth/key-ranges.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
 import { BUCKETS } from "#node/storage/backend.ts";
 import { decodeRevisionKey } from "#node/storage/revision-key.ts";
 import { EntryType } from "#raft/message.ts";
-import { contentsOf, OPTIONS } from "#test/node/state/support/member.ts";
+import { dumpBackend, OPTIONS } from "#test/node/state/support/member.ts";
 import { ETCDS, hasPatch } from "#test/support/lab/binaries.ts";
-import { type Member, startLoner } from "#test/support/lab/etcd.ts";
+import { type Member, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { decodeUser, encodeUser } from "#wire/proto/gen/auth.ts";
@@ -27,7 +27,7 @@ import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 /** The number of random requests in one run. */
 const REQUESTS = 600;
 
-interface Asked {
+interface GatewayRequest {
   readonly path: string;
   readonly body: object;
 }
@@ -71,7 +71,7 @@ const compare = fc.oneof(
  * The top level has no ranges. If a range fails a transaction, the etcd that received it skips the transaction, but
  * every replay of the log applies it.
  */
-function txnOf(op: fc.Arbitrary<object>): fc.Arbitrary<object> {
+function txnArbitrary(op: fc.Arbitrary<object>): fc.Arbitrary<object> {
   const ops = fc.array(op, { maxLength: 3 });
   return fc.record({ compare: fc.array(compare, { maxLength: 2 }), success: ops, failure: ops });
 }
@@ -84,12 +84,12 @@ const inner = fc.oneof(
   op,
   fc.record({ key, range_end: rangeEnd }).map((request_range) => ({ request_range })),
 );
-const txn = txnOf(
+const txn = txnArbitrary(
   fc.oneof(
     op,
     op,
     op,
-    txnOf(inner).map((request_txn) => ({ request_txn })),
+    txnArbitrary(inner).map((request_txn) => ({ request_txn })),
   ),
 );
 /** Only non-empty ranges are used. etcd 3.4 accepts others, but 3.5 and quorate reject them. */
@@ -97,38 +97,46 @@ const permission = fc
   .record({ permType: fc.constantFrom("READ", "WRITE", "READWRITE"), key, range_end: rangeEnd })
   .filter(({ key: from, range_end: to }) => isKeyRange(latin1(from), latin1(to)));
 
-const ask = (path: string, body: fc.Arbitrary<object>, weight: number): fc.WeightedArbitrary<Asked> => ({
+const weightedRequest = (
+  path: string,
+  body: fc.Arbitrary<object>,
+  weight: number,
+): fc.WeightedArbitrary<GatewayRequest> => ({
   arbitrary: body.map((fields) => ({ path, body: fields })),
   weight,
 });
 
-const keyRequest: fc.Arbitrary<Asked> = fc.oneof(
-  ask("kv/put", fc.oneof(put, put, put, keeping), 6),
-  ask("kv/txn", txn, 6),
-  ask("kv/deleterange", deletion, 3),
-  ask("lease/grant", fc.record({ ID: lease, TTL: fc.constantFrom("1", "3600", "9000000001") }), 2),
-  ask("lease/revoke", fc.record({ ID: lease }), 1),
+const keyRequest: fc.Arbitrary<GatewayRequest> = fc.oneof(
+  weightedRequest("kv/put", fc.oneof(put, put, put, keeping), 6),
+  weightedRequest("kv/txn", txn, 6),
+  weightedRequest("kv/deleterange", deletion, 3),
+  weightedRequest(
+    "lease/grant",
+    fc.record({ ID: lease, TTL: fc.constantFrom("1", "3600", "9000000001") }),
+    2,
+  ),
+  weightedRequest("lease/revoke", fc.record({ ID: lease }), 1),
 );
-const authRequest: fc.Arbitrary<Asked> = fc.oneof(
-  ask(
+const authRequest: fc.Arbitrary<GatewayRequest> = fc.oneof(
+  weightedRequest(
     "auth/user/add",
     fc.record({ name, password: fc.constantFrom("", "x"), options: fc.record({ no_password: rarely }) }),
     2,
   ),
-  ask("auth/user/delete", fc.record({ name }), 1),
-  ask("auth/user/changepw", fc.record({ name, password: fc.constantFrom("", "y") }), 1),
-  ask("auth/user/grant", fc.record({ user: name, role: fc.oneof(role, fc.constant("root")) }), 4),
-  ask("auth/user/revoke", fc.record({ name, role }), 1),
-  ask("auth/role/add", fc.record({ name: role }), 3),
-  ask("auth/role/delete", fc.record({ role }), 1),
-  ask("auth/role/grant", fc.record({ name: role, perm: permission }), 6),
-  ask("auth/role/revoke", fc.record({ role, key, range_end: rangeEnd }), 2),
+  weightedRequest("auth/user/delete", fc.record({ name }), 1),
+  weightedRequest("auth/user/changepw", fc.record({ name, password: fc.constantFrom("", "y") }), 1),
+  weightedRequest("auth/user/grant", fc.record({ user: name, role: fc.oneof(role, fc.constant("root")) }), 4),
+  weightedRequest("auth/user/revoke", fc.record({ name, role }), 1),
+  weightedRequest("auth/role/add", fc.record({ name: role }), 3),
+  weightedRequest("auth/role/delete", fc.record({ role }), 1),
+  weightedRequest("auth/role/grant", fc.record({ name: role, perm: permission }), 6),
+  weightedRequest("auth/role/revoke", fc.record({ role, key, range_end: rangeEnd }), 2),
 );
 
 /** Calls etcd's JSON gateway. */
 async function post(
   member: Member,
-  { path, body }: Asked,
+  { path, body }: GatewayRequest,
   token = "",
 ): Promise<Readonly<Record<string, unknown>>> {
   const answer = await fetch(`${member.clientUrl}/v3/${path}`, {
@@ -140,7 +148,7 @@ async function post(
 }
 
 /** Like `post`, but requires success. */
-async function must(
+async function mustPost(
   member: Member,
   path: string,
   body: object,
@@ -151,22 +159,27 @@ async function must(
   return answer;
 }
 
-async function tokenOf(member: Member, user: string, password: string): Promise<string> {
-  return String((await must(member, "auth/authenticate", { name: user, password }))["token"]);
+async function logIn(member: Member, user: string, password: string): Promise<string> {
+  return String((await mustPost(member, "auth/authenticate", { name: user, password }))["token"]);
 }
 
 /** Compacts the whole history. The newest revision is a put, because 3.4 and 3.5 compact a deletion differently. */
 async function compact(member: Member, token?: string): Promise<void> {
-  const { header } = await must(member, "kv/put", { key: base64("compacted"), value: base64("x") }, token);
+  const { header } = await mustPost(
+    member,
+    "kv/put",
+    { key: base64("compacted"), value: base64("x") },
+    token,
+  );
   const { revision } = header as { readonly revision: string };
-  await must(member, "kv/compaction", { revision, physical: true }, token);
+  await mustPost(member, "kv/compaction", { revision, physical: true }, token);
 }
 
 /** A lease that expires while etcd stops would be revoked in the log but not in the database. */
 async function revokeShortLeases(member: Member): Promise<void> {
-  const { leases = [] } = (await must(member, "lease/leases", {})) as { leases?: readonly object[] };
+  const { leases = [] } = (await mustPost(member, "lease/leases", {})) as { leases?: readonly object[] };
   for (const body of leases) {
-    const { grantedTTL } = await must(member, "lease/timetolive", body);
+    const { grantedTTL } = await mustPost(member, "lease/timetolive", body);
     if (grantedTTL !== "3600") await post(member, { path: "lease/revoke", body });
   }
 }
@@ -181,23 +194,23 @@ async function makeHistory(member: Member, looksInside: boolean): Promise<void> 
   const half = requests.slice(0, REQUESTS / 2);
   for (const request of half) await post(member, request);
   await compact(member);
-  await must(member, "auth/user/add", { name: "root", password: "secret" });
-  await must(member, "auth/user/grant", { user: "root", role: "root" });
-  await must(member, "auth/enable", {});
+  await mustPost(member, "auth/user/add", { name: "root", password: "secret" });
+  await mustPost(member, "auth/user/grant", { user: "root", role: "root" });
+  await mustPost(member, "auth/enable", {});
   // Changing users raises the auth revision, so all users must log in again before etcd checks their permissions.
-  let root = await tokenOf(member, "root", "secret");
-  await must(member, "auth/user/add", { name: "eve", password: "pass" }, root);
-  await must(member, "auth/role/add", { name: "eve's" }, root);
+  let root = await logIn(member, "root", "secret");
+  await mustPost(member, "auth/user/add", { name: "eve", password: "pass" }, root);
+  await mustPost(member, "auth/role/add", { name: "eve's" }, root);
   for (const [permType, end] of [
     ["WRITE", "c"],
     ["READ", "b"],
   ] as const) {
     const perm = { permType, key: base64("a"), range_end: base64(end) };
-    await must(member, "auth/role/grant", { name: "eve's", perm }, root);
+    await mustPost(member, "auth/role/grant", { name: "eve's", perm }, root);
   }
-  await must(member, "auth/user/grant", { user: "eve", role: "eve's" }, root);
-  root = await tokenOf(member, "root", "secret");
-  const eve = await tokenOf(member, "eve", "pass");
+  await mustPost(member, "auth/user/grant", { user: "eve", role: "eve's" }, root);
+  root = await logIn(member, "root", "secret");
+  const eve = await logIn(member, "eve", "pass");
   const rest = requests.slice(REQUESTS / 2);
   for (const [at, request] of rest.entries()) {
     const byRoot = request.path.startsWith("auth/") ? at % 20 === 0 : at % 3 === 0;
@@ -205,34 +218,34 @@ async function makeHistory(member: Member, looksInside: boolean): Promise<void> 
     await post(member, request, byRoot || isUnlike ? root : eve);
   }
   const alarm = { memberID: "7", alarm: "NOSPACE" };
-  await must(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm }, root);
+  await mustPost(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm }, root);
   for (const request of half.slice(-60)) await post(member, request, root);
-  await must(member, "maintenance/alarm", { action: "DEACTIVATE", ...alarm }, root);
-  await must(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm, memberID: "8" }, root);
-  await must(member, "auth/disable", {}, await tokenOf(member, "root", "secret"));
-  await must(member, "maintenance/alarm", { action: "DEACTIVATE", ...alarm, memberID: "8" });
+  await mustPost(member, "maintenance/alarm", { action: "DEACTIVATE", ...alarm }, root);
+  await mustPost(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm, memberID: "8" }, root);
+  await mustPost(member, "auth/disable", {}, await logIn(member, "root", "secret"));
+  await mustPost(member, "maintenance/alarm", { action: "DEACTIVATE", ...alarm, memberID: "8" });
   await compact(member);
   for (const request of half.slice(0, 60)) await post(member, request);
   await revokeShortLeases(member);
-  await must(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm, memberID: "9" });
+  await mustPost(member, "maintenance/alarm", { action: "ACTIVATE", ...alarm, memberID: "9" });
 }
 
 /**
  * Returns the contents that our state machines keep. etcd 3.4 stores a hash for an empty password, but 3.5 does not.
  */
-function comparable(backend: MemoryBackend, areHashesOwn: boolean): readonly string[] {
+function toComparable(backend: MemoryBackend, areHashesOwn: boolean): readonly string[] {
   if (areHashesOwn) {
     for (const [user, stored] of backend.entries("authUsers"))
       backend.put("authUsers", user, encodeUser({ ...decodeUser(stored), password: EMPTY_BYTES }));
   }
-  return contentsOf(backend).filter((line) => /^(alarm|auth\w*|key|lease|meta ".*CompactRev") /.test(line));
+  return dumpBackend(backend).filter((line) => /^(alarm|auth\w*|key|lease|meta ".*CompactRev") /.test(line));
 }
 
-function databaseOf({ dataDir }: Member): MemoryBackend {
+function readDatabase({ dataDir }: Member): MemoryBackend {
   const backend = new MemoryBackend();
   const reader = BboltReader.open(join(dataDir, "member/snap/db"));
   for (const bucket of BUCKETS)
-    for (const item of reader.items(bucket)) backend.put(bucket, latin1Of(item.key), item.value);
+    for (const item of reader.items(bucket)) backend.put(bucket, decodeLatin1(item.key), item.value);
   for (const item of reader.items("key")) {
     const { main, sub, isTombstone } = decodeRevisionKey(item.key);
     backend.putRevision(main, sub, isTombstone, item.value);
@@ -244,7 +257,7 @@ function databaseOf({ dataDir }: Member): MemoryBackend {
 /** Applies a member's log with our state machines. */
 function replay({ dataDir }: Member): MemoryBackend {
   const backend = new MemoryBackend();
-  const machine = runToEnd(V3Machine.opening(backend, OPTIONS));
+  const machine = runToEnd(V3Machine.openInSteps(backend, OPTIONS));
   for (const { index, type, data } of readContents(join(dataDir, "member/wal"), { index: 0, term: 0 })
     .contents.entries) {
     const payload = type === EntryType.normal ? decodePayload(data) : undefined;
@@ -258,11 +271,13 @@ function replay({ dataDir }: Member): MemoryBackend {
 describe.each(ETCDS)("%s", (_, found) => {
   test("has the same database as our state machines get by replaying its log", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const member = await startLoner(lab, etcd, "replayed");
+    const member = await startSingleMember(lab, etcd, "replayed");
     await makeHistory(member, hasPatch(etcd, 28));
     await member.program.stop("SIGTERM");
     const isOld = etcd.version.startsWith("3.4");
-    const [theirs, ours] = [databaseOf(member), replay(member)].map((backend) => comparable(backend, isOld));
+    const [theirs, ours] = [readDatabase(member), replay(member)].map((backend) =>
+      toComparable(backend, isOld),
+    );
     expect(theirs?.length).toBeGreaterThan(20);
     expect(ours).toEqual(theirs);
   });

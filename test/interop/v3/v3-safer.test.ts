@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import { type EtcdBinaries, etcd35, hasPatch, quorateNode } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { type Message, RawClient } from "./errors/client.ts";
-import { hashes } from "./errors/hashes.ts";
+import { fetchHashes } from "./errors/hashes.ts";
 
 const b64 = (text: string): string => Buffer.from(text, "latin1").toString("base64");
 const put = (key: string): Message => ({ requestPut: { key: b64(key) } });
@@ -19,13 +19,13 @@ function connect(lab: Lab, port: number): RawClient {
   return client;
 }
 
-interface Loner {
+interface SingleMember {
   readonly client: RawClient;
   readonly program: Program;
 }
 
-async function loner(lab: Lab, server: EtcdBinaries, name: string): Promise<Loner> {
-  const { clientPort, program } = await startLoner(lab, server, name);
+async function startAndConnect(lab: Lab, server: EtcdBinaries, name: string): Promise<SingleMember> {
+  const { clientPort, program } = await startSingleMember(lab, server, name);
   return { client: connect(lab, clientPort), program };
 }
 
@@ -41,8 +41,8 @@ async function enableAuth(client: RawClient): Promise<string> {
     ["UserGrantRole", { user: "alice", role: "ofA" }],
     ["AuthEnable", {}],
   ] as const)
-    expect((await client.ask(`${AUTH}/${method}`, message)).line).toMatch(/^OK/);
-  const { message } = await client.ask(`${AUTH}/Authenticate`, { name: "alice", password: "a" });
+    expect((await client.call(`${AUTH}/${method}`, message)).line).toMatch(/^OK/);
+  const { message } = await client.call(`${AUTH}/Authenticate`, { name: "alice", password: "a" });
   return String(message?.["token"]);
 }
 
@@ -50,17 +50,17 @@ test("a transaction whose read fails makes etcd's members diverge, but not when 
   const [etcdLab, etcd] = openLab(context, etcd35);
   const [otherLab, quorate] = openLab(context, quorateNode);
   const failing = { success: [put("b"), { requestRange: { key: b64("a"), revision: 1000 } }] };
-  const ask = async (lab: Lab, kinds: readonly EtcdBinaries[]): Promise<readonly unknown[]> => {
+  const sendFailingTxn = async (lab: Lab, kinds: readonly EtcdBinaries[]): Promise<readonly unknown[]> => {
     const { members } = await Cluster.found(lab, kinds);
     const clients = members.map(({ clientPort }) => connect(lab, clientPort));
     for (const client of clients)
-      expect((await client.ask("etcdserverpb.KV/Put", { key: b64("a") })).line).toMatch(/^OK/);
-    const { line } = (await clients[0]?.ask(TXN, failing)) ?? { line: "" };
+      expect((await client.call("etcdserverpb.KV/Put", { key: b64("a") })).line).toMatch(/^OK/);
+    const { line } = (await clients[0]?.call(TXN, failing)) ?? { line: "" };
     expect(line).toBe("11 etcdserver: mvcc: required revision is a future revision");
-    return hashes(clients);
+    return fetchHashes(clients);
   };
-  const asked = [ask(etcdLab, [etcd, etcd]), ask(otherLab, [quorate, etcd])];
-  const [theirs = [], ours = []] = await Promise.all(asked);
+  const pending = [sendFailingTxn(etcdLab, [etcd, etcd]), sendFailingTxn(otherLab, [quorate, etcd])];
+  const [theirs = [], ours = []] = await Promise.all(pending);
   expect(theirs[0]).not.toBe(theirs[1]);
   expect([ours.length, ours[0]]).toEqual([2, ours[1]]);
 });
@@ -68,7 +68,10 @@ test("a transaction whose read fails makes etcd's members diverge, but not when 
 test("quorate rejects requests that bypass etcd's permission checks or crash it", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const [, quorate] = openLab(context, quorateNode);
-  const [theirs, ours] = await Promise.all([loner(lab, etcd, "etcd"), loner(lab, quorate, "quorate")]);
+  const [theirs, ours] = await Promise.all([
+    startAndConnect(lab, etcd, "etcd"),
+    startAndConnect(lab, quorate, "quorate"),
+  ]);
   const both = [theirs.client, ours.client];
   const lines = async (
     name: string,
@@ -77,24 +80,24 @@ test("quorate rejects requests that bypass etcd's permission checks or crash it"
   ): Promise<readonly string[]> => {
     const metadata = (at: number): Readonly<Record<string, string>> =>
       tokens[at] === undefined ? {} : { token: tokens[at] };
-    const asked = both.map(async (client, at) => (await client.ask(name, message, metadata(at))).line);
-    return (await Promise.all(asked)).map((line) => line.replace(/^OK .*/, "OK"));
+    const pending = both.map(async (client, at) => (await client.call(name, message, metadata(at))).line);
+    return (await Promise.all(pending)).map((line) => line.replace(/^OK .*/, "OK"));
   };
   const tokens = await Promise.all(both.map(enableAuth));
   const denied = "7 etcdserver: permission denied";
   /** Picks the expected result, depending on whether this etcd has the fix. */
-  const before = (patch: number, slip: string, mended: string): string =>
-    hasPatch(etcd, patch) ? mended : slip;
+  const pickByPatch = (patch: number, buggy: string, fixed: string): string =>
+    hasPatch(etcd, patch) ? fixed : buggy;
 
   // etcd does not check permissions in a nested transaction.
   expect(await lines(TXN, { success: [put("z")] }, tokens)).toEqual([denied, denied]);
   const nested = { success: [{ requestTxn: { success: [put("z")] } }] };
-  expect(await lines(TXN, nested, tokens)).toEqual([before(28, "OK", denied), denied]);
+  expect(await lines(TXN, nested, tokens)).toEqual([pickByPatch(28, "OK", denied), denied]);
 
   // In etcd, permission to watch one key extends to all keys after it.
   const behind = { createRequest: { key: b64("a"), rangeEnd: b64("\0") } };
   const watched = both.map(async (client, at) =>
-    client.talk("etcdserverpb.Watch/Watch", [[behind, 1]], { token: tokens[at] ?? "" }),
+    client.callBidiStream("etcdserverpb.Watch/Watch", [[behind, 1]], { token: tokens[at] ?? "" }),
   );
   const [seen, refused] = await Promise.all(watched);
   expect(seen?.[0]?.includes("permission denied")).toBe(hasPatch(etcd, 33));
@@ -103,14 +106,14 @@ test("quorate rejects requests that bypass etcd's permission checks or crash it"
   // In etcd, any client may raise an alarm, which disables permission checks.
   const alarm = { action: 1, memberID: "7", alarm: 1 };
   const nobody = "3 etcdserver: user name is empty";
-  const stranger = before(28, "OK", nobody);
-  expect(await lines("etcdserverpb.Maintenance/Alarm", alarm)).toEqual([stranger, nobody]);
-  expect(await lines(`${AUTH}/AuthDisable`, {})).toEqual([stranger, nobody]);
+  const anonymousResult = pickByPatch(28, "OK", nobody);
+  expect(await lines("etcdserverpb.Maintenance/Alarm", alarm)).toEqual([anonymousResult, nobody]);
+  expect(await lines(`${AUTH}/AuthDisable`, {})).toEqual([anonymousResult, nobody]);
 
   // An unknown sort target.
   const range = "etcdserverpb.KV/Range";
   const [, sorted] = await lines(range, { key: b64("a"), sortTarget: 5 }, tokens);
   expect(sorted).toBe("3 etcdserver: invalid sort option");
-  expect((await theirs.program.ends()).code).not.toBe(0);
-  expect((await ours.client.ask(range, { key: b64("a") }, { token: tokens[1] ?? "" })).line).toMatch(/^OK/);
+  expect((await theirs.program.waitForExit()).code).not.toBe(0);
+  expect((await ours.client.call(range, { key: b64("a") }, { token: tokens[1] ?? "" })).line).toMatch(/^OK/);
 });

@@ -1,7 +1,7 @@
 /** Compares the JSON gateway over WebSocket between a real etcd and quorate. */
 import { expect, test } from "vitest";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
 
@@ -21,7 +21,7 @@ async function post(
 /**
  * Normalises a response. IDs differ between clusters, and Debian's etcd formats errors differently (gateway.test.ts).
  */
-function meant(line: string): unknown {
+function normalizeLine(line: string): unknown {
   if (!line.startsWith("{")) return line;
   const { error: _form, ...message } = JSON.parse(line, (name, value: unknown) =>
     ["cluster_id", "member_id", "raft_term"].includes(name) ? undefined : value,
@@ -33,7 +33,7 @@ async function listen(
   url: string,
   opened: (client: WebSocketClient) => unknown,
 ): Promise<readonly unknown[]> {
-  const heard: string[] = [];
+  const received: string[] = [];
   const connect = (path: string, options: ConnectOptions = {}): Promise<WebSocketClient> =>
     connectWebSocket(`${url.replace("http", "ws")}${path}`, options).then((client) => {
       opened(client);
@@ -42,21 +42,21 @@ async function listen(
 
   const watch = await connect("/v3/watch");
   watch.socket.send(CREATE);
-  await watch.received(1);
+  await watch.waitForMessages(1);
   await post(url, "/v3/kv/put", { key: "YQ==", value: "MQ==" });
   await post(url, "/v3/kv/put", { key: "YQ==", value: "PHRhZz4=" });
-  heard.push(...(await watch.received(3)));
+  received.push(...(await watch.waitForMessages(3)));
   watch.socket.send('{"cancel_request":{"watch_id":0}}');
-  heard.push(...(await watch.received(4)).slice(3));
+  received.push(...(await watch.waitForMessages(4)).slice(3));
   watch.socket.close(1000);
-  heard.push(`closed with ${await watch.closed}`);
+  received.push(`closed with ${await watch.closed}`);
 
   await post(url, "/v3/lease/grant", { ID: 77, TTL: 1000 });
   const lease = await connect("/v3/lease/keepalive?method=GET");
   lease.socket.send('{"ID":77}');
-  await lease.received(1);
+  await lease.waitForMessages(1);
   lease.socket.send('{"ID":"77"}{"ID":78}');
-  heard.push(...(await lease.received(3)));
+  received.push(...(await lease.waitForMessages(3)));
 
   for (const [path, message] of [
     ["/v3/kv/range", '{"key":"YQ=="}'],
@@ -66,7 +66,7 @@ async function listen(
     const once = await connect(path);
     once.socket.send(message);
     const code = await once.closed;
-    heard.push(...(await once.received(1)), `${path} closed with ${code}`);
+    received.push(...(await once.waitForMessages(1)), `${path} closed with ${code}`);
   }
 
   for (const [path, body] of [
@@ -78,15 +78,15 @@ async function listen(
     await post(url, `/v3/auth/${path}`, body);
   const nobody = await connect("/v3/watch");
   nobody.socket.send(CREATE);
-  heard.push(...(await nobody.received(1)));
-  return heard.map(meant);
+  received.push(...(await nobody.waitForMessages(1)));
+  return received.map(normalizeLine);
 }
 
 test("the WebSocket gateway's streams, calls and close codes match etcd's", async (context) => {
-  const [lab, [etcd, ours]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, ours]] = openLab(context, requireBoth(etcd35, quorateNode));
   const opened = ({ socket }: WebSocketClient): void => lab.onClose(() => socket.terminate());
-  const real = await startLoner(lab, etcd, "a");
-  const node = await startLoner(lab, ours, "b");
+  const real = await startSingleMember(lab, etcd, "a");
+  const node = await startSingleMember(lab, ours, "b");
   const expected = await listen(real.clientUrl, opened);
   expect(expected).toHaveLength(15);
   expect(await listen(node.clientUrl, opened)).toEqual(expected);
@@ -100,7 +100,7 @@ test("the WebSocket gateway's streams, calls and close codes match etcd's", asyn
     opened(client);
     expect(client.socket.protocol).toBe("Bearer");
     client.socket.send(CREATE);
-    return (await client.received(1))[0];
+    return (await client.waitForMessages(1))[0];
   };
   expect(await watchAs(real.clientUrl)).toContain("invalid auth token");
   expect(await watchAs(node.clientUrl)).toMatch(/"created":true\}\}$/);

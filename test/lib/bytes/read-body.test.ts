@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { readBody } from "#lib/bytes/read-body.ts";
 
-async function answerOf(...pieces: readonly string[]): Promise<IncomingMessage> {
+async function fetchChunkedResponse(...pieces: readonly string[]): Promise<IncomingMessage> {
   const server = createServer((_request, response) => {
     for (const piece of pieces) response.write(piece);
     response.end();
@@ -17,8 +17,8 @@ async function answerOf(...pieces: readonly string[]): Promise<IncomingMessage> 
 }
 
 test("readBody joins all chunks of a response, and rejects one beyond the limit", async () => {
-  expect(String(await readBody(await answerOf("one ", "two"), 7))).toBe("one two");
-  await expect(readBody(await answerOf("one ", "two"), 6)).rejects.toThrow(
+  expect(String(await readBody(await fetchChunkedResponse("one ", "two"), 7))).toBe("one two");
+  await expect(readBody(await fetchChunkedResponse("one ", "two"), 6)).rejects.toThrow(
     "the response is longer than 6 bytes",
   );
 });

@@ -9,7 +9,7 @@ import {
   integer,
   list,
   text,
-  variableName,
+  toVariableName,
 } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 
@@ -33,7 +33,7 @@ const GROUPS = {
 
 const parse = (argv: readonly string[], environment: Record<string, string> = {}) =>
   parseFlags(GROUPS, argv, environment);
-const refusal = (argv: readonly string[], environment: Record<string, string> = {}): string => {
+const getUsageError = (argv: readonly string[], environment: Record<string, string> = {}): string => {
   try {
     parse(argv, environment);
   } catch (error) {
@@ -125,7 +125,7 @@ describe("an environment variable", () => {
       quiet: true,
       maxSize: 100,
     });
-    expect(variableName("max-size", "ETCD_")).toBe("ETCD_MAX_SIZE");
+    expect(toVariableName("max-size", "ETCD_")).toBe("ETCD_MAX_SIZE");
   });
 });
 
@@ -147,11 +147,11 @@ describe("a usage error names the problem", () => {
     [["--maxsize=3"], "unknown flag --maxsize; did you mean --max-size?"],
     [["--constructor"], "unknown flag --constructor; --help lists the flags"],
   ])("for the arguments %j", (argv, message) => {
-    expect(refusal(argv)).toBe(message);
+    expect(getUsageError(argv)).toBe(message);
   });
 
   test("for a bad value in an environment variable", () => {
-    expect(refusal([], { QUORATE_QUIET: "maybe" })).toBe(
+    expect(getUsageError([], { QUORATE_QUIET: "maybe" })).toBe(
       'bad value "maybe" for QUORATE_QUIET: expected true or false',
     );
   });

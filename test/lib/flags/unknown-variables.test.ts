@@ -1,13 +1,13 @@
 /** A misspelt variable is reported. Variables of other commands and of Kubernetes are not. */
 import { describe, expect, test } from "vitest";
 import { integer, text } from "#lib/flags/flags.ts";
-import { unknownVariables, unknownVariableWarning } from "#lib/flags/unknown-variables.ts";
+import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 
 const SERVE = { Registry: { data: text("folder"), "max-size": integer("largest size", 100, 1, 1000) } };
 const NEW = { Token: { size: integer("members", 3, 1, 1000) } };
 
 const unknown = (environment: Record<string, string>): readonly string[] =>
-  unknownVariables(environment, [SERVE, NEW]);
+  findUnknownVariables(environment, [SERVE, NEW]);
 
 test("only QUORATE_ variables that no command defines are reported as unknown", () => {
   expect(unknown({ QUORATE_DATA: "x", QUORATE_MAX_SIZE: "0", QUORATE_SIZE: "x", PATH: "/bin" })).toEqual([]);
@@ -15,7 +15,7 @@ test("only QUORATE_ variables that no command defines are reported as unknown", 
     "QUORATE_MAX_SISE",
     "QUORATE_",
   ]);
-  expect(unknownVariables({ QUORATE_SIZE: "5" }, [SERVE])).toEqual(["QUORATE_SIZE"]);
+  expect(findUnknownVariables({ QUORATE_SIZE: "5" }, [SERVE])).toEqual(["QUORATE_SIZE"]);
 });
 
 test("an empty unknown variable is not reported", () => {
@@ -42,5 +42,5 @@ test.each([
   ["QUORATE_SIZES", "; did you mean QUORATE_SIZE?"],
   ["QUORATE_COLOUR", ""],
 ])("the warning for %s suggests a similar variable if there is one", (name, nearest) => {
-  expect(unknownVariableWarning(name, [SERVE, NEW])).toBe(`ignoring unknown variable ${name}${nearest}`);
+  expect(describeUnknownVariable(name, [SERVE, NEW])).toBe(`ignoring unknown variable ${name}${nearest}`);
 });

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { goString, goTime, parseGoTime } from "#lib/go/json.ts";
+import { formatGoTime, parseGoTime, toGoJsonString } from "#lib/go/json.ts";
 import { codePoint } from "#test/support/code-point.ts";
 
 test.each([
@@ -16,16 +16,16 @@ test.each([
   ["\ud83d", '"\\ufffd"'],
   ["\ude00\ud83d😀<", '"\\ufffd\\ufffd😀\\u003c"'],
 ])("%j is written as %s", (text, json) => {
-  expect(goString(text)).toBe(json);
+  expect(toGoJsonString(text)).toBe(json);
   // Long text takes another path.
   const padding = "x".repeat(70_000);
-  expect(goString(padding + text).replace(padding, "")).toBe(json);
+  expect(toGoJsonString(padding + text).replace(padding, "")).toBe(json);
 });
 
-test("JSON.parse reads back every string that goString writes", () => {
+test("JSON.parse reads back every string that toGoJsonString writes", () => {
   fc.assert(
     fc.property(fc.string({ unit: codePoint }), (text) => {
-      expect(JSON.parse(goString(text))).toBe(text.toWellFormed());
+      expect(JSON.parse(toGoJsonString(text))).toBe(text.toWellFormed());
     }),
   );
 });
@@ -40,7 +40,7 @@ test.each([
   [-9_223_372_036_854_775_808n, "1677-09-21T00:12:43.145224192Z"],
   [-62_135_596_800_000_000_000n, "0001-01-01T00:00:00Z"],
 ])("%d ns is formatted as %s and parsed back", (at, text) => {
-  expect(goTime(at)).toBe(text);
+  expect(formatGoTime(at)).toBe(text);
   expect(parseGoTime(text)).toBe(at);
 });
 

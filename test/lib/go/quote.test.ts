@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { textOfRaw } from "#lib/bytes/raw-text.ts";
-import { quoted, unquoted } from "#lib/go/quote.ts";
+import { decodeRawText } from "#lib/bytes/raw-text.ts";
+import { goQuote, goUnquote } from "#lib/go/quote.ts";
 
 test.each([
   ["plain ~", '"plain ~"'],
@@ -9,11 +9,11 @@ test.each([
   ["süß ☃ 😀", '"süß ☃ 😀"'],
   ["\u00a0\u200b\ufeff", '"\\u00a0\\u200b\\ufeff"'],
 ])("%j is quoted as %s", (text, expected) => {
-  expect(quoted(text)).toBe(expected);
+  expect(goQuote(text)).toBe(expected);
 });
 
 test("a byte that is not valid UTF-8 is quoted as a hex escape", () => {
-  expect(quoted(textOfRaw(Uint8Array.of(0x61, 0xff, 0x80, 0xc3, 0xa9)))).toBe('"a\\xff\\x80é"');
+  expect(goQuote(decodeRawText(Uint8Array.of(0x61, 0xff, 0x80, 0xc3, 0xa9)))).toBe('"a\\xff\\x80é"');
 });
 
 test.each([
@@ -24,5 +24,5 @@ test.each([
   ['"\\q"', undefined],
   ["plain", undefined],
 ])("%s is read as %j", (text, expected) => {
-  expect(unquoted(text)).toBe(expected);
+  expect(goUnquote(text)).toBe(expected);
 });

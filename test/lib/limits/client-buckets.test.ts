@@ -14,14 +14,14 @@ test("a client gets its burst, and then one token after exactly the announced wa
 test("a client that overdraws its bucket waits until it has paid the debt", () => {
   const buckets = new ClientBuckets(QUOTA);
   buckets.spend("10.0.0.1", 0, 5);
-  expect(buckets.secondsUntil("10.0.0.1", 0)).toBe(4 * 1800);
+  expect(buckets.getWaitSeconds("10.0.0.1", 0)).toBe(4 * 1800);
 });
 
 test("beyond the limit on tracked clients, the longest idle client regains its quota", () => {
   const buckets = new ClientBuckets(QUOTA);
   const clients = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
   for (const client of clients) buckets.spend(client, 0, 2);
-  expect(clients.map((client) => buckets.secondsUntil(client, 0))).toEqual([0, 1800, 1800]);
+  expect(clients.map((client) => buckets.getWaitSeconds(client, 0))).toEqual([0, 1800, 1800]);
 });
 
 test("the addresses of a network share ten times the quota, and a rejected request costs nothing", () => {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { FairQueue, FairUser } from "#lib/limits/fair-queue.ts";
 
-const nextOf = (queue: FairQueue<FairUser>): FairUser => must(queue.next, () => "nobody waits");
+const getNextUser = (queue: FairQueue<FairUser>): FairUser => must(queue.next, () => "nobody waits");
 
 test("waiting users get equal time, however long their pieces of work are", () => {
   const queue = new FairQueue<FairUser>();
@@ -12,7 +12,7 @@ test("waiting users get equal time, however long their pieces of work are", () =
   queue.add(quick);
   let slowPieces = 0;
   for (let n = 0; n < 1100; n++) {
-    const user = nextOf(queue);
+    const user = getNextUser(queue);
     if (user === slow) slowPieces++;
     queue.charge(user, user === slow ? 10 : 1);
   }
@@ -41,7 +41,7 @@ test("an endless stream of new users does not starve one that has used more", ()
   let newcomers = 0;
   for (; newcomers < 1000; newcomers++) {
     queue.add(new FairUser());
-    const user = nextOf(queue);
+    const user = getNextUser(queue);
     if (user === old) break;
     queue.remove(user);
     queue.charge(user, 1);

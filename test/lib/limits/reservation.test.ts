@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { beforeEach, expect, test, vi } from "vitest";
 import { Reservation } from "#lib/limits/reservation.ts";
-import { type Account, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { type BudgetAccount, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 const MB = 1_000_000;
@@ -14,7 +14,7 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-function connect(host = 1, network = 2): Account {
+function connect(host = 1, network = 2): BudgetAccount {
   const socket = Object.assign(new EventEmitter(), {
     remoteAddress: `192.0.${network}.${host}`,
     destroyed: false,
@@ -24,10 +24,10 @@ function connect(host = 1, network = 2): Account {
 }
 
 /** Reserves `bytes` until one call has to wait. */
-function fill(bytes: number, accountOf: (call: number) => Account): Reservation[] {
+function fill(bytes: number, getAccount: (call: number) => BudgetAccount): Reservation[] {
   const taken: Reservation[] = [];
   for (;;) {
-    const reservation = new Reservation(accountOf(taken.length));
+    const reservation = new Reservation(getAccount(taken.length));
     if (!reservation.take(bytes)) return taken;
     taken.push(reservation);
   }

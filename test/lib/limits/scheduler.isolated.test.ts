@@ -3,9 +3,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { connectionAccepted, Lane, laneOfAddress, schedulerStats } from "#lib/limits/scheduler.ts";
+import { getAddressLane, Lane, noteNewConnection, schedulerStats } from "#lib/limits/scheduler.ts";
 import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
-import { inLane } from "#wire/server/in-lane.ts";
+import { runInLane } from "#wire/server/run-in-lane.ts";
 
 let now = 0;
 let addresses = 0;
@@ -39,7 +39,7 @@ test("short work runs at once when nothing waits", () => {
   const work = vi.fn<() => void>();
   lane.run(work);
   expect(work).toHaveBeenCalledOnce();
-  expect(lane.inSlices(steps(0))).toBe(0);
+  expect(lane.runInSlices(steps(0))).toBe(0);
 });
 
 test("a client with 50 connections delays another client by one request", async () => {
@@ -61,11 +61,11 @@ test.for([
 ])("the busy addresses of $network delay a new client by one request", async ({ toAddress, count }) => {
   const log: string[] = [];
   for (let n = 0; n < count; n++)
-    new Lane(toAddress(n)).later(() => {
+    new Lane(toAddress(n)).runLater(() => {
       now += 1;
       log.push("greedy");
     });
-  new Lane(newAddress()).later(() => log.push("small"));
+  new Lane(newAddress()).runLater(() => log.push("small"));
   await idle();
   expect(log.indexOf("small")).toBeLessThanOrEqual(1);
 });
@@ -76,11 +76,11 @@ test.for([
 ])("$name does not wait for the backlog of clients in its network", async ({ lane, greedy }) => {
   const log: string[] = [];
   for (let n = 0; n < 50; n++)
-    new Lane(greedy(n)).later(() => {
+    new Lane(greedy(n)).runLater(() => {
       now += 8;
       log.push("greedy");
     });
-  lane().later(() => log.push("small"));
+  lane().runLater(() => log.push("small"));
   await idle();
   expect(log.indexOf("small")).toBeLessThanOrEqual(1);
 });
@@ -105,7 +105,7 @@ test("one pause of the process does not stall one of a client's 100 busy connect
   for (let n = 0; n < 100; n++) {
     const lane = new Lane(address);
     for (let piece = 0; piece < 20; piece++)
-      lane.later(() => {
+      lane.runLater(() => {
         now += n === 0 && piece === 0 ? 50 : 1;
         log.push(n);
       });
@@ -117,7 +117,7 @@ test("one pause of the process does not stall one of a client's 100 busy connect
 test("one pause of the process does not put a network far behind 50 busy ones", async () => {
   const log: string[] = [];
   const enqueue = (lane: Lane, name: string, ms: number): void =>
-    lane.later(() => {
+    lane.runLater(() => {
       now += ms;
       log.push(name);
     });
@@ -134,7 +134,7 @@ test("one pause of the process does not put a network far behind 50 busy ones", 
 
 test("work outside the lanes runs between the turns of a backlog", async () => {
   const log: string[] = [];
-  const done = new Lane(newAddress()).inSlices(steps(100, log));
+  const done = new Lane(newAddress()).runInSlices(steps(100, log));
   setImmediate(() => log.push("tick"));
   expect(await done).toBe(100);
   expect(log.indexOf("tick")).toBeLessThan(12);
@@ -143,7 +143,7 @@ test("work outside the lanes runs between the turns of a backlog", async () => {
 test("a short request does not wait for the end of sliced work in its lane", async () => {
   const lane = new Lane(newAddress());
   const log = [] as string[];
-  for (let n = 0; n < 3; n++) void lane.inSlices(steps(100, log));
+  for (let n = 0; n < 3; n++) void lane.runInSlices(steps(100, log));
   lane.run(() => log.push("short"));
   await idle();
   expect(log.indexOf("short")).toBeLessThan(30);
@@ -160,13 +160,13 @@ test.for([
     const ranAfter = { heavy: 0, light: 0 };
     let count = 0;
     heavy.charge(100);
-    heavy.later(() => (now += 0.1));
-    heavy.later(() => (ranAfter.heavy = count));
-    light.later(() => (ranAfter.light = count));
+    heavy.runLater(() => (now += 0.1));
+    heavy.runLater(() => (ranAfter.heavy = count));
+    light.runLater(() => (ranAfter.light = count));
     // Make sure that the wait is not caused by the light client's priority.
-    light.later(() => (now += 50));
+    light.runLater(() => (now += 50));
     for (; count < connections; await nextTurn()) {
-      connectionAccepted();
+      noteNewConnection();
       count++;
     }
     await idle();
@@ -177,12 +177,12 @@ test.for([
 test("while new connections arrive, the backlog of many networks gets one request in each turn", async () => {
   let served = 0;
   for (let n = 0; n < 100; n++)
-    new Lane(newAddress()).later(() => {
+    new Lane(newAddress()).runLater(() => {
       now += 1;
       served++;
     });
   for (let n = 0; n < 10; n++) {
-    connectionAccepted();
+    noteNewConnection();
     await nextTurn();
   }
   expect(served).toBeLessThanOrEqual(10);
@@ -191,13 +191,13 @@ test("while new connections arrive, the backlog of many networks gets one reques
 test("a lasting flood of connections is accepted faster than the requests of many light networks are served", async () => {
   let served = 0;
   for (let n = 0; n < 200; n++)
-    new Lane(`172.16.${n}.1`).later(() => {
+    new Lane(`172.16.${n}.1`).runLater(() => {
       now += 2;
       served++;
     });
   const accept = async (count: number): Promise<void> => {
     for (let n = 0; n < count; n++) {
-      connectionAccepted();
+      noteNewConnection();
       await nextTurn();
     }
   };
@@ -213,7 +213,7 @@ test("UDP queries get about a third of the time, however many networks are busy"
   const fill = (name: string): void => {
     const lane = new Lane(name);
     for (let n = 0; n < 400; n++)
-      lane.later(() => {
+      lane.runLater(() => {
         now += 0.01;
         log.push(name);
       });
@@ -229,7 +229,7 @@ test("a new network does the work of a whole bootstrap ahead of fifty busy netwo
   const fill = (ip: string, name: string, count: number): void => {
     const lane = new Lane(ip);
     for (let n = 0; n < count; n++)
-      lane.later(() => {
+      lane.runLater(() => {
         now += 5;
         log.push(name);
       });
@@ -243,54 +243,54 @@ test("a new network does the work of a whole bootstrap ahead of fifty busy netwo
 
 test("networks that begin a flood do not share their credit with a bootstrap", async () => {
   const log: string[] = [];
-  const ask = (ip: string, name: string): void =>
-    new Lane(ip).later(() => {
+  const submit = (ip: string, name: string): void =>
+    new Lane(ip).runLater(() => {
       now += 5;
       log.push(name);
     });
-  for (let n = 0; n < 1000; n++) ask(`172.19.${n % 50}.1`, "flood");
-  for (let n = 0; n < 9; n++) ask("172.20.0.1", "new");
+  for (let n = 0; n < 1000; n++) submit(`172.19.${n % 50}.1`, "flood");
+  for (let n = 0; n < 9; n++) submit("172.20.0.1", "new");
   await idle();
   expect(log.lastIndexOf("new")).toBeLessThan(50);
 });
 
 test("UDP queries that begin a flood do not hold back a bootstrap with their larger share", async () => {
   const log: string[] = [];
-  const ask = (lane: Lane, name: string, count: number): void => {
+  const submit = (lane: Lane, name: string, count: number): void => {
     for (let n = 0; n < count; n++)
-      lane.later(() => {
+      lane.runLater(() => {
         now += 1;
         log.push(name);
       });
   };
   // Busy networks advance the clock, so that the UDP queries have been idle for long.
-  ask(new Lane(newAddress()), "earlier", 400);
+  submit(new Lane(newAddress()), "earlier", 400);
   await idle();
   log.length = 0;
-  for (let n = 0; n < 1000; n++) ask(new Lane(`172.21.${n % 50}.1`), "flood", 1);
-  ask(new Lane(UDP_CLIENTS), "udp", 500);
-  ask(new Lane(newAddress()), "new", 9);
+  for (let n = 0; n < 1000; n++) submit(new Lane(`172.21.${n % 50}.1`), "flood", 1);
+  submit(new Lane(UDP_CLIENTS), "udp", 500);
+  submit(new Lane(newAddress()), "new", 9);
   await idle();
   expect(log.lastIndexOf("new")).toBeLessThan(30);
 });
 
 test("the only user of a quiet service regains its credit, and does not wait behind 50 new networks", async () => {
   const log: string[] = [];
-  const ask = (ip: string, name: string, count: number): void => {
+  const submit = (ip: string, name: string, count: number): void => {
     const lane = new Lane(ip);
     for (let n = 0; n < count; n++)
-      lane.later(() => {
+      lane.runLater(() => {
         now += 1;
         log.push(name);
       });
   };
   const regular = newAddress();
-  ask(regular, "earlier", 400);
+  submit(regular, "earlier", 400);
   await idle();
   log.length = 0;
   now += 300_000;
-  for (let n = 0; n < 50; n++) ask(`172.22.${n}.1`, "new", 20);
-  ask(regular, "regular", 1);
+  for (let n = 0; n < 50; n++) submit(`172.22.${n}.1`, "new", 20);
+  submit(regular, "regular", 1);
   await idle();
   expect(log.indexOf("regular")).toBeLessThanOrEqual(50);
 });
@@ -299,15 +299,15 @@ test("a light client without credit goes ahead of a heavy client with credit", a
   const regular = new Lane(newAddress());
   const served: number[] = [];
   for (let n = 0; n < 60; n++) {
-    regular.later(() => (now += 5));
+    regular.runLater(() => (now += 5));
     await idle();
   }
   let heavyPieces = 0;
   const heavy = new Lane(newAddress());
   for (let n = 0; n < 150; n++)
-    heavy.later(() => {
+    heavy.runLater(() => {
       now += 1;
-      if (++heavyPieces === 36) regular.later(() => served.push(heavyPieces));
+      if (++heavyPieces === 36) regular.runLater(() => served.push(heavyPieces));
     });
   while (served.length === 0) await nextTurn();
   expect(served[0]).toBeLessThan(40);
@@ -336,14 +336,14 @@ test("an exception in a later slice rejects the result", async () => {
     yield* steps(10);
     throw new Error("late");
   }
-  await expect(new Lane(newAddress()).inSlices(failing())).rejects.toThrow("late");
+  await expect(new Lane(newAddress()).runInSlices(failing())).rejects.toThrow("late");
 });
 
 test("a thousand slow requests are never rejected, nor is a modest connection beside even more", async () => {
   const address = newAddress();
   const lane = new Lane(address);
   const add = (count: number): void => {
-    for (let n = 0; n < count; n++) lane.later(() => (now += 50));
+    for (let n = 0; n < count; n++) lane.runLater(() => (now += 50));
   };
   add(20);
   await idle();
@@ -357,7 +357,7 @@ test("a thousand slow requests are never rejected, nor is a modest connection be
 test("behind a proxy, a client with seconds of waiting work gets 429 and its neighbour is served", async () => {
   const greedy = newAddress();
   const server = createServer((incoming, outgoing) =>
-    inLane(
+    runInLane(
       incoming,
       outgoing,
       ({ url }) => url?.slice(1),
@@ -365,7 +365,7 @@ test("behind a proxy, a client with seconds of waiting work gets 429 and its nei
     ),
   ).listen(0, "127.0.0.1");
   await once(server, "listening");
-  const lane = laneOfAddress(greedy);
+  const lane = getAddressLane(greedy);
   let isFlooding = true;
   onTestFinished(() => {
     isFlooding = false;
@@ -373,15 +373,15 @@ test("behind a proxy, a client with seconds of waiting work gets 429 and its nei
   });
   const flood = (): void => {
     now += 10;
-    if (isFlooding) lane.later(flood);
+    if (isFlooding) lane.runLater(flood);
   };
-  for (let n = 0; n < 2000; n++) lane.later(flood);
+  for (let n = 0; n < 2000; n++) lane.runLater(flood);
   const clock = setInterval(() => (now += 100), 1);
   onTestFinished(() => clearInterval(clock));
   await expect.poll(() => lane.checkBacklog()).toBeGreaterThan(0);
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const refused = await fetch(`${url}/${greedy}`);
-  expect(refused.status).toBe(429);
-  expect(Number(refused.headers.get("retry-after"))).toBeGreaterThan(2);
+  const rejected = await fetch(`${url}/${greedy}`);
+  expect(rejected.status).toBe(429);
+  expect(Number(rejected.headers.get("retry-after"))).toBeGreaterThan(2);
   expect((await fetch(`${url}/${newAddress()}`)).status).toBe(200);
 });

@@ -13,7 +13,7 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-class Debtor extends EventEmitter {
+class SlowConnection extends EventEmitter {
   readonly remoteAddress: string;
   megabytes: number;
   bytesRead = 0;
@@ -25,7 +25,7 @@ class Debtor extends EventEmitter {
     this.megabytes = megabytes;
     budget
       .open(this as never)
-      .meter(() => this.megabytes * MB)
+      .addMeter(() => this.megabytes * MB)
       .update();
   }
 
@@ -35,34 +35,34 @@ class Debtor extends EventEmitter {
   }
 }
 
-const closed = (debtors: readonly Debtor[]): number[] =>
-  debtors.filter(({ destroyed }) => destroyed).map(({ megabytes }) => megabytes);
+const closed = (connections: readonly SlowConnection[]): number[] =>
+  connections.filter(({ destroyed }) => destroyed).map(({ megabytes }) => megabytes);
 
 test("above the hard limit, the connection that buffers the most is closed at once", () => {
-  expect(closed([20, 60, 10, 30].map((size, at) => new Debtor(`192.0.2.${at}`, size)))).toEqual([60]);
+  expect(closed([20, 60, 10, 30].map((size, at) => new SlowConnection(`192.0.2.${at}`, size)))).toEqual([60]);
   expect(budget.bytes).toBe(60 * MB);
 });
 
 test("a client's buffered bytes are summed over its connections and its IPv6 network", () => {
-  const honest = new Debtor("192.0.2.1", 30);
-  const many = Array.from({ length: 15 }, (_, at) => new Debtor(`2001:db8::${at + 1}`, 5));
+  const honest = new SlowConnection("192.0.2.1", 30);
+  const many = Array.from({ length: 15 }, (_, at) => new SlowConnection(`2001:db8::${at + 1}`, 5));
   expect(closed([honest, ...many])).toEqual([5, 5, 5, 5, 5, 5]);
 });
 
 test("the network that buffers the most loses connections first, however many addresses it uses", () => {
-  const honest = new Debtor("192.0.2.1", 30);
-  const many = Array.from({ length: 15 }, (_, at) => new Debtor(`198.51.100.${at}`, 5));
+  const honest = new SlowConnection("192.0.2.1", 30);
+  const many = Array.from({ length: 15 }, (_, at) => new SlowConnection(`198.51.100.${at}`, 5));
   expect(closed([honest, ...many])).toEqual([5, 5, 5, 5, 5, 5]);
 });
 
 test("bytes that have drained since they were measured close no connection", () => {
-  const first = new Debtor("192.0.2.1", 90);
+  const first = new SlowConnection("192.0.2.1", 90);
   first.megabytes = 0;
-  expect(closed([first, new Debtor("192.0.2.2", 70)])).toEqual([]);
+  expect(closed([first, new SlowConnection("192.0.2.2", 70)])).toEqual([]);
 });
 
 test("a sweep measures only a part of 10,000 quiet connections, and reaches all of them in turn", () => {
-  const quiet = Array.from({ length: 10_000 }, () => new Debtor("192.0.2.1", 0));
+  const quiet = Array.from({ length: 10_000 }, () => new SlowConnection("192.0.2.1", 0));
   for (const debtor of quiet) debtor.megabytes = 0.0001;
   vi.advanceTimersToNextTimer();
   expect(budget.bytes).toBeLessThanOrEqual(0.2 * MB);
@@ -71,9 +71,9 @@ test("a sweep measures only a part of 10,000 quiet connections, and reaches all 
 });
 
 test("above the soft limit, only stalled connections with large buffers are closed", () => {
-  const busy = new Debtor("192.0.2.1", 50);
-  const trickling = new Debtor("192.0.2.1", 3);
-  const all = [busy, trickling, ...[2, 2, 2, 2, 0.001].map((size) => new Debtor("192.0.2.1", size))];
+  const busy = new SlowConnection("192.0.2.1", 50);
+  const trickling = new SlowConnection("192.0.2.1", 3);
+  const all = [busy, trickling, ...[2, 2, 2, 2, 0.001].map((size) => new SlowConnection("192.0.2.1", size))];
   setInterval(() => {
     busy.bytesRead += 100_000;
     trickling.bytesRead += 100;
@@ -85,7 +85,7 @@ test("above the soft limit, only stalled connections with large buffers are clos
 });
 
 test("below the soft limit a connection may stall, and closing it frees its share of the budget", () => {
-  const debtor = new Debtor("192.0.2.1", 9);
+  const debtor = new SlowConnection("192.0.2.1", 9);
   vi.advanceTimersByTime(60_000);
   expect(debtor.destroyed).toBe(false);
   debtor.destroy();
@@ -93,7 +93,7 @@ test("below the soft limit a connection may stall, and closing it frees its shar
 });
 
 test("a few large downloads may pause for five minutes", () => {
-  const all = [30, 20, 0.1].map((size) => new Debtor("192.0.2.1", size));
+  const all = [30, 20, 0.1].map((size) => new SlowConnection("192.0.2.1", size));
   vi.advanceTimersByTime(290_000);
   expect(closed(all)).toEqual([]);
   vi.advanceTimersByTime(20_000);
@@ -101,9 +101,9 @@ test("a few large downloads may pause for five minutes", () => {
 });
 
 test("a download may pause for only ten seconds while another connection waits for room", () => {
-  const download = new Debtor("192.0.2.1", 45);
+  const download = new SlowConnection("192.0.2.1", 45);
   const onRoom = vi.fn<() => void>();
-  new Reservation(budget.open(new Debtor("192.0.2.2", 0) as never)).wait(20 * MB, 0, onRoom);
+  new Reservation(budget.open(new SlowConnection("192.0.2.2", 0) as never)).wait(20 * MB, 0, onRoom);
   vi.advanceTimersByTime(9000);
   expect(download.destroyed).toBe(false);
   vi.advanceTimersByTime(2000);
@@ -111,7 +111,7 @@ test("a download may pause for only ten seconds while another connection waits f
 });
 
 test("while a client that holds less is waiting, a trickling download loses its room, but a quick one keeps it", () => {
-  const all = [new Debtor("192.0.2.1", 25), new Debtor("192.0.2.2", 20)] as const;
+  const all = [new SlowConnection("192.0.2.1", 25), new SlowConnection("192.0.2.2", 20)] as const;
   setInterval(() => {
     all[0].bytesRead += MB;
     all[1].bytesRead += 100_000;
@@ -119,7 +119,7 @@ test("while a client that holds less is waiting, a trickling download loses its 
   vi.advanceTimersByTime(60_000);
   expect(closed(all)).toEqual([]);
   const onRoom = vi.fn<() => void>();
-  new Reservation(budget.open(new Debtor("192.0.2.3", 0) as never)).wait(20 * MB, 0, onRoom);
+  new Reservation(budget.open(new SlowConnection("192.0.2.3", 0) as never)).wait(20 * MB, 0, onRoom);
   vi.advanceTimersByTime(11_000);
   expect([closed(all), onRoom.mock.calls.length]).toEqual([[20], 1]);
 });

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import * as tls from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { transferredBytes } from "#lib/limits/transferred-bytes.ts";
+import { getTransferredBytes } from "#lib/limits/transferred-bytes.ts";
 
 const MB = 1_000_000;
 /** A pre-shared key needs no certificate. */
@@ -34,6 +34,6 @@ test.each(["TCP", "TLS"])("progress within one large write is visible over %s", 
   });
   socket.write(Buffer.alloc(64 * MB));
   while (client.bytesRead < 10 * MB) await once(client, "data");
-  expect(transferredBytes(socket)).toBeGreaterThanOrEqual(10 * MB);
-  expect(transferredBytes(socket)).toBeLessThan(64 * MB);
+  expect(getTransferredBytes(socket)).toBeGreaterThanOrEqual(10 * MB);
+  expect(getTransferredBytes(socket)).toBeLessThan(64 * MB);
 });

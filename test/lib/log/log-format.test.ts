@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { lineFormat } from "#lib/log/log-format.ts";
+import { selectLineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { prettyLine } from "#lib/log/pretty-line.ts";
+import { createPrettyFormat } from "#lib/log/pretty-line.ts";
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -10,7 +10,7 @@ afterEach(() => {
 });
 
 const TERMINAL = { isTTY: true };
-const timeless = (line: string): string => line.replace(/^\d\d:\d\d:\d\d /, "TIME ");
+const maskTime = (line: string): string => line.replace(/^\d\d:\d\d:\d\d /, "TIME ");
 
 test.each([
   ["auto", true, /^\S+ hello n=1\n$/],
@@ -20,7 +20,7 @@ test.each([
   ["console", true, /^\S+\tinfo\tmain\thello\t\{"n":1\}\n$/],
 ] as const)("--log-format %s, with isTTY %s, prints %s", (format, isTTY, expected) => {
   vi.stubEnv("NO_COLOR", "1");
-  expect(lineFormat(format, { isTTY })("info", "main", "hello", { n: 1 })).toMatch(expected);
+  expect(selectLineFormat(format, { isTTY })("info", "main", "hello", { n: 1 })).toMatch(expected);
 });
 
 test.each([
@@ -31,7 +31,9 @@ test.each([
 ])("with isTTY %s, NO_COLOR=%s and TERM=%s, colour is %s", (isTTY, noColor, term, hasColor) => {
   vi.stubEnv("NO_COLOR", noColor);
   vi.stubEnv("TERM", term);
-  expect(lineFormat("pretty", { isTTY })("warn", "main", "x").includes("\u001b[33mWARN")).toBe(hasColor);
+  expect(selectLineFormat("pretty", { isTTY })("warn", "main", "x").includes("\u001b[33mWARN")).toBe(
+    hasColor,
+  );
 });
 
 test("a readable line has a level unless it is info, quotes values with spaces, and indents an error's lines", () => {
@@ -44,7 +46,7 @@ test("a readable line has a level unless it is info, quotes values with spaces, 
     until: new Date(0),
     at: { x: 1 },
   };
-  expect(timeless(prettyLine({ hasColor: false })("error", "main", "failed", fields))).toBe(
+  expect(maskTime(createPrettyFormat({ hasColor: false })("error", "main", "failed", fields))).toBe(
     'TIME ERROR failed: one id=7 urls=a,b why="a b" until=1970-01-01T00:00:00.000Z at="{\\"x\\":1}"\n           two\n',
   );
 });
@@ -60,7 +62,7 @@ test.each(LOG_FORMATS)("on a terminal, no text forges a line or an escape in the
   fc.assert(
     fc.property(hostile, (text) => {
       const fields = { error: text, hint: text, [`k${text}`]: text, list: [text], nested: { text } };
-      const line = lineFormat(format, TERMINAL)("warn", "main", text, fields);
+      const line = selectLineFormat(format, TERMINAL)("warn", "main", text, fields);
       const columns = format === "console" ? line.split("\t") : [line.replaceAll("\n           ", "")];
       expect(columns.length).toBe(format === "console" ? 5 : 1);
       expect(columns.join("")).toMatch(/^[ -~]*\n$/);
@@ -69,7 +71,7 @@ test.each(LOG_FORMATS)("on a terminal, no text forges a line or an escape in the
 });
 
 test("JSON that is escaped for a terminal keeps its values", () => {
-  const line = lineFormat("json", TERMINAL);
+  const line = selectLineFormat("json", TERMINAL);
   fc.assert(
     fc.property(hostile, (msg) => {
       expect(JSON.parse(line("info", "main", msg))).toMatchObject({ msg });
@@ -79,7 +81,7 @@ test("JSON that is escaped for a terminal keeps its values", () => {
 
 test("a repeated warning is printed every 30 seconds, or after a different message", () => {
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
-  const line = prettyLine({ hasColor: false });
+  const line = createPrettyFormat({ hasColor: false });
   const warns = (msg: string): boolean => line("warn", "main", msg) !== "";
   expect(["a", "b", "a", "b"].map(warns)).toEqual([true, true, false, false]);
   clock.mockReturnValue(30_000);
@@ -90,8 +92,8 @@ test("a repeated warning is printed every 30 seconds, or after a different messa
 
 test("the debug level also shows the lines that the readable format hides", () => {
   let isDebug = false;
-  const line = prettyLine({ hasColor: false, wording: () => "hidden", isDebug: () => isDebug });
+  const line = createPrettyFormat({ hasColor: false, wording: () => "hidden", isDebug: () => isDebug });
   expect(line("info", "main", "detail")).toBe("");
   isDebug = true;
-  expect(timeless(line("info", "main", "detail"))).toBe("TIME detail\n");
+  expect(maskTime(line("info", "main", "detail"))).toBe("TIME detail\n");
 });

@@ -1,11 +1,11 @@
 import { afterEach, expect, test, vi } from "vitest";
 import {
-  clockMicroseconds,
   createLogger,
   formatTimestamp,
   LOG_LEVELS,
   LOG_THRESHOLDS,
   type LogThreshold,
+  nowMicroseconds,
   silentLogger,
 } from "#lib/log/logger.ts";
 
@@ -107,7 +107,7 @@ test("timestamps use the local time zone by default", () => {
 /** How far the clock is outside two readings of the system clock. The process may be paused between the readings. */
 function errorMicroseconds(): number {
   const before = Date.now() * 1000;
-  const now = clockMicroseconds();
+  const now = nowMicroseconds();
   const after = Date.now() * 1000;
   return Math.max(before - now, now - after);
 }
@@ -115,7 +115,7 @@ function errorMicroseconds(): number {
 test("the log's clock follows the system clock when it is set forward or back", () => {
   expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
   vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2031, 0, 1) });
-  expect(formatTimestamp(clockMicroseconds(), 0)).toMatch(/^2031-01-01T00:00:00/);
+  expect(formatTimestamp(nowMicroseconds(), 0)).toMatch(/^2031-01-01T00:00:00/);
   vi.useRealTimers();
   expect(errorMicroseconds()).toBeLessThanOrEqual(3000);
 });

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 
 test("at most one line is logged per second, with a count that includes the suppressed ones", () => {
   const lines: unknown[] = [];
   let now = 5;
-  const log = throttledLog(
+  const log = createThrottledLog(
     (msg, fields) => lines.push([msg, fields]),
     () => now,
   );

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
-import { screenOf } from "#test/support/screen.ts";
+import { renderScreen } from "#test/support/screen.ts";
 
 test("on a terminal, notes scroll above the live lines, which are redrawn in place", () => {
   let written = "";
@@ -8,12 +8,12 @@ test("on a terminal, notes scroll above the live lines, which are redrawn in pla
   screen.show(["a 1", "b 1"]);
   screen.note("news");
   screen.show(["a 2", "b 2 and more", "beyond the screen"]);
-  expect(screenOf(written)).toEqual(["news", "a 2", "b 2 and"]);
+  expect(renderScreen(written)).toEqual(["news", "a 2", "b 2 and"]);
   const before = written;
   screen.show(["a 2", "b 2 and more", "beyond the screen"]);
   expect(written).toBe(before);
   screen.show([]);
-  expect(screenOf(written)).toEqual(["news"]);
+  expect(renderScreen(written)).toEqual(["news"]);
 });
 
 test("without a terminal, only notes are printed", () => {

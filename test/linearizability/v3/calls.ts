@@ -6,14 +6,14 @@ import type { Call, TxnOp } from "./keyspace.ts";
 export const FOLDERS: readonly string[] = ["f/", "g/"];
 const NAMES = ["a", "b", "c", "d"];
 
-export const endOf = (folder: string): string => folder.replace("/", "0");
+export const getRangeEnd = (folder: string): string => folder.replace("/", "0");
 
 /**
  * Draws a random call.
  * @param seen The last revision that the client saw for each key.
  * @param value A unique value.
  */
-export function anyCall(
+export function drawCall(
   random: Pick<Random, "below">,
   seen: ReadonlyMap<string, number>,
   value: string,
@@ -21,7 +21,7 @@ export function anyCall(
   const pick = (list: readonly string[]): string => list[random.below(list.length)] ?? "";
   const folder = pick(FOLDERS);
   const key = `${folder}${pick(NAMES)}`;
-  const all: TxnOp = { type: "range", key: folder, end: endOf(folder) };
+  const all: TxnOp = { type: "range", key: folder, end: getRangeEnd(folder) };
   const one: TxnOp = { type: "range", key, end: undefined };
   const put: TxnOp = { type: "put", key, value };
   const alone = (op: TxnOp): Call => ({ conditions: [], success: [op], failure: [] });

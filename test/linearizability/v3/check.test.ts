@@ -1,6 +1,6 @@
 /** The checker must accept the history of a sequential store, and detect mutations of it. */
 import { expect, test } from "vitest";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import {
   checkOperations,
   checkWatch,
@@ -10,7 +10,7 @@ import {
   type Watched,
 } from "./check.ts";
 import { checkGrants, GUARDED } from "./grants.ts";
-import { applyTo, type Call, type Change, effectOf, type Stored, type TxnOp } from "./keyspace.ts";
+import { applyTo, type Call, type Change, computeEffect, type Stored, type TxnOp } from "./keyspace.ts";
 
 const KEYS = ["a", "b", "b1", "c"];
 
@@ -39,7 +39,7 @@ interface World {
 
 /** Generates a valid history. Each call takes effect before its return, or possibly never if it is indeterminate. */
 function makeWorld(seed: number): World {
-  const random = seededRandom(seed);
+  const random = createSeededRandom(seed);
   const keys = new Map<string, Stored>();
   const log: (readonly Change[])[] = [];
   const pasts: ReadonlyMap<string, Stored>[] = [new Map()];
@@ -67,7 +67,7 @@ function makeWorld(seed: number): World {
     const current = log.length + 1;
     const seen = isSerializable ? random.below(current) + 1 : current;
     const at = isSerializable ? (pasts[seen - 1] ?? keys) : keys;
-    const effect = effectOf(at, call, current + 1);
+    const effect = computeEffect(at, call, current + 1);
     const { changes, ...answer } = effect;
     let revision = seen;
     if (changes.length > 0) {
@@ -96,7 +96,7 @@ test("the checker detects most responses whose revision is off by one", () => {
   let found = 0;
   let tried = 0;
   for (let seed = 0; seed < 200; seed++) {
-    const random = seededRandom(seed);
+    const random = createSeededRandom(seed);
     const { operations, log } = makeWorld(seed);
     const at = random.below(operations.length);
     const mutated = operations.map((operation, index) =>

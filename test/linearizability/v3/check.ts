@@ -3,7 +3,7 @@
  * and no search is needed. Each response must match the model at its revision, and the order must respect real time.
  * Pure.
  */
-import { applyTo, type Call, type Change, type Effect, effectOf, type Stored } from "./keyspace.ts";
+import { applyTo, type Call, type Change, computeEffect, type Effect, type Stored } from "./keyspace.ts";
 
 export type Outcome =
   | ({ readonly type: "done"; readonly revision: number } & Omit<Effect, "changes">)
@@ -45,9 +45,9 @@ export interface Watched {
 export function checkOperations(
   operations: readonly Operation[],
   log: Log,
-  happensAlone: (changes: readonly Change[]) => boolean = () => false,
+  isUnrequested: (changes: readonly Change[]) => boolean = () => false,
 ): string | undefined {
-  return checkRealTimeOrder(operations) ?? checkAgainstLog(operations, log, happensAlone);
+  return checkRealTimeOrder(operations) ?? checkAgainstLog(operations, log, isUnrequested);
 }
 
 /** A call that starts after another has returned needs at least that call's revision. A write needs a higher one. */
@@ -63,9 +63,9 @@ function checkRealTimeOrder(operations: readonly Operation[]): string | undefine
       ended !== undefined && ended.returned < operation.called;
       ended = returns[++next]
     )
-      if (latest === undefined || revisionOf(ended) > revisionOf(latest)) latest = ended;
+      if (latest === undefined || getRevision(ended) > getRevision(latest)) latest = ended;
     if (latest === undefined || operation.outcome.type === "unknown") continue;
-    const least = revisionOf(latest) + (isWrite(operation) ? 1 : 0);
+    const least = getRevision(latest) + (isWrite(operation) ? 1 : 0);
     if (!operation.isSerializable && operation.outcome.revision < least)
       return `began when another had ended that comes after it:\n${describe(latest)}\n${describe(operation)}`;
   }
@@ -75,11 +75,11 @@ function checkRealTimeOrder(operations: readonly Operation[]): string | undefine
 function checkAgainstLog(
   operations: readonly Operation[],
   log: Log,
-  happensAlone: (changes: readonly Change[]) => boolean,
+  isUnrequested: (changes: readonly Change[]) => boolean,
 ): string | undefined {
   const done = Map.groupBy(
     operations.filter(({ outcome }) => outcome.type === "done"),
-    revisionOf,
+    getRevision,
   );
   const last = log.length + FIRST_REVISION - 1;
   for (const [revision, [operation]] of done)
@@ -94,22 +94,23 @@ function checkAgainstLog(
     if (writes.length > 1) return `have one revision:\n${writes.map(describe).join("\n")}`;
     const [write] = writes;
     const author =
-      write ?? indeterminate.find(({ call }) => isEqual(effectOf(keys, call, revision).changes, changes));
-    if (changes.length > 0 && author === undefined && !happensAlone(changes))
+      write ??
+      indeterminate.find(({ call }) => isEqual(computeEffect(keys, call, revision).changes, changes));
+    if (changes.length > 0 && author === undefined && !isUnrequested(changes))
       return `revision ${revision} was made by nobody: ${JSON.stringify(changes)}`;
     if (author !== undefined && changes.length > 0) {
-      const effect = effectOf(keys, author.call, revision);
+      const effect = computeEffect(keys, author.call, revision);
       const wrong = `revision ${revision} should be ${JSON.stringify(effect)}, and is ${JSON.stringify(changes)}`;
       if (!isEqual(effect.changes, changes)) return `${wrong}:\n${describe(author)}`;
-      if (author.outcome.type === "done" && !isAnswer(author.outcome, effect))
+      if (author.outcome.type === "done" && !matchesEffect(author.outcome, effect))
         return `${wrong}:\n${describe(author)}`;
       if (write === undefined) indeterminate = indeterminate.filter((operation) => operation !== author);
     }
     applyTo(keys, changes, revision);
     for (const read of here) {
       if (read === write || read.outcome.type !== "done") continue;
-      const effect = effectOf(keys, read.call, revision);
-      if (effect.changes.length > 0 || !isAnswer(read.outcome, effect))
+      const effect = computeEffect(keys, read.call, revision);
+      if (effect.changes.length > 0 || !matchesEffect(read.outcome, effect))
         return `should have been answered with ${JSON.stringify(effect)}:\n${describe(read)}`;
     }
   }
@@ -124,7 +125,7 @@ export function checkWatch({ watcher, from, prefix, events, until }: Watched, lo
     return changes.filter(({ key }) => key.startsWith(prefix)).map((change) => ({ ...change, revision }));
   });
   const received = events.filter(({ revision }) => revision <= until);
-  const at = expected.findIndex((event, index) => !isEqual(event, sorted(received[index])));
+  const at = expected.findIndex((event, index) => !isEqual(event, normalizeEvent(received[index])));
   const wrong = at === -1 && received.length > expected.length ? expected.length : at;
   if (wrong === -1) return undefined;
   const was = received[wrong];
@@ -133,7 +134,7 @@ export function checkWatch({ watcher, from, prefix, events, until }: Watched, lo
 }
 
 /** Normalizes the field order for `isEqual`. */
-function sorted(event: Watched["events"][number] | undefined): unknown {
+function normalizeEvent(event: Watched["events"][number] | undefined): unknown {
   if (event === undefined) return undefined;
   const { key, value, revision } = event;
   return { key, value, revision };
@@ -146,11 +147,11 @@ function isWrite({ outcome }: Operation): boolean {
   );
 }
 
-function revisionOf({ outcome }: Operation): number {
+function getRevision({ outcome }: Operation): number {
   return outcome.type === "done" ? outcome.revision : 0;
 }
 
-function isAnswer({ succeeded, results }: Omit<Effect, "changes">, effect: Effect): boolean {
+function matchesEffect({ succeeded, results }: Omit<Effect, "changes">, effect: Effect): boolean {
   return succeeded === effect.succeeded && isEqual(results, effect.results);
 }
 

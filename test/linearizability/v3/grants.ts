@@ -8,7 +8,7 @@ import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
 import type { V3Requests } from "#wire/proto/v3-requests.ts";
 import { FIRST_REVISION, type Log } from "./check.ts";
-import { bytesOf } from "./requests.ts";
+import { encodeText } from "./requests.ts";
 
 /** Each user's password equals the name. */
 export const ROOT = "root";
@@ -20,10 +20,14 @@ export const GUARDED = "guarded/";
 
 const EVERYTHING: Permission = {
   permType: PermissionType.readwrite,
-  key: bytesOf("\0"),
-  rangeEnd: bytesOf("\0"),
+  key: encodeText("\0"),
+  rangeEnd: encodeText("\0"),
 };
-const GUARDED_KEYS: Permission = { ...EVERYTHING, key: bytesOf(GUARDED), rangeEnd: bytesOf("guarded0") };
+const GUARDED_KEYS: Permission = {
+  ...EVERYTHING,
+  key: encodeText(GUARDED),
+  rangeEnd: encodeText("guarded0"),
+};
 
 type RoleKind =
   | "authUserAdd"
@@ -67,45 +71,45 @@ export interface Denial {
 /** Enables auth first. @param grants Receives each grant. Auth is enabled once the list is not empty. */
 export function* administer(clock: () => number, grants: Grant[]): Generator<Step, never, StepResult> {
   for (const name of [ROOT, WRITER, GUEST])
-    yield* done({ type: "authUserAdd", request: newAuthUserAddRequest({ name, password: name }) });
+    yield* retryUntilKnown({ type: "authUserAdd", request: newAuthUserAddRequest({ name, password: name }) });
   yield* addRole(WRITER, EVERYTHING);
   // The role of root needs no definition.
   for (const name of [ROOT, WRITER])
-    yield* done({ type: "authUserGrantRole", request: { user: name, role: name } });
-  yield* done({ type: "authEnable", request: {} });
+    yield* retryUntilKnown({ type: "authUserGrantRole", request: { user: name, role: name } });
+  yield* retryUntilKnown({ type: "authEnable", request: {} });
   for (let number = 1; ; number++) {
     const role = `grant-${number}`;
     yield* addRole(role, GUARDED_KEYS);
     const grant: Grant = {
-      after: yield* currentRevision(),
+      after: yield* readRevision(),
       until: Infinity,
       given: Infinity,
       taken: Infinity,
     };
     grants.push(grant);
-    const isOnce = yield* done({ type: "authUserGrantRole", request: { user: GUEST, role } });
+    const isOnce = yield* retryUntilKnown({ type: "authUserGrantRole", request: { user: GUEST, role } });
     grant.given = clock();
     yield { type: "pause" };
     grant.taken = clock();
     // A retried grant may be applied again later, so only deleting the role is safe.
-    if (isOnce) yield* done({ type: "authUserRevokeRole", request: { name: GUEST, role } });
-    else yield* done({ type: "authRoleDelete", request: { role } });
-    grant.until = yield* currentRevision();
+    if (isOnce) yield* retryUntilKnown({ type: "authUserRevokeRole", request: { name: GUEST, role } });
+    else yield* retryUntilKnown({ type: "authRoleDelete", request: { role } });
+    grant.until = yield* readRevision();
     yield { type: "pause" };
   }
 }
 
 function* addRole(name: string, perm: Permission): Generator<Step, void, StepResult> {
-  yield* done({ type: "authRoleAdd", request: { name } });
-  yield* done({ type: "authRoleGrantPermission", request: { name, perm } });
+  yield* retryUntilKnown({ type: "authRoleAdd", request: { name } });
+  yield* retryUntilKnown({ type: "authRoleGrantPermission", request: { name, perm } });
 }
 
 /** Retries until the outcome is known. @returns whether one attempt was enough. */
-function* done(step: Step): Generator<Step, boolean, StepResult> {
+function* retryUntilKnown(step: Step): Generator<Step, boolean, StepResult> {
   for (let attempts = 1; ; attempts++) if ((yield step).type !== "unknown") return attempts === 1;
 }
 
-function* currentRevision(): Generator<Step, number, StepResult> {
+function* readRevision(): Generator<Step, number, StepResult> {
   for (;;) {
     const result = yield { type: "readRevision" };
     if (result.type === "done") return result.revision;

@@ -45,7 +45,7 @@ export interface Effect {
 export type Keyspace = ReadonlyMap<string, Stored>;
 
 /** Computes the effect of applying the call as `revision`, without modifying `keys`. */
-export function effectOf(keys: Keyspace, call: Call, revision: number): Effect {
+export function computeEffect(keys: Keyspace, call: Call, revision: number): Effect {
   const succeeded = call.conditions.every(
     ({ key, modRevision }) => (keys.get(key)?.modRevision ?? 0) === modRevision,
   );

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { connectWebSocket } from "#test/support/web-socket.ts";
-import { grpcCalls } from "#test/system/attacks/traffic.ts";
+import { encodeGrpcCalls } from "#test/system/attacks/traffic.ts";
 import { data, message } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { serve } from "#test/wire/grpc/support/serving.ts";
@@ -35,7 +35,7 @@ const FAILURES = [
   ["rejects", rejects],
 ] as const;
 
-async function outcomeOf(url: string, init?: RequestInit): Promise<string> {
+async function fetchOutcome(url: string, init?: RequestInit): Promise<string> {
   const response = await fetch(url, init);
   return `${response.status} ${(await response.text()).trim()}`;
 }
@@ -46,9 +46,9 @@ test.each(FAILURES)("a v2 handler that %s answers 500, and logs one line a secon
   const { url, node, logged } = await serveApi();
   node.propose = fail;
   const form = { method: "PUT", body: new URLSearchParams({ value: "v" }) };
-  expect(await outcomeOf(`${url}/v2/keys/a?prevValue=secret`, form)).toBe(`500 ${INTERNAL}`);
-  expect(await outcomeOf(`${url}/v2/keys/a`, { method: "DELETE" })).toBe(`500 ${INTERNAL}`);
-  expect(await outcomeOf(`${url}/health`)).toBe(`500 ${INTERNAL}`);
+  expect(await fetchOutcome(`${url}/v2/keys/a?prevValue=secret`, form)).toBe(`500 ${INTERNAL}`);
+  expect(await fetchOutcome(`${url}/v2/keys/a`, { method: "DELETE" })).toBe(`500 ${INTERNAL}`);
+  expect(await fetchOutcome(`${url}/health`)).toBe(`500 ${INTERNAL}`);
   expect(logged.map((line): unknown => JSON.parse(line))).toMatchObject([
     { level: "error", request: "PUT /v2/keys/a", stacktrace: BUG.stack, "node-version": process.version },
   ]);
@@ -63,8 +63,8 @@ test.each(FAILURES)("a v3 method that %s fails with Internal", async (_how, fail
   });
   node.propose = fail;
   const client = await RawClient.connect(port);
-  client.send(grpcCalls(1, "KV/Put", encodePutRequest(newPutRequest({ key: bytes("a") }))));
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "13", "grpc-message": INTERNAL });
+  client.send(encodeGrpcCalls(1, "KV/Put", encodePutRequest(newPutRequest({ key: bytes("a") }))));
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "13", "grpc-message": INTERNAL });
   expect(logged.join()).toContain(`"request":"${PUT.path}"`);
 });
 
@@ -77,8 +77,8 @@ test.each([
   const { url, port, node } = await serveGateway();
   Object.assign(node, { propose: rejects, leaseKeepAlive: rejects, linearize: rejects });
   node.watches.watch = throws;
-  expect(await outcomeOf(`${url}/v3/${path}`, { method: "POST", body })).toMatch(/^500 .*internal error/);
-  const { socket, received } = await connectWebSocket(`ws://127.0.0.1:${port}/v3/${path}`);
+  expect(await fetchOutcome(`${url}/v3/${path}`, { method: "POST", body })).toMatch(/^500 .*internal error/);
+  const { socket, waitForMessages: received } = await connectWebSocket(`ws://127.0.0.1:${port}/v3/${path}`);
   socket.send(body);
   expect(await received(1)).toEqual([expect.stringContaining(INTERNAL)]);
 });
@@ -86,7 +86,7 @@ test.each([
 test("the gateway calls a single-request method once, even if the body has several JSON values", async () => {
   const { url, node } = await serveGateway();
   const snapshot = vi.spyOn(node, "snapshot");
-  await outcomeOf(`${url}/v3/maintenance/snapshot`, { method: "POST", body: "{}{}{}" });
+  await fetchOutcome(`${url}/v3/maintenance/snapshot`, { method: "POST", body: "{}{}{}" });
   expect(snapshot).toHaveBeenCalledOnce();
 });
 
@@ -99,8 +99,8 @@ test.each([
   const cancel = vi.spyOn(node.watches, "cancel");
   const client = await RawClient.connect((await serve({ methods: api.methods })).port);
   const watch = newWatchRequest({ createRequest: newWatchCreateRequest({ key: bytes("a") }) });
-  client.send(grpcCalls(1, "Watch/Watch", encodeWatchRequest(watch)), frame);
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": String(code) });
+  client.send(encodeGrpcCalls(1, "Watch/Watch", encodeWatchRequest(watch)), frame);
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": String(code) });
   expect(cancel).toHaveBeenCalledOnce();
 });
 
@@ -110,19 +110,19 @@ test("a failed write ends a gateway watch and releases it, and the put succeeds"
   const watch = await fetch(`${url}/v3/watch`, { method: "POST", body: '{"create_request":{"key":"YQ=="}}' });
   const write = vi.spyOn(ServerResponse.prototype, "write").mockImplementationOnce(throws);
   onTestFinished(() => write.mockRestore());
-  expect(await outcomeOf(`${url}/v3/kv/put`, { method: "POST", body: '{"key":"YQ=="}' })).toMatch(/^200/);
+  expect(await fetchOutcome(`${url}/v3/kv/put`, { method: "POST", body: '{"key":"YQ=="}' })).toMatch(/^200/);
   expect(await watch.text()).toContain(INTERNAL);
   expect(cancel).toHaveBeenCalledOnce();
 });
 
 test("an exception on the peer port answers 500", async () => {
   const url = await servePeers({ members: throws, promote: rejects });
-  expect(await outcomeOf(`${url}/members`)).toBe(`500 ${INTERNAL}`);
-  expect(await outcomeOf(`${url}/members/promote/1`, { method: "POST" })).toBe(`500 ${INTERNAL}`);
+  expect(await fetchOutcome(`${url}/members`)).toBe(`500 ${INTERNAL}`);
+  expect(await fetchOutcome(`${url}/members/promote/1`, { method: "POST" })).toBe(`500 ${INTERNAL}`);
 });
 
 test("an exception in the v2 proxy answers 500", async () => {
   const { url, metrics } = await openProxy([]);
   metrics.registry.metrics = rejects;
-  expect(await outcomeOf(`${url}/metrics`)).toBe(`500 ${INTERNAL}`);
+  expect(await fetchOutcome(`${url}/metrics`)).toBe(`500 ${INTERNAL}`);
 });

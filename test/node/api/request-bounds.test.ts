@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { parseMediaType } from "#node/api/http/go-query.ts";
 import { mergeRole, ROOT_ROLE } from "#node/api/v2/auth/permissions.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
@@ -18,9 +18,9 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";
-import { ask, refusalOf, turns } from "./v3/support/calls.ts";
+import { callUnary, describeRejection, waitTurns } from "./v3/support/calls.ts";
 import { PUT, TXN } from "./v3/support/methods.ts";
-import { bytes, openApi, valueOf } from "./v3/support/open.ts";
+import { bytes, getValue, openApi } from "./v3/support/open.ts";
 
 const DIGITS = "9".repeat(100_000);
 const times = <T>(length: number, item: T): T[] => Array.from({ length }, () => item);
@@ -65,7 +65,7 @@ test("the gateway delays the rejection of a very large body, but not of a small 
   let isAnswered = false;
   const large = post(`{"limit":${DIGITS}}`).finally(() => (isAnswered = true));
   const hasArrived = (): boolean => isAnswered || vi.getTimerCount() > 0;
-  while (!hasArrived()) await turns();
+  while (!hasArrived()) await waitTurns();
   expect(await post("x")).toMatchObject([{ statusCode: 400 }]);
   expect(isAnswered).toBe(false);
   vi.runAllTimers();
@@ -98,22 +98,24 @@ test("the operations of nested transactions are limited in total", async () => {
   const { api } = openApi();
   const cube = (side: number) =>
     newTxnRequest({ success: times(side, nest(times(side, nest(times(side, READ))))) });
-  expect((await ask(api, TXN, cube(20))).succeeded).toBe(true);
-  expect(await refusalOf(ask(api, TXN, cube(26)))).toContain("too many operations");
+  expect((await callUnary(api, TXN, cube(20))).succeeded).toBe(true);
+  expect(await describeRejection(callUnary(api, TXN, cube(26)))).toContain("too many operations");
 });
 
 test("a transaction that would read more than 64 MiB is rejected before it writes", async () => {
   const { api } = openApi();
-  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(2 ** 20) }));
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(2 ** 20) }));
   const write = newRequestOp({ requestPut: newPutRequest({ key: bytes("b"), value: bytes("written") }) });
   for (const success of [times(70, READ), [nest(times(70, READ)), write]])
-    expect(await refusalOf(ask(api, TXN, newTxnRequest({ success })))).toContain("needs more than 64 MiB");
-  expect(await valueOf(api, "b")).toBeUndefined();
-  expect((await ask(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
+    expect(await describeRejection(callUnary(api, TXN, newTxnRequest({ success })))).toContain(
+      "needs more than 64 MiB",
+    );
+  expect(await getValue(api, "b")).toBeUndefined();
+  expect((await callUnary(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
 });
 
 /** Returns the lowest CPU time of several runs. Unlike elapsed time, it does not include waiting for a core. */
-function costOf(work: () => unknown): number {
+function measureCpuTime(work: () => unknown): number {
   return Math.min(
     ...times(7, work).map((run) => {
       const start = process.cpuUsage();
@@ -129,13 +131,13 @@ const patterns = { read: Array.from({ length: SIZE }, (_, at) => `/${at}`), writ
 
 test.each([
   ["a Content-Type with many spaces", () => parseMediaType(`a/b;c=d${" ".repeat(SIZE)}x`)],
-  ["a name that is not UTF-8", () => rawOfText("\udcff".repeat(5 * SIZE))],
+  ["a name that is not UTF-8", () => encodeRawText("\udcff".repeat(5 * SIZE))],
   [
     "revoking many v2 permissions",
     () => mergeRole({ ...ROOT_ROLE, permissions: patterns }, { ...ROOT_ROLE, revoke: patterns }),
   ],
 ])("%s costs about as much as other linear work", (_title, work) => {
-  expect(costOf(work)).toBeLessThan(20 * costOf(() => new Set(patterns.read)));
+  expect(measureCpuTime(work)).toBeLessThan(20 * measureCpuTime(() => new Set(patterns.read)));
 });
 
 test("conditions that cover the same keys thousands of times are rejected", async () => {
@@ -143,7 +145,7 @@ test("conditions that cover the same keys thousands of times are rejected", asyn
   for (let at = 0; at < 100; at++) node.machine.kv.put(newPutRequest({ key: bytes(`k${at}`) }));
   const compare = times(50, newCompare({ key: bytes("k"), rangeEnd: bytes("l") }));
   const nested = newRequestOp({ requestTxn: newTxnRequest({ compare }) });
-  const send = (count: number) => ask(api, TXN, newTxnRequest({ success: times(count, nested) }));
+  const send = (count: number) => callUnary(api, TXN, newTxnRequest({ success: times(count, nested) }));
   expect(await send(20)).toMatchObject({ succeeded: true });
   await expect(send(21)).rejects.toThrow("cover too many keys");
 });

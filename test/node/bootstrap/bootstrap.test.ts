@@ -6,11 +6,11 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
-import { bootstrap, proxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { bootstrap, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
 import { startTokenService } from "#test/client/token-service.ts";
-import { clusterId, memberId } from "#wire/proto/member-id.ts";
-import { member, NOBODY, recordingLogger, running, zone } from "./support.ts";
+import { computeClusterId, computeMemberId } from "#wire/proto/member-id.ts";
+import { createRecordingLogger, fakeClusterClient, fakeResolver, member, NOBODY } from "./support.ts";
 
 const dataDir = (): string => join(mkdtempSync(join(tmpdir(), "bootstrap-")), "data");
 
@@ -25,8 +25,8 @@ function config(...argv: string[]): NodeConfig {
   return command.config;
 }
 
-function tools(client: ClusterClient = NOBODY, names: NameResolver = zone({}, {})) {
-  const { logger, lines } = recordingLogger();
+function tools(client: ClusterClient = NOBODY, names: NameResolver = fakeResolver({}, {})) {
+  const { logger, lines } = createRecordingLogger();
   return { names, client, logger, signal: new AbortController().signal, lines };
 }
 
@@ -53,29 +53,32 @@ describe("static bootstrap", () => {
 
   test("derives member and cluster IDs from peer URLs and the cluster token, as etcd does", async () => {
     const found = await bootstrap(given("--initial-cluster-token=t"), tools());
-    const ids = [memberId([A], "t"), memberId([B], "t")];
+    const ids = [computeMemberId([A], "t"), computeMemberId([B], "t")];
     expect(found).toEqual({
       type: "member",
       isNew: true,
       memberId: ids[0],
-      clusterId: clusterId(ids),
+      clusterId: computeClusterId(ids),
       members: [member(ids[0] ?? 0n, [A], "a"), member(ids[1] ?? 0n, [B], "b")],
     });
   });
 
   test("rejects a member that the running cluster has already seen start", async () => {
-    const id = memberId([A], "etcd-cluster");
+    const id = computeMemberId([A], "etcd-cluster");
     const known = { clusterId: 1n, members: [member(id, [A], "a", ["http://a:2379"])] };
-    await expect(bootstrap(given(), tools(running({ [B]: known })))).rejects.toThrow(
+    await expect(bootstrap(given(), tools(fakeClusterClient({ [B]: known })))).rejects.toThrow(
       `member ${id.toString(16)} has already been bootstrapped; ${B} knows it as "a"`,
     );
   });
 
   test.each([
-    ["lists it as unstarted", { clusterId: 1n, members: [member(memberId([A], "etcd-cluster"), [A], "a")] }],
+    [
+      "lists it as unstarted",
+      { clusterId: 1n, members: [member(computeMemberId([A], "etcd-cluster"), [A], "a")] },
+    ],
     ["is in another cluster", { clusterId: 1n, members: [member(9n, ["http://x:1"], "x", ["http://x:2"])] }],
   ])("accepts the member if a peer %s", async (_what, known) => {
-    expect(await bootstrap(given(), tools(running({ [B]: known })))).toMatchObject({
+    expect(await bootstrap(given(), tools(fakeClusterClient({ [B]: known })))).toMatchObject({
       type: "member",
       isNew: true,
     });
@@ -96,7 +99,7 @@ describe("static bootstrap", () => {
 });
 
 test("members that bootstrap through DNS SRV derive the same cluster ID", async () => {
-  const names = zone(
+  const names = fakeResolver(
     { "_etcd-server._tcp.d.test": ["a.d.test.:2380", "b.d.test.:2380"] },
     { "a.d.test": ["192.0.2.1"], "b.d.test": ["192.0.2.2"] },
   );
@@ -113,7 +116,7 @@ test("members that bootstrap through DNS SRV derive the same cluster ID", async 
   const b = await start("b");
   expect(a).toMatchObject({ type: "member", isNew: true });
   expect(a.type === "member" && a.clusterId).toBe(b.type === "member" && b.clusterId);
-  expect(a.type === "member" && a.memberId).toBe(memberId(["http://a.d.test:2380"], "etcd-cluster"));
+  expect(a.type === "member" && a.memberId).toBe(computeMemberId(["http://a.d.test:2380"], "etcd-cluster"));
 });
 
 describe("bootstrap with a discovery URL", () => {
@@ -132,7 +135,7 @@ describe("bootstrap with a discovery URL", () => {
     expect(found).toMatchObject({
       type: "member",
       isNew: true,
-      memberId: memberId(["http://a:2380"], tokenUrl),
+      memberId: computeMemberId(["http://a:2380"], tokenUrl),
     });
     // The mark stays until the member has a log.
     expect(existsSync(join(own.dataDir, "discovery-registration"))).toBe(true);
@@ -176,7 +179,7 @@ test("a member that joins a running cluster takes its IDs and member list from t
     `--initial-cluster=a=${A},b=${B}`,
     `--initial-advertise-peer-urls=${B}`,
   );
-  expect(await bootstrap(own, tools(running({ [A]: known })))).toEqual({
+  expect(await bootstrap(own, tools(fakeClusterClient({ [A]: known })))).toEqual({
     type: "member",
     isNew: false,
     memberId: 6n,
@@ -187,7 +190,7 @@ test("a member that joins a running cluster takes its IDs and member list from t
 
 describe("a proxy finds the peer URLs", () => {
   test("in --initial-cluster, which need not list the proxy", async () => {
-    const urls = await proxyPeerUrls(
+    const urls = await findProxyPeerUrls(
       config("--proxy=on", "--name=x", `--initial-cluster=b=${B},a=${A}`),
       tools(),
     );
@@ -196,18 +199,18 @@ describe("a proxy finds the peer URLs", () => {
 
   test("through a discovery URL, once all members have registered", async () => {
     const service = await startTokenService(1);
-    const urls = proxyPeerUrls(config("--proxy=on", `--discovery=${service.tokenUrl}`), tools());
+    const urls = findProxyPeerUrls(config("--proxy=on", `--discovery=${service.tokenUrl}`), tools());
     service.register("a");
     expect(await urls).toEqual(["http://a:2380"]);
   });
 
   test("through DNS SRV", async () => {
-    const names = zone(
+    const names = fakeResolver(
       { "_etcd-server-ssl._tcp.d.test": ["b.test:1"] },
       { "b.test": ["192.0.2.2"], localhost: ["127.0.0.1"] },
     );
-    expect(await proxyPeerUrls(config("--proxy=on", "--discovery-srv=d.test"), tools(NOBODY, names))).toEqual(
-      ["https://b.test:1"],
-    );
+    expect(
+      await findProxyPeerUrls(config("--proxy=on", "--discovery-srv=d.test"), tools(NOBODY, names)),
+    ).toEqual(["https://b.test:1"]);
   });
 });

@@ -1,9 +1,14 @@
 import { describe, expect, test } from "vitest";
-import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "#node/bootstrap/cluster-checks.ts";
+import {
+  checkAdvertised,
+  checkUnique,
+  getOwnPeerUrls,
+  parseStaticCluster,
+} from "#node/bootstrap/cluster-checks.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { recordingLogger, zone } from "./support.ts";
+import { createRecordingLogger, fakeResolver } from "./support.ts";
 
-const cluster = (text: string) => staticCluster(text, "t");
+const cluster = (text: string) => parseStaticCluster(text, "t");
 
 test("--initial-cluster is sorted by name and URL, as in etcd", () => {
   const found = cluster("b=http://h:2,a=http://h:3,b=http://h:1");
@@ -21,11 +26,11 @@ test.each(["a", "a=foo", "a=http://h", "a=http://h:1/x"])(
 );
 
 test("--initial-cluster must contain the member's own name", () => {
-  expect(ownUrls(cluster("a=http://h:1"), "a")).toEqual(["http://h:1"]);
-  expect(() => ownUrls(cluster("a=http://h:1"), "b")).toThrow(
+  expect(getOwnPeerUrls(cluster("a=http://h:1"), "a")).toEqual(["http://h:1"]);
+  expect(() => getOwnPeerUrls(cluster("a=http://h:1"), "b")).toThrow(
     `couldn't find local name "b" in the initial cluster configuration; it has a (--name, --initial-cluster)`,
   );
-  expect(() => ownUrls(cluster(""), "b")).toThrow("it has no names");
+  expect(() => getOwnPeerUrls(cluster(""), "b")).toThrow("it has no names");
 });
 
 test("--initial-cluster must not contain a URL twice", () => {
@@ -37,8 +42,13 @@ test("--initial-cluster must not contain a URL twice", () => {
 
 describe("the check of advertised peer URLs against --initial-cluster", () => {
   const check = (text: string, advertised: string[]) => {
-    const names = zone({}, { h: ["192.0.2.1"], alias: ["192.0.2.1"] });
-    const resolver = new RetryingResolver(names, recordingLogger().logger, new AbortController().signal, 0);
+    const names = fakeResolver({}, { h: ["192.0.2.1"], alias: ["192.0.2.1"] });
+    const resolver = new RetryingResolver(
+      names,
+      createRecordingLogger().logger,
+      new AbortController().signal,
+      0,
+    );
     return checkAdvertised(cluster(text), "a", advertised, resolver);
   };
 

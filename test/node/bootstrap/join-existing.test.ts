@@ -1,27 +1,33 @@
 import { describe, expect, test } from "vitest";
-import { staticCluster } from "#node/bootstrap/cluster-checks.ts";
+import { parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { joinExisting } from "#node/bootstrap/join-existing.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { member, type Running, recordingLogger, running, zone } from "./support.ts";
+import {
+  createRecordingLogger,
+  fakeClusterClient,
+  fakeResolver,
+  member,
+  type RunningMember,
+} from "./support.ts";
 
 const A = "http://a:2380";
 const B = "http://b:2380";
 const C = "http://c:2380";
 const MEMBERS = [member(1n, [A], "x", ["http://a:2379"]), member(2n, [B], "y"), member(3n, [C])];
-const CLUSTER: Running = { clusterId: 77n, members: MEMBERS };
+const CLUSTER: RunningMember = { clusterId: 77n, members: MEMBERS };
 const TEXT = `a=${A},b=${B},c=${C}`;
 
-async function join(at: Record<string, Running>, text = TEXT, name = "c") {
-  const { logger, lines } = recordingLogger();
-  const client = running(at);
+async function join(at: Record<string, RunningMember>, text = TEXT, name = "c") {
+  const { logger, lines } = createRecordingLogger();
+  const client = fakeClusterClient(at);
   const resolver = new RetryingResolver(
-    zone({}, { c: ["192.0.2.3"] }),
+    fakeResolver({}, { c: ["192.0.2.3"] }),
     logger,
     new AbortController().signal,
     0,
   );
   return {
-    result: await joinExisting(staticCluster(text, "t"), name, { client, resolver, logger }),
+    result: await joinExisting(parseStaticCluster(text, "t"), name, { client, resolver, logger }),
     client,
     lines,
   };

@@ -1,14 +1,15 @@
 import { expect, test } from "vitest";
-import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
+import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { recordingLogger, zone } from "./support.ts";
+import { createRecordingLogger, fakeResolver } from "./support.ts";
 
-const HOSTS = zone(
+const HOSTS = fakeResolver(
   {},
   { a: ["192.0.2.1"], alias: ["192.0.2.1", "192.0.2.9"], b: ["192.0.2.2"], six: ["2001:db8::1"] },
 );
-const resolver = () => new RetryingResolver(HOSTS, recordingLogger().logger, new AbortController().signal, 0);
-const difference = (some: string[], others: string[]) => differenceOfUrls(some, others, resolver());
+const resolver = () =>
+  new RetryingResolver(HOSTS, createRecordingLogger().logger, new AbortController().signal, 0);
+const difference = (some: string[], others: string[]) => findUrlDifference(some, others, resolver());
 
 test.each([
   [["http://x:1"], ["http://x:1"]],
@@ -48,8 +49,8 @@ test.each([
 
 test("an aborted URL comparison rejects instead of reporting a difference", async () => {
   const controller = new AbortController();
-  const patient = new RetryingResolver(HOSTS, recordingLogger().logger, controller.signal);
-  const asked = differenceOfUrls(["http://a:1"], ["http://c:1"], patient);
+  const patient = new RetryingResolver(HOSTS, createRecordingLogger().logger, controller.signal);
+  const asked = findUrlDifference(["http://a:1"], ["http://c:1"], patient);
   controller.abort();
   await expect(asked).rejects.toThrow(/abort/i);
 });

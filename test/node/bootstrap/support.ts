@@ -11,7 +11,7 @@ export interface Line {
   readonly [field: string]: unknown;
 }
 
-export function recordingLogger(): { readonly logger: Logger; readonly lines: Line[] } {
+export function createRecordingLogger(): { readonly logger: Logger; readonly lines: Line[] } {
   const lines: Line[] = [];
   return { logger: createLogger("debug", (line) => lines.push(JSON.parse(line) as Line)), lines };
 }
@@ -23,7 +23,7 @@ function dnsError(code: string): Error {
 /**
  * Fakes a resolver that maps `_service._tcp.domain` to `target:port`, and hosts to addresses. Other names do not exist.
  */
-export function zone(
+export function fakeResolver(
   services: Readonly<Record<string, readonly string[]>>,
   hosts: Readonly<Record<string, readonly string[]>>,
 ): NameResolver {
@@ -55,7 +55,7 @@ export function member(
   return { id, peerUrls, isLearner: false, name, clientUrls };
 }
 
-export interface Running {
+export interface RunningMember {
   readonly clusterId: bigint;
   readonly members: readonly Member[];
   readonly cluster?: string;
@@ -63,19 +63,24 @@ export interface Running {
 }
 
 /** Fakes a client for the members that run at these peer URLs. It records its requests in `asked`. */
-export function running(at: Readonly<Record<string, Running>>): ClusterClient & { readonly asked: string[] } {
+export function fakeClusterClient(
+  at: Readonly<Record<string, RunningMember>>,
+): ClusterClient & { readonly asked: string[] } {
   const asked: string[] = [];
-  const answer = <T>(url: string, path: string, of: (found: Running) => T): Promise<T> => {
+  const respond = <T>(url: string, path: string, select: (found: RunningMember) => T): Promise<T> => {
     asked.push(`${url}${path}`);
     const found = at[url];
-    return found === undefined ? Promise.reject(new Error("connection refused")) : Promise.resolve(of(found));
+    return found === undefined
+      ? Promise.reject(new Error("connection refused"))
+      : Promise.resolve(select(found));
   };
   return {
     asked,
-    members: (url) => answer(url, "/members", ({ clusterId, members }) => ({ clusterId, members })),
-    version: (url) => answer(url, "/version", ({ cluster = "3.5.0" }) => ({ server: "3.5.16", cluster })),
-    downgradeEnabled: (url) => answer(url, "/downgrade/enabled", ({ downgrade = false }) => downgrade),
+    fetchMembers: (url) => respond(url, "/members", ({ clusterId, members }) => ({ clusterId, members })),
+    fetchVersion: (url) =>
+      respond(url, "/version", ({ cluster = "3.5.0" }) => ({ server: "3.5.16", cluster })),
+    isDowngradeEnabled: (url) => respond(url, "/downgrade/enabled", ({ downgrade = false }) => downgrade),
   };
 }
 
-export const NOBODY: ClusterClient = running({});
+export const NOBODY: ClusterClient = fakeClusterClient({});

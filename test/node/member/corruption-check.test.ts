@@ -25,7 +25,7 @@ const hashAt = (revision: number, hash: number, compactRevision = -1): KeyspaceH
 
 type Said = KeyspaceHash | "silent";
 
-class Bench {
+class Fixture {
   alarms = 0;
   linearized = 0;
   readonly asked: string[] = [];
@@ -34,7 +34,7 @@ class Bench {
   /** @param own This member's successive hashes; the last one repeats. */
   constructor(
     own: readonly KeyspaceHash[],
-    said: Readonly<Record<string, Said>>,
+    responses: Readonly<Record<string, Said>>,
     kept: readonly CompactionHash[] = [],
   ) {
     const left = [...own];
@@ -51,7 +51,7 @@ class Bench {
       },
       fetchHash: (url, revision) => {
         this.asked.push(`${url} ${revision}`);
-        const answer = said[`${url} ${revision}`] ?? said[url] ?? "silent";
+        const answer = responses[`${url} ${revision}`] ?? responses[url] ?? "silent";
         return answer === "silent"
           ? Promise.reject(new EnvironmentError("peer_unreachable", "nobody"))
           : Promise.resolve(answer);
@@ -78,21 +78,21 @@ test("the initial check passes if peers have the same hash or cannot be compared
     { type: "futureRevision" },
     "silent",
   ] as const) {
-    const bench = new Bench([own], { "http://m2:2380": own, "http://m3:2380": other });
-    await bench.check.initial(MEMBERS);
-    expect(bench.asked).toContain("http://m3:2380 9");
+    const fixture = new Fixture([own], { "http://m2:2380": own, "http://m3:2380": other });
+    await fixture.check.checkAtStart(MEMBERS);
+    expect(fixture.asked).toContain("http://m3:2380 9");
   }
 });
 
 test("the initial check fails if a peer has a different hash at the same revision", async () => {
-  const bench = new Bench([hashAt(9, 100)], { "http://m2:2380": hashAt(9, 101) });
-  await expect(bench.check.initial(MEMBERS)).rejects.toThrow("1 found data inconsistency with peers");
+  const fixture = new Fixture([hashAt(9, 100)], { "http://m2:2380": hashAt(9, 101) });
+  await expect(fixture.check.checkAtStart(MEMBERS)).rejects.toThrow("1 found data inconsistency with peers");
 });
 
 test("the initial check tries a peer's next URL if the first fails, and never queries itself", async () => {
-  const bench = new Bench([hashAt(9, 100)], { "http://m2:2390": hashAt(9, 100) });
-  await bench.check.initial(MEMBERS);
-  expect(bench.asked.toSorted()).toEqual([
+  const fixture = new Fixture([hashAt(9, 100)], { "http://m2:2390": hashAt(9, 100) });
+  await fixture.check.checkAtStart(MEMBERS);
+  expect(fixture.asked.toSorted()).toEqual([
     "http://m2:2380 9",
     "http://m2:2390 9",
     "http://m3:2380 9",
@@ -107,16 +107,16 @@ test.each([
   ["raises the alarm for a different hash", hashAt(9, 101), 1],
   ["raises the alarm for a revision ahead of the leader's", hashAt(12, 100), 1],
   ["raises the alarm for a compaction ahead of the leader's", hashAt(9, 100, 5), 1],
-] as const)("the periodic check %s", async (_, said, alarms) => {
-  const bench = new Bench([hashAt(9, 100), hashAt(10, 110)], { "http://m2:2380": said });
-  await bench.check.periodic();
-  expect([bench.alarms, bench.linearized]).toEqual([alarms, 1]);
+] as const)("the periodic check %s", async (_, responses, alarms) => {
+  const fixture = new Fixture([hashAt(9, 100), hashAt(10, 110)], { "http://m2:2380": responses });
+  await fixture.check.compareCurrentHashes();
+  expect([fixture.alarms, fixture.linearized]).toEqual([alarms, 1]);
 });
 
 test("the periodic check raises the alarm if the member's own hash changes at the same revision", async () => {
-  const bench = new Bench([hashAt(9, 100), hashAt(9, 101)], {});
-  await bench.check.periodic();
-  expect(bench.alarms).toBe(1);
+  const fixture = new Fixture([hashAt(9, 100), hashAt(9, 101)], {});
+  await fixture.check.compareCurrentHashes();
+  expect(fixture.alarms).toBe(1);
 });
 
 const KEPT: readonly CompactionHash[] = [
@@ -125,21 +125,21 @@ const KEPT: readonly CompactionHash[] = [
 ];
 
 test("compaction hashes are compared newest first, until all members agree on one", async () => {
-  const bench = new Bench(
+  const fixture = new Fixture(
     [],
     { "http://m2:2380": hashAt(20, 90, 5), "http://m3:2380": hashAt(20, 90, 5) },
     KEPT,
   );
-  await bench.check.compareCompactionHashes();
-  expect(bench.asked).toEqual(["http://m2:2380 9", "http://m3:2380 9"]);
+  await fixture.check.compareCompactionHashes();
+  expect(fixture.asked).toEqual(["http://m2:2380 9", "http://m3:2380 9"]);
   // A verified hash is not checked again.
-  await bench.check.compareCompactionHashes();
-  expect(bench.asked).toHaveLength(2);
-  expect(bench.alarms).toBe(0);
+  await fixture.check.compareCompactionHashes();
+  expect(fixture.asked).toHaveLength(2);
+  expect(fixture.alarms).toBe(0);
 });
 
 test("if a member's latest compaction cannot be compared, the previous one is compared", async () => {
-  const bench = new Bench(
+  const fixture = new Fixture(
     [],
     {
       "http://m2:2380": hashAt(20, 90, 5),
@@ -149,13 +149,13 @@ test("if a member's latest compaction cannot be compared, the previous one is co
     },
     KEPT,
   );
-  await bench.check.compareCompactionHashes();
-  expect(bench.asked.map((line) => line.at(-1))).toEqual(["9", "9", "5", "5"]);
-  expect(bench.alarms).toBe(0);
+  await fixture.check.compareCompactionHashes();
+  expect(fixture.asked.map((line) => line.at(-1))).toEqual(["9", "9", "5", "5"]);
+  expect(fixture.alarms).toBe(0);
 });
 
 test("a different hash for the same compaction raises the alarm", async () => {
-  const bench = new Bench([], { "http://m2:2380": hashAt(20, 91, 5) }, KEPT);
-  await bench.check.compareCompactionHashes();
-  expect(bench.alarms).toBe(1);
+  const fixture = new Fixture([], { "http://m2:2380": hashAt(20, 91, 5) }, KEPT);
+  await fixture.check.compareCompactionHashes();
+  expect(fixture.alarms).toBe(1);
 });

@@ -2,17 +2,17 @@
  * Replicas in one process. The test controls message delivery, write completion and time, and can inspect all effects.
  */
 
-import { foundCluster, foundingEntries } from "#etcd/members/founding.ts";
+import { buildFoundingEntries, foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
-import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
+import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE, type Entry, type Message, type Snapshot } from "#raft/message.ts";
 import { SILENT } from "#test/raft/support/silent-logger.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
-import { copyOf, openV3 } from "#test/support/v3-state.ts";
+import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 
 /** The length of a tick, in milliseconds. */
@@ -32,8 +32,8 @@ export const EMPTY: StoredState = {
 };
 
 /** Returns the stored state of a founding member. */
-export function founding(members: readonly Member[]): StoredState {
-  const entries = foundingEntries(members);
+export function createFoundingState(members: readonly Member[]): StoredState {
+  const entries = buildFoundingEntries(members);
   return { ...EMPTY, entries, hardState: { term: 1, vote: 0n, commit: entries.length } };
 }
 
@@ -44,7 +44,7 @@ export class Node {
   replica: Replica;
   /** The effects in the order in which they were emitted, except for those that carry messages or request outcomes. */
   readonly effects: Effect[] = [];
-  readonly outcomes: Map<number, Outcome> = new Map();
+  readonly outcomes: Map<number, RequestOutcome> = new Map();
   /** The writes that are not durable yet. */
   readonly writing: DiskWrite[] = [];
   /** The state on disk. */
@@ -69,7 +69,7 @@ export class Node {
     this.hardState = options.stored.hardState;
     this.entries = [...options.stored.entries];
     this.#databases = databases;
-    this.database = copyOf(options.v3.backend);
+    this.database = copyBackend(options.v3.backend);
     this.replica = new Replica(options);
   }
 
@@ -82,21 +82,21 @@ export class Node {
       ...options,
       initialMembers: [],
       stored: { snapshot, hardState, entries: after },
-      v3: openV3(copyOf(this.database)),
+      v3: openV3(copyBackend(this.database)),
       ...change,
     });
   }
 
-  saw<T extends Effect["type"]>(type: T): Extract<Effect, { type: T }>[] {
+  listEffects<T extends Effect["type"]>(type: T): Extract<Effect, { type: T }>[] {
     return this.effects.filter((effect): effect is Extract<Effect, { type: T }> => effect.type === type);
   }
 
   /** Performs the replica's pending effects, and returns the messages to send. */
-  turn(): Message[] {
+  runTurn(): Message[] {
     const messages: Message[] = [];
     for (const effect of this.replica.takeEffects()) {
       if (effect.type === "send") messages.push(...effect.messages);
-      else if (effect.type === "answers") this.#keep(effect.answers);
+      else if (effect.type === "answers") this.#recordOutcomes(effect.answers);
       else {
         this.effects.push(effect);
         this.#perform(effect, messages);
@@ -108,7 +108,7 @@ export class Node {
   finishWrites(): void {
     for (const order of this.writing.splice(0)) {
       this.#store(order);
-      if (order.mustSync) this.replica.written(order, this.#received(order));
+      if (order.mustSync) this.replica.onWritten(order, this.#loadReceivedDatabase(order));
     }
   }
 
@@ -122,24 +122,24 @@ export class Node {
         messages.push(effect.message);
         break;
       case "gatherSnapshot":
-        if (effect.isForPeers) this.#databases.set(effect.index, copyOf(this.replica.v3.backend));
-        this.replica.snapshotGathered(Buffer.concat([...effect.pieces]));
+        if (effect.isForPeers) this.#databases.set(effect.index, copyBackend(this.replica.v3.backend));
+        this.replica.onSnapshotGathered(Buffer.concat([...effect.pieces]));
         break;
       case "saveSnapshot":
-        this.database = copyOf(this.replica.v3.backend);
+        this.database = copyBackend(this.replica.v3.backend);
         this.snapshot = effect.snapshot;
-        this.replica.snapshotSaved(effect.snapshot.index);
+        this.replica.onSnapshotSaved(effect.snapshot.index);
         break;
       default:
         break;
     }
   }
 
-  #received({ snapshot }: DiskWrite): V3Machine | undefined {
+  #loadReceivedDatabase({ snapshot }: DiskWrite): V3Machine | undefined {
     if (snapshot === undefined) return undefined;
     const { index } = snapshot;
     this.database = must(this.#databases.get(index), () => `nobody has sent the database of ${index}`);
-    return openV3(copyOf(this.database));
+    return openV3(copyBackend(this.database));
   }
 
   #store({ snapshot, entries, hardState }: DiskWrite): void {
@@ -154,7 +154,7 @@ export class Node {
     if (hardState !== undefined) this.hardState = hardState;
   }
 
-  #keep(answers: readonly TicketAnswer[]): void {
+  #recordOutcomes(answers: readonly TicketOutcome[]): void {
     for (const { ticket, outcome } of answers) this.outcomes.set(ticket, outcome);
   }
 }
@@ -183,7 +183,7 @@ export class Group {
     const { id, members } = foundCluster(urls, "token");
     this.clusterId = id;
     this.members = members;
-    for (const member of members) this.start(member, founding(members), members, options);
+    for (const member of members) this.start(member, createFoundingState(members), members, options);
   }
 
   start(
@@ -247,8 +247,8 @@ export class Group {
         if (!node.isUp) continue;
         node.replica.setTime({ monotonicMs: this.#nowMs, wall: this.wall });
         const before = node.effects.length;
-        const messages = node.turn();
-        this.#answerQuestions(node, before);
+        const messages = node.runTurn();
+        this.#respondToVersionQueries(node, before);
         this.wire.push(...messages);
         if (messages.length > 0 || node.effects.length > before) isQuiet = false;
       }
@@ -276,19 +276,19 @@ export class Group {
    * Runs until there is a leader, every member has published its attributes, and the cluster version is decided.
    * Returns the leader.
    */
-  ready(): Node {
+  runUntilReady(): Node {
     this.settle();
     for (let at = 0; at < 100; at += 1) {
       this.tick();
       const nodes = [...this.nodes.values()].filter(({ isUp }) => isUp);
       const areKnown = nodes.every(({ replica }) => replica.cluster.version !== undefined);
-      if (areKnown && nodes.every((node) => node.saw("published").length > 0)) return this.leader;
+      if (areKnown && nodes.every((node) => node.listEffects("published").length > 0)) return this.leader;
     }
     throw new Error("the group does not get ready");
   }
 
   /** Proposes a request, and runs until it has an outcome. */
-  propose(node: Node, request: Omit<Request, "id">): Outcome {
+  propose(node: Node, request: Omit<Request, "id">): RequestOutcome {
     const ticket = node.replica.requests.proposeV2(request);
     this.settle();
     return must(node.outcomes.get(ticket), () => `${request.method} ${request.path} was not answered`);
@@ -303,14 +303,14 @@ export class Group {
     else to.replica.step(m);
   }
 
-  #answerQuestions(node: Node, from: number): void {
+  #respondToVersionQueries(node: Node, from: number): void {
     for (const effect of node.effects.slice(from)) {
       if (effect.type !== "fetchVersions") continue;
       const seen = effect.members.map(({ id }): [bigint, string | undefined] => [
         id,
         this.nodes.get(id)?.isUp === true ? (this.versions.get(id) ?? "3.5.16") : undefined,
       ]);
-      node.replica.versionsSeen(new Map(seen));
+      node.replica.onVersionsFetched(new Map(seen));
     }
   }
 }

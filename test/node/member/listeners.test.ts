@@ -13,10 +13,10 @@ import {
   openPeerListeners,
   planClientListeners,
   type Serving,
-  warnOfIgnoredTls,
+  warnAboutIgnoredTls,
 } from "#node/member/listeners.ts";
 import { openTlsSide } from "#node/member/node-tls.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import type { Listener } from "#wire/server/listener.ts";
 
@@ -24,7 +24,7 @@ import type { Listener } from "#wire/server/listener.ts";
 const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];
 
 function config(...flags: string[]): NodeConfig {
-  return nodeConfig("--advertise-client-urls=http://127.0.0.1:1", ...CERTIFICATES, ...flags);
+  return buildNodeConfig("--advertise-client-urls=http://127.0.0.1:1", ...CERTIFICATES, ...flags);
 }
 
 const NO_TLS: TlsSide = { server: undefined, client: { options: () => ({}) } };
@@ -33,7 +33,7 @@ const SERVING: Serving = {
   onHttp2: (socket) => socket.end("h2"),
 };
 
-async function kept(listeners: Promise<Listener[]>): Promise<readonly string[]> {
+async function trackListeners(listeners: Promise<Listener[]>): Promise<readonly string[]> {
   const opened = await listeners;
   onTestFinished(async () => {
     await Promise.all(opened.map((listener) => listener.close(0)));
@@ -42,7 +42,7 @@ async function kept(listeners: Promise<Listener[]>): Promise<readonly string[]> 
 }
 
 /** Sends bytes to a listener and returns its response. */
-async function answerOf(url: string, bytes: string): Promise<string> {
+async function exchange(url: string, bytes: string): Promise<string> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname.replaceAll(/[[\]]/g, ""));
   let text = "";
@@ -108,26 +108,26 @@ describe("listener planning", () => {
 });
 
 test("a client listener serves HTTP/1.1 and HTTP/2 on one port", async () => {
-  const [url = ""] = await kept(
+  const [url = ""] = await trackListeners(
     openClientListeners(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
   );
-  expect(await answerOf(url, GET)).toContain("h1 /a");
-  expect(await answerOf(url, PREFACE)).toBe("h2");
+  expect(await exchange(url, GET)).toContain("h1 /a");
+  expect(await exchange(url, PREFACE)).toBe("h2");
 });
 
 test("with --listen-client-http-urls, those URLs serve only HTTP/1.1 and the others only gRPC", async () => {
   const flags = ["--listen-client-urls=http://127.0.0.1:0", "--listen-client-http-urls=http://[::1]:0"];
-  const [grpc = "", http = ""] = await kept(
+  const [grpc = "", http = ""] = await trackListeners(
     openClientListeners(config(...flags), NO_TLS, SERVING, silentLogger),
   );
-  expect(await answerOf(grpc, GET)).toBe("");
-  expect(await answerOf(grpc, PREFACE)).toBe("h2");
-  expect(await answerOf(http, GET)).toContain("h1 /a");
-  expect(await answerOf(http, PREFACE)).toBe("");
+  expect(await exchange(grpc, GET)).toBe("");
+  expect(await exchange(grpc, PREFACE)).toBe("h2");
+  expect(await exchange(http, GET)).toContain("h1 /a");
+  expect(await exchange(http, PREFACE)).toBe("");
 });
 
 test("if one of several addresses cannot be bound, no listener is left open", async () => {
-  const [taken = ""] = await kept(
+  const [taken = ""] = await trackListeners(
     openClientListeners(config("--listen-client-urls=http://127.0.0.1:0"), NO_TLS, SERVING, silentLogger),
   );
   const folder = mkdtempSync(join(tmpdir(), "quorate-listeners-"));
@@ -148,11 +148,15 @@ test("if one of several addresses cannot be bound, no listener is left open", as
 
 test("peer and metrics listeners serve HTTP/1.1, and the metrics listener rejects HTTP/2", async () => {
   const flags = ["--listen-peer-urls=http://127.0.0.1:0", "--listen-metrics-urls=http://127.0.0.1:0"];
-  const [peer = ""] = await kept(openPeerListeners(config(...flags), NO_TLS, SERVING, silentLogger));
-  const [metrics = ""] = await kept(openMetricsListeners(config(...flags), NO_TLS, SERVING, silentLogger));
-  expect(await answerOf(peer, GET)).toContain("h1 /a");
-  expect(await answerOf(metrics, GET)).toContain("h1 /a");
-  expect(await answerOf(metrics, PREFACE)).toBe("");
+  const [peer = ""] = await trackListeners(
+    openPeerListeners(config(...flags), NO_TLS, SERVING, silentLogger),
+  );
+  const [metrics = ""] = await trackListeners(
+    openMetricsListeners(config(...flags), NO_TLS, SERVING, silentLogger),
+  );
+  expect(await exchange(peer, GET)).toContain("h1 /a");
+  expect(await exchange(metrics, GET)).toContain("h1 /a");
+  expect(await exchange(metrics, PREFACE)).toBe("");
 });
 
 test("a failed TLS handshake is logged with etcd's message", async () => {
@@ -160,7 +164,7 @@ test("a failed TLS handshake is logged with etcd's message", async () => {
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const lines: string[] = [];
   const logger = createLogger("warn", (line) => lines.push(line));
-  const secure = nodeConfig(
+  const secure = buildNodeConfig(
     "--advertise-client-urls=http://127.0.0.1:1",
     "--auto-tls",
     "--peer-auto-tls",
@@ -169,11 +173,11 @@ test("a failed TLS handshake is logged with etcd's message", async () => {
     "--listen-peer-urls=https://127.0.0.1:0",
   );
   const side = await openTlsSide("client", secure, silentLogger);
-  const [client = ""] = await kept(openClientListeners(secure, side, SERVING, logger));
-  const [peer = ""] = await kept(openPeerListeners(secure, side, SERVING, logger));
+  const [client = ""] = await trackListeners(openClientListeners(secure, side, SERVING, logger));
+  const [peer = ""] = await trackListeners(openPeerListeners(secure, side, SERVING, logger));
   expect(client).toMatch(/^https:/);
-  await answerOf(client, GET);
-  await answerOf(peer, GET);
+  await exchange(client, GET);
+  await exchange(peer, GET);
   await expect.poll(() => lines, { interval: 5 }).toHaveLength(2);
   expect(lines[0]).toContain('"msg":"rejected connection on client endpoint"');
   expect(lines[1]).toContain('"msg":"rejected connection on peer endpoint"');
@@ -183,8 +187,8 @@ test("TLS settings that a plain http URL ignores log a warning", () => {
   const lines: string[] = [];
   const logger = createLogger("warn", (line) => lines.push((JSON.parse(line) as { msg: string }).msg));
   const { listenClientUrls } = config("--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2");
-  warnOfIgnoredTls("client", listenClientUrls, { certificate: true, clientCertAuth: true }, logger);
-  warnOfIgnoredTls("peer", listenClientUrls, { certificate: false, clientCertAuth: true }, logger);
+  warnAboutIgnoredTls("client", listenClientUrls, { certificate: true, clientCertAuth: true }, logger);
+  warnAboutIgnoredTls("peer", listenClientUrls, { certificate: false, clientCertAuth: true }, logger);
   expect(lines).toEqual([
     "scheme is http or unix while key and cert files are present; ignoring key and cert files",
     "scheme is http or unix while --client-cert-auth is enabled; ignoring client cert auth for this URL",

@@ -25,12 +25,12 @@ test("status pages share one request per second to each connected peer, and skip
       return url === "m2" ? Promise.resolve({ etcd: "3.4.23", lags: {} }) : Promise.reject(new Error("down"));
     },
   );
-  const [all] = await Promise.all([reports.all(), reports.all()]);
+  const [all] = await Promise.all([reports.collect(), reports.collect()]);
   expect([...all.keys()]).toEqual([2n, 1n]);
   expect(all.get(1n)?.lags).toEqual({ 1: 0, 2: 5 });
-  await reports.all();
+  await reports.collect();
   expect(asked).toEqual(["m2", "m3"]);
   vi.advanceTimersByTime(1000);
-  await reports.all();
+  await reports.collect();
   expect(asked).toHaveLength(4);
 });

@@ -8,9 +8,9 @@ import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTlsSide, type SideOptions } from "#node/member/node-tls.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
 import type { ServerTls, TlsSide } from "#wire/pki/tls.ts";
-import { tlsErrorText } from "#wire/pki/tls-error.ts";
+import { describeTlsError } from "#wire/pki/tls-error.ts";
 import { TlsAcceptor } from "#wire/server/tls-handshake.ts";
 
 let lines: string[] = [];
@@ -24,7 +24,7 @@ async function open(
   options?: SideOptions,
 ): Promise<TlsSide> {
   const logger = createLogger("info", (line) => lines.push(line));
-  return openTlsSide(which, nodeConfig(...flags), logger, options);
+  return openTlsSide(which, buildNodeConfig(...flags), logger, options);
 }
 
 /** Returns the peer TLS flags for this certificate. */
@@ -60,7 +60,7 @@ async function serve(tls: ServerTls): Promise<{ readonly port: number; readonly 
 }
 
 /** Connects and returns the server's greeting, or the error. */
-async function hear(side: TlsSide, port: number, host = "127.0.0.1"): Promise<string> {
+async function readGreeting(side: TlsSide, port: number, host = "127.0.0.1"): Promise<string> {
   const options = side.client.options();
   return new Promise((resolve) => {
     const socket: TLSSocket = connect({ ...options, port, host });
@@ -68,7 +68,7 @@ async function hear(side: TlsSide, port: number, host = "127.0.0.1"): Promise<st
     socket.on("data", (chunk: Buffer) => {
       text += chunk.toString();
     });
-    socket.on("error", (error) => resolve(tlsErrorText(error)));
+    socket.on("error", (error) => resolve(describeTlsError(error)));
     socket.on("close", () => resolve(text));
   });
 }
@@ -84,10 +84,10 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const theirs = makeAuthority();
     const one = await open("peer", peer(ours.issue("one"), trusting(ours)));
     const { port } = await serve(mustServe(one));
-    expect(await hear(await open("peer", peer(ours.issue("two"), trusting(ours))), port)).toBe(HELLO);
+    expect(await readGreeting(await open("peer", peer(ours.issue("two"), trusting(ours))), port)).toBe(HELLO);
     const three = theirs.issue("three");
-    const stranger = await open("peer", peer(three, trusting(ours)));
-    expect(await hear(stranger, port)).toBe("remote error: tls: unknown certificate authority");
+    const untrusted = await open("peer", peer(three, trusting(ours)));
+    expect(await readGreeting(untrusted, port)).toBe("remote error: tls: unknown certificate authority");
     const [cert, key] = [three.certFile, three.keyFile].map((file) => readFileSync(file));
     for (const ciphers of [
       "TLS_AES_128_GCM_SHA256",
@@ -96,10 +96,10 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     ]) {
       const socket = connect({ port, host: "127.0.0.1", cert, key, ciphers, rejectUnauthorized: false });
       const [error] = (await once(socket.resume(), "error")) as [Error];
-      expect(tlsErrorText(error)).toBe("remote error: tls: unknown certificate authority");
+      expect(describeTlsError(error)).toBe("remote error: tls: unknown certificate authority");
     }
     const fooled = await open("peer", peer(ours.issue("four"), trusting(theirs)));
-    expect(await hear(fooled, port)).toBe("x509: certificate signed by unknown authority");
+    expect(await readGreeting(fooled, port)).toBe("x509: certificate signed by unknown authority");
   });
 
   test("a trusted CA alone makes client certificates mandatory, with the same alert as etcd's", async () => {
@@ -108,7 +108,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const { port, refused } = await serve(mustServe(one));
     const bare = await open("peer", [trusting(authority)]);
     expect(bare.server).toBeUndefined();
-    expect(await hear(bare, port)).toBe("remote error: tls: certificate required");
+    expect(await readGreeting(bare, port)).toBe("remote error: tls: certificate required");
     expect(await refused).toBe("tls: client didn't provide a certificate");
   });
 
@@ -116,15 +116,17 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const authority = makeAuthority();
     const one = await open("peer", peer(authority.issue("one")));
     const { port } = await serve(mustServe(one));
-    expect(await hear(await open("peer", [trusting(authority)]), port)).toBe(HELLO);
+    expect(await readGreeting(await open("peer", [trusting(authority)]), port)).toBe(HELLO);
   });
 
   test("a client without a trusted CA uses the system's CAs, unless it skips verification", async () => {
     const authority = makeAuthority();
     const one = await open("peer", peer(authority.issue("one"), "--peer-client-cert-auth"));
     const { port, refused } = await serve(mustServe(one));
-    expect(await hear(await open("peer", []), port)).toBe("x509: certificate signed by unknown authority");
-    expect(await hear(await open("peer", [], { skipVerification: true }), port)).toContain(
+    expect(await readGreeting(await open("peer", []), port)).toBe(
+      "x509: certificate signed by unknown authority",
+    );
+    expect(await readGreeting(await open("peer", [], { skipVerification: true }), port)).toContain(
       "certificate required",
     );
     expect(await refused).not.toBe("");
@@ -137,9 +139,9 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const client = authority.issue("client");
     const pair = [`--peer-client-cert-file=${client.certFile}`, `--peer-client-key-file=${client.keyFile}`];
     const flags = peer(authority.issue("server"), trusting(authority), ...pair);
-    expect(await hear(await open("peer", flags), port)).toBe(HELLO);
+    expect(await readGreeting(await open("peer", flags), port)).toBe(HELLO);
     const without = peer(authority.issue("server"), trusting(authority));
-    expect(await hear(await open("peer", without), port)).toBe("remote error: tls: bad certificate");
+    expect(await readGreeting(await open("peer", without), port)).toBe("remote error: tls: bad certificate");
     expect(await refused).toBe("client certificate authentication failed");
   });
 
@@ -151,7 +153,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
       ),
     );
     const allowing = async (flag: string): Promise<string> =>
-      hear(await open("peer", peer(authority.issue("two"), trusting(authority), flag)), port);
+      readGreeting(await open("peer", peer(authority.issue("two"), trusting(authority), flag)), port);
     expect(await allowing("--peer-cert-allowed-cn=x,one")).toBe(HELLO);
     expect(await allowing("--peer-cert-allowed-cn=x")).toBe("client certificate authentication failed");
     expect(await allowing("--peer-cert-allowed-hostname=b.test,a.test")).toBe(HELLO);
@@ -164,7 +166,7 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const authority = makeAuthority();
     const elsewhere = authority.issue("localhost", 1, "DNS:elsewhere.test");
     const { port } = await serve(mustServe(await open("peer", peer(elsewhere))));
-    expect(await hear(await open("peer", [trusting(authority)]), port, "localhost")).toBe(
+    expect(await readGreeting(await open("peer", [trusting(authority)]), port, "localhost")).toBe(
       "x509: certificate is valid for elsewhere.test, not localhost",
     );
   });
@@ -174,15 +176,15 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const flags = peer(authority.issue("one"), trusting(authority));
     const away = await open("peer", peer(authority.issue("away", 1, "IP:10.9.9.9"), trusting(authority)));
     const strict = await serve(mustServe(await open("peer", flags)));
-    expect(await hear(away, strict.port)).toBe("");
+    expect(await readGreeting(away, strict.port)).toBe("");
     expect(await strict.refused).toBe("x509: certificate is valid for 10.9.9.9, not 127.0.0.1");
     const lax = await open("peer", [...flags, "--experimental-peer-skip-client-san-verification"]);
-    expect(await hear(away, (await serve(mustServe(lax))).port)).toBe(HELLO);
+    expect(await readGreeting(away, (await serve(mustServe(lax))).port)).toBe(HELLO);
     const clients = await open(
       "client",
       flags.map((flag) => flag.replace("--peer-", "--")),
     );
-    expect(await hear(away, (await serve(mustServe(clients))).port)).toBe(HELLO);
+    expect(await readGreeting(away, (await serve(mustServe(clients))).port)).toBe(HELLO);
   });
 
   test("a certificate is rejected as soon as the CRL file lists it", async () => {
@@ -192,9 +194,9 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const flags = peer(authority.issue("one"), trusting(authority), `--peer-crl-file=${pem}`);
     const { port, refused } = await serve(mustServe(await open("peer", flags)));
     const side = await open("peer", peer(two, trusting(authority)));
-    expect(await hear(side, port)).toBe(HELLO);
+    expect(await readGreeting(side, port)).toBe(HELLO);
     authority.revoke(two);
-    expect(await hear(side, port)).toBe("");
+    expect(await readGreeting(side, port)).toBe("");
     expect(await refused).toMatch(/^transport: certificate serial [0-9a-f]+ revoked$/);
   });
 
@@ -205,10 +207,10 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const before = authority.issue("old");
     const after = authority.issue("new");
     const side = await open("peer", peer(before, trusting(authority)));
-    expect(await hear(side, port)).toBe("remote error: tls: bad certificate");
+    expect(await readGreeting(side, port)).toBe("remote error: tls: bad certificate");
     renameSync(after.keyFile, before.keyFile);
     renameSync(after.certFile, before.certFile);
-    expect(await hear(side, port)).toBe(HELLO);
+    expect(await readGreeting(side, port)).toBe(HELLO);
     expect(lines.join("")).toContain("certificate files changed");
   });
 
@@ -217,33 +219,36 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     const one = peer(authority.issue("one"), trusting(authority));
     const newest = await serve(mustServe(await open("peer", [...one, "--tls-min-version=TLS1.3"])));
     const old = await open("peer", [...one, "--tls-max-version=TLS1.2"]);
-    expect(await hear(old, newest.port)).toBe("remote error: tls: protocol version not supported");
+    expect(await readGreeting(old, newest.port)).toBe("remote error: tls: protocol version not supported");
     const cipher = (name: string): string[] => [...one, `--cipher-suites=TLS_ECDHE_ECDSA_WITH_${name}`];
     const narrow = await serve(mustServe(await open("peer", cipher("AES_128_GCM_SHA256"))));
-    expect(await hear(old, narrow.port)).toBe(HELLO);
+    expect(await readGreeting(old, narrow.port)).toBe(HELLO);
     const other = await open("peer", [...cipher("AES_256_GCM_SHA384"), "--tls-max-version=TLS1.2"]);
-    expect(await hear(other, narrow.port)).toBe("remote error: tls: handshake failure");
+    expect(await readGreeting(other, narrow.port)).toBe("remote error: tls: handshake failure");
   });
 
   test("incomplete or conflicting TLS flags and unusable files are rejected", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
-    const refuses = async (flags: readonly string[], text: string | RegExp): Promise<void> =>
+    const expectRejected = async (flags: readonly string[], text: string | RegExp): Promise<void> =>
       expect(open("peer", flags)).rejects.toThrow(text);
-    await refuses(
+    await expectRejected(
       [`--peer-cert-file=${one.certFile}`],
       `KeyFile and CertFile must both be present[key: , cert: ${one.certFile}]: the key of the peer side is missing`,
     );
-    await refuses(
+    await expectRejected(
       peer(one, `--peer-client-key-file=${one.keyFile}`),
       `ClientKeyFile and ClientCertFile must both be present or both absent[key: ${one.keyFile}, cert: ]`,
     );
-    await refuses(
+    await expectRejected(
       peer(one, "--peer-cert-allowed-cn=a,b", "--peer-cert-allowed-hostname=c"),
       'AllowedCNs and AllowedHostnames are mutually exclusive (cns=["a" "b"], hostnames=["c"])',
     );
-    await refuses(peer(one, `--peer-trusted-ca-file=${one.keyFile}`), /one\.key: expected a PEM certificate/);
-    await refuses(peer(one, trusting(authority), "--peer-crl-file=/nowhere"), "/nowhere");
+    await expectRejected(
+      peer(one, `--peer-trusted-ca-file=${one.keyFile}`),
+      /one\.key: expected a PEM certificate/,
+    );
+    await expectRejected(peer(one, trusting(authority), "--peer-crl-file=/nowhere"), "/nowhere");
   });
 
   test("explicit certificates take precedence over --peer-auto-tls", async () => {
@@ -262,7 +267,9 @@ describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
     expect(existsSync(join(folder, "fixtures", "peer", "key.pem"))).toBe(true);
     expect(lines.join("")).toContain("peer auto TLS does not verify client certificates");
     const { port } = await serve(mustServe(side));
-    expect(await hear(side, port)).toBe(HELLO);
-    expect(await hear(await open("peer", []), port)).toBe("x509: certificate signed by unknown authority");
+    expect(await readGreeting(side, port)).toBe(HELLO);
+    expect(await readGreeting(await open("peer", []), port)).toBe(
+      "x509: certificate signed by unknown authority",
+    );
   });
 });

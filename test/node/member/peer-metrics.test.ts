@@ -10,7 +10,7 @@ test("per-peer metrics have etcd's names and show the values at the time of the 
   expect(await registry.metrics()).not.toContain('To="abc"');
 
   stats.addPeer(0xabcn);
-  const counters = stats.counters(0xabcn);
+  const counters = stats.getCounters(0xabcn);
   counters.active = true;
   counters.sentBytes = 77;
   counters.receivedBytes = 78;

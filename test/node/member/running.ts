@@ -20,7 +20,7 @@ import { put } from "./group.ts";
 /** A leadership transfer is abandoned after one election timeout. This one outlasts a stall of the process or disk. */
 export const LONG_ELECTION_TIMEOUT = "--election-timeout=10000";
 
-export interface Place {
+export interface MemberSlot {
   readonly name: string;
   readonly peerUrl: string;
   readonly dataDir: string;
@@ -31,52 +31,58 @@ export interface Place {
 /** Starts members for a test and stops them afterwards. */
 export class Lab {
   readonly dir = mkdtempSync(join(tmpdir(), "quorate-node-"));
-  readonly #places: Place[] = [];
+  readonly #places: MemberSlot[] = [];
   readonly #nodes: RunningNode[] = [];
   /** The member that is partitioned from the others. */
-  #cutOff: { readonly place: Place; readonly id: string } | undefined = undefined;
+  #cutOff: { readonly reserveSlot: MemberSlot; readonly id: string } | undefined = undefined;
 
   /** Reserves a peer port and a data directory for a member, without starting it. */
-  async place(name: string): Promise<Place> {
+  async reserveSlot(name: string): Promise<MemberSlot> {
     const server = createServer((request, response) => {
-      const { listener } = place;
-      const { place: cut, id } = this.#cutOff ?? {};
-      const isCut = cut !== undefined && (cut === place || id === request.headers["x-server-from"]);
+      const { listener } = slot;
+      const { reserveSlot: cut, id } = this.#cutOff ?? {};
+      const isCut = cut !== undefined && (cut === slot || id === request.headers["x-server-from"]);
       if (listener === undefined || isCut) request.socket.destroy();
       else listener(request, response);
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const { port } = server.address() as AddressInfo;
     const dataDir = join(this.dir, name);
-    const place: Place = { name, peerUrl: `http://127.0.0.1:${port}`, dataDir, server, listener: undefined };
-    this.#places.push(place);
-    return place;
+    const slot: MemberSlot = {
+      name,
+      peerUrl: `http://127.0.0.1:${port}`,
+      dataDir,
+      server,
+      listener: undefined,
+    };
+    this.#places.push(slot);
+    return slot;
   }
 
   /**
    * Starts a member in a slot.
    * @param flags Additional flags.
    */
-  async start(place: Place, how: Bootstrap, flags: readonly string[] = []): Promise<RunningNode> {
+  async start(slot: MemberSlot, how: Bootstrap, flags: readonly string[] = []): Promise<RunningNode> {
     const registry = new Registry();
     const node = await startNode({
-      config: configOf(place, flags),
-      bootstrap: () => Promise.resolve({ type: "member", ...how(place) }),
+      config: buildConfig(slot, flags),
+      bootstrap: () => Promise.resolve({ type: "member", ...how(slot) }),
       peerTls: undefined,
       tokens: { simple: new SimpleTokens(300_000), jwt: undefined },
       registry,
       metrics: createNodeMetrics(registry),
       logger: silentLogger,
     });
-    place.listener = node.handlePeer;
+    slot.listener = node.handlePeer;
     this.#nodes.push(node);
-    void closeWith(node, place);
+    void closeWith(node, slot);
     return node;
   }
 
   /** Partitions this member from the others in both directions, until `rejoin` is called. */
-  isolate(place: Place, node: RunningNode): void {
-    this.#cutOff = { place, id: formatId(node.port.memberId) };
+  isolate(slot: MemberSlot, node: RunningNode): void {
+    this.#cutOff = { reserveSlot: slot, id: formatId(node.port.memberId) };
     for (const { server } of this.#places) server.closeAllConnections();
   }
 
@@ -95,12 +101,12 @@ export class Lab {
 }
 
 /** Stops serving peer requests when the node stops. */
-async function closeWith(node: RunningNode, place: Place): Promise<void> {
+async function closeWith(node: RunningNode, slot: MemberSlot): Promise<void> {
   await node.stopped;
-  place.listener = undefined;
+  slot.listener = undefined;
 }
 
-type Bootstrap = (place: Place) => {
+type Bootstrap = (slot: MemberSlot) => {
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly isNew: boolean;
@@ -108,11 +114,8 @@ type Bootstrap = (place: Place) => {
 };
 
 /** Returns a bootstrap function that founds a new cluster of these members. */
-export function newCluster(places: readonly Place[]): Bootstrap {
-  const { id, members } = foundCluster(
-    new Map(places.map(({ name, peerUrl }) => [name, [peerUrl]])),
-    "token",
-  );
+export function newCluster(slots: readonly MemberSlot[]): Bootstrap {
+  const { id, members } = foundCluster(new Map(slots.map(({ name, peerUrl }) => [name, [peerUrl]])), "token");
   return ({ name }) => {
     const self = members.find((member) => member.name === name);
     if (self === undefined) throw new Error(`${name} is no member`);
@@ -121,7 +124,7 @@ export function newCluster(places: readonly Place[]): Bootstrap {
 }
 
 /** Returns a bootstrap function that joins the cluster of `node`. The new member must already have been added there. */
-export function joining(node: RunningNode): Bootstrap {
+export function joinCluster(node: RunningNode): Bootstrap {
   return ({ peerUrl }) => {
     const { members, clusterId } = node.port;
     const self = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
@@ -130,11 +133,11 @@ export function joining(node: RunningNode): Bootstrap {
   };
 }
 
-export function neverAsked(): never {
+export function failIfBootstrapped(): never {
   throw new Error("a member that restarts needs no bootstrap");
 }
 
-function configOf({ name, peerUrl, dataDir }: Place, flags: readonly string[]): NodeConfig {
+function buildConfig({ name, peerUrl, dataDir }: MemberSlot, flags: readonly string[]): NodeConfig {
   const args = ["--name", name, "--data-dir", dataDir, "--initial-advertise-peer-urls", peerUrl];
   args.push("--listen-peer-urls", peerUrl, "--initial-cluster", `${name}=${peerUrl}`);
   const command = readNodeConfig([...args, ...flags], {}, createLogger("fatal"));
@@ -154,6 +157,6 @@ export function read(node: RunningNode, key: string): string | undefined {
 }
 
 /** Polls until the condition holds. Only the test's own timeout ends the wait. */
-export async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await new Promise((resolve) => setTimeout(resolve, 10));
+export async function waitUntil(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 10));
 }

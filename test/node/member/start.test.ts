@@ -2,20 +2,20 @@
 import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { codeOf, EnvironmentError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
-import { putOp, txnOf } from "../state/mvcc/support/requests.ts";
+import { buildTxn, putOp } from "../state/mvcc/support/requests.ts";
 import {
-  joining,
+  failIfBootstrapped,
+  joinCluster,
   Lab,
   LONG_ELECTION_TIMEOUT,
-  neverAsked,
   newCluster,
   read,
-  until,
+  waitUntil,
   write,
 } from "./running.ts";
 
@@ -27,21 +27,21 @@ afterEach(async () => {
   await lab.end();
 });
 
-async function threeMembers(flags: readonly string[] = []): Promise<RunningNode[]> {
-  const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
-  const nodes = await Promise.all(places.map((place) => lab.start(place, newCluster(places), flags)));
+async function startThreeMembers(flags: readonly string[] = []): Promise<RunningNode[]> {
+  const slots = [await lab.reserveSlot("a"), await lab.reserveSlot("b"), await lab.reserveSlot("c")];
+  const nodes = await Promise.all(slots.map((slot) => lab.start(slot, newCluster(slots), flags)));
   await Promise.all(nodes.map(({ ready }) => ready));
   return nodes;
 }
 
-const leaderOf = (nodes: readonly RunningNode[]): RunningNode => {
+const findLeader = (nodes: readonly RunningNode[]): RunningNode => {
   const leader = nodes.find(({ port }) => port.leader === port.memberId);
   if (leader === undefined) throw new Error("nobody leads");
   return leader;
 };
 
 /** Lists each file's path, size and time of modification. */
-function listingOf(folder: string): string {
+function listFiles(folder: string): string {
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .map((path) => {
       const stats = statSync(join(folder, path), { throwIfNoEntry: false });
@@ -56,12 +56,12 @@ function listingOf(folder: string): string {
  */
 function copyAsCrashed(from: string, to: string): void {
   for (;;) {
-    const before = listingOf(from);
+    const before = listFiles(from);
     try {
       cpSync(from, to, { recursive: true });
-      if (listingOf(from) === before) return;
+      if (listFiles(from) === before) return;
     } catch (error) {
-      if (codeOf(error) !== "ENOENT" || listingOf(from) === before) throw error;
+      if (getErrorCode(error) !== "ENOENT" || listFiles(from) === before) throw error;
     }
     rmSync(to, { recursive: true, force: true });
   }
@@ -69,8 +69,8 @@ function copyAsCrashed(from: string, to: string): void {
 
 describe("one member", () => {
   test("keeps its ids and v2 keys across a restart", async () => {
-    const place = await lab.place("a");
-    const node = await lab.start(place, newCluster([place]));
+    const slot = await lab.reserveSlot("a");
+    const node = await lab.start(slot, newCluster([slot]));
     await node.ready;
     await write(node, "foo", "bar");
     const { memberId, clusterId } = node.port;
@@ -78,7 +78,7 @@ describe("one member", () => {
     await node.stop();
     expect(await node.stopped).toEqual({ type: "requested" });
 
-    const again = await lab.start(place, neverAsked);
+    const again = await lab.start(slot, failIfBootstrapped);
     await again.ready;
     expect(again.port).toMatchObject({ memberId, clusterId, clusterVersion: "3.5.0" });
     expect(read(again, "foo")).toBe("bar");
@@ -87,9 +87,9 @@ describe("one member", () => {
   });
 
   test("loses no acknowledged write in a crash at any moment", async () => {
-    const place = await lab.place("a");
+    const slot = await lab.reserveSlot("a");
     const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
-    const node = await lab.start(place, newCluster([place]), flags);
+    const node = await lab.start(slot, newCluster([slot]), flags);
     await node.ready;
     let acknowledged = 0;
     const end = new AbortController();
@@ -101,35 +101,35 @@ describe("one member", () => {
     })();
     for (const cut of [1, 2, 3, 4, 5]) {
       const goal = acknowledged + 25;
-      await until(() => acknowledged >= goal);
+      await waitUntil(() => acknowledged >= goal);
       const known = acknowledged;
-      const copy = { ...(await lab.place(`cut${cut}`)) };
-      copyAsCrashed(place.dataDir, copy.dataDir);
+      const copy = { ...(await lab.reserveSlot(`cut${cut}`)) };
+      copyAsCrashed(slot.dataDir, copy.dataDir);
       rmSync(join(copy.dataDir, "member/lock-journal"), { force: true });
-      const survivor = await lab.start(copy, neverAsked, flags);
+      const survivor = await lab.start(copy, failIfBootstrapped, flags);
       await survivor.ready;
       for (let at = 1; at <= known; at += 1) expect(read(survivor, `k${at}`)).toBe(`v${at}`);
       await survivor.stop();
     }
     end.abort();
     await writing;
-    expect(readdirSync(join(place.dataDir, "member/snap")).length).toBeGreaterThan(2);
+    expect(readdirSync(join(slot.dataDir, "member/snap")).length).toBeGreaterThan(2);
   });
 
   test("hasMemberData detects an existing member, and throws if data exists without a WAL", async () => {
-    const place = await lab.place("a");
-    const config = { dataDir: place.dataDir, walDir: "" };
+    const slot = await lab.reserveSlot("a");
+    const config = { dataDir: slot.dataDir, walDir: "" };
     expect(hasMemberData(config)).toBe(false);
-    const node = await lab.start(place, newCluster([place]));
+    const node = await lab.start(slot, newCluster([slot]));
     expect(hasMemberData(config)).toBe(true);
     await node.ready;
     await node.stop();
     const elsewhere = { ...config, walDir: join(lab.dir, "elsewhere") };
     expect(() => hasMemberData(elsewhere)).toThrow("elsewhere has no log");
-    for (const path of filesEnding(".sqlite", join(place.dataDir, "member/snap"))) rmSync(path);
+    for (const path of listFilesWithSuffix(".sqlite", join(slot.dataDir, "member/snap"))) rmSync(path);
     expect(hasMemberData(elsewhere)).toBe(false);
     // A snapshot proves that a log existed. Starting without that log would lose all data.
-    writeFileSync(join(place.dataDir, "member/snap/0000000000000001-0000000000000001.snap"), "");
+    writeFileSync(join(slot.dataDir, "member/snap/0000000000000001-0000000000000001.snap"), "");
     expect(hasMemberData(config)).toBe(true);
     expect(() => hasMemberData(elsewhere)).toThrow(
       /elsewhere has no log; if the log is elsewhere, .*--wal-dir/,
@@ -137,61 +137,61 @@ describe("one member", () => {
   });
 
   test("does not bootstrap over a database whose WAL is missing, on any attempt", async () => {
-    const place = await lab.place("a");
-    const node = await lab.start(place, newCluster([place]));
+    const slot = await lab.reserveSlot("a");
+    const node = await lab.start(slot, newCluster([slot]));
     await node.ready;
     await node.stop();
-    rmSync(join(place.dataDir, "member/wal"), { recursive: true });
+    rmSync(join(slot.dataDir, "member/wal"), { recursive: true });
     for (const _ of [1, 2])
-      await expect(lab.start(place, newCluster([place]))).rejects.toThrow("its log is missing");
+      await expect(lab.start(slot, newCluster([slot]))).rejects.toThrow("its log is missing");
   });
 
   test.each([1, 200_000])(
     "a member that fails inside a transaction with values of %i bytes applies it once after its restart",
     async (bytes) => {
-      const place = await lab.place("a");
-      const node = await lab.start(place, newCluster([place]));
+      const slot = await lab.reserveSlot("a");
+      const node = await lab.start(slot, newCluster([slot]));
       await node.ready;
       node.v3.node.machine.kv.onChange = ({ key }) => {
         if (key === "b") throw new Error("the disk cannot be read");
       };
-      const txn = txnOf(["a", "b", "c"].map((key) => putOp(key, "v".repeat(bytes))));
+      const txn = buildTxn(["a", "b", "c"].map((key) => putOp(key, "v".repeat(bytes))));
       await expect(node.v3.node.propose("txn", txn)).rejects.toThrow("server stopped");
       expect(await node.stopped).toMatchObject({ type: "failed" });
 
-      const restarted = await lab.start(place, neverAsked);
+      const restarted = await lab.start(slot, failIfBootstrapped);
       await restarted.ready;
-      const changes = [...restarted.v3.node.machine.kv.changesSince(1)];
+      const changes = [...restarted.v3.node.machine.kv.readChangesSince(1)];
       expect(changes.map(({ key, main }) => `${key} at ${main}`)).toEqual(["a at 2", "b at 2", "c at 2"]);
     },
   );
 
   test("rejects a data directory that another member is using", async () => {
-    const place = await lab.place("a");
-    await lab.start(place, newCluster([place]));
-    await expect(lab.start({ ...place }, neverAsked)).rejects.toThrow(/is in use/);
+    const slot = await lab.reserveSlot("a");
+    await lab.start(slot, newCluster([slot]));
+    await expect(lab.start({ ...slot }, failIfBootstrapped)).rejects.toThrow(/is in use/);
   });
 
   test("leaves no member data behind if bootstrapping fails", async () => {
-    const place = await lab.place("a");
+    const slot = await lab.reserveSlot("a");
     const failing = (): never => {
       throw new EnvironmentError("disk_error", "nobody answers");
     };
-    await expect(lab.start(place, failing)).rejects.toThrow("nobody answers");
-    expect(hasMemberData({ dataDir: place.dataDir, walDir: "" })).toBe(false);
-    const node = await lab.start(place, newCluster([place]));
+    await expect(lab.start(slot, failing)).rejects.toThrow("nobody answers");
+    expect(hasMemberData({ dataDir: slot.dataDir, walDir: "" })).toBe(false);
+    const node = await lab.start(slot, newCluster([slot]));
     await node.ready;
   });
 
   test("rejects a data directory that is a file", async () => {
-    const place = await lab.place("a");
-    writeFileSync(place.dataDir, "");
-    await expect(lab.start(place, newCluster([place]))).rejects.toThrow(/cannot create the data directory/);
+    const slot = await lab.reserveSlot("a");
+    writeFileSync(slot.dataDir, "");
+    await expect(lab.start(slot, newCluster([slot]))).rejects.toThrow(/cannot create the data directory/);
   });
 
   test("rejects requests once it has stopped", async () => {
-    const place = await lab.place("a");
-    const node = await lab.start(place, newCluster([place]));
+    const slot = await lab.reserveSlot("a");
+    const node = await lab.start(slot, newCluster([slot]));
     await node.ready;
     const late = write(node, "a", "1");
     const stopping = node.stop();
@@ -207,23 +207,23 @@ describe("one member", () => {
 
 describe("a cluster", () => {
   test("accepts writes on every member, and keeps serving after its leader stops", async () => {
-    const nodes = await threeMembers([LONG_ELECTION_TIMEOUT]);
+    const nodes = await startThreeMembers([LONG_ELECTION_TIMEOUT]);
     for (const [at, node] of nodes.entries()) await write(node, `k${at}`, "v");
-    const old = leaderOf(nodes);
+    const old = findLeader(nodes);
     const { term } = old.port;
     await old.stop();
     const others = nodes.filter((node) => node !== old);
-    const next = leaderOf(others);
+    const next = findLeader(others);
     // The term grew by exactly one, because the leader transferred its leadership before it stopped.
     expect(next.port.term).toBe(term + 1);
     await write(next, "after", "v");
-    await until(() => others.every((node) => read(node, "after") === "v"));
+    await waitUntil(() => others.every((node) => read(node, "after") === "v"));
     const [follower] = others.filter((node) => node !== next);
     await follower?.port.linearize();
   });
 
   test("grows from one member to three, and shrinks to one", async () => {
-    const first = await lab.place("a");
+    const first = await lab.reserveSlot("a");
     const founder = await lab.start(first, newCluster([first]), [
       "--snapshot-count",
       "10",
@@ -233,17 +233,17 @@ describe("a cluster", () => {
     for (let at = 0; at < 30; at += 1) await write(founder, `k${at}`, `v${at}`);
     const joined: RunningNode[] = [];
     for (const name of ["b", "c"]) {
-      const place = await lab.place(name);
-      const added = await founder.port.addMember([place.peerUrl], false);
-      expect(added).toMatchObject({ peerUrls: [place.peerUrl], name: "" });
-      const node = await lab.start(place, joining(founder), ["--strict-reconfig-check=false"]);
+      const slot = await lab.reserveSlot(name);
+      const added = await founder.port.addMember([slot.peerUrl], false);
+      expect(added).toMatchObject({ peerUrls: [slot.peerUrl], name: "" });
+      const node = await lab.start(slot, joinCluster(founder), ["--strict-reconfig-check=false"]);
       await node.ready;
       joined.push(node);
       expect(read(node, "k29")).toBe("v29");
       expect(node.v3.node.machine.backend.consistentIndex).toBe(node.port.raftStatus().applied);
     }
     await write(joined[1] ?? founder, "late", "v");
-    await until(() => [founder, ...joined].every((node) => read(node, "late") === "v"));
+    await waitUntil(() => [founder, ...joined].every((node) => read(node, "late") === "v"));
     expect(founder.port.members.map(({ name }) => name).toSorted()).toEqual(["a", "b", "c"]);
     for (const node of joined) {
       await founder.port.removeMember(node.port.memberId);
@@ -256,7 +256,7 @@ describe("a cluster", () => {
 
   test("protects its quorum with the strict reconfiguration check", async () => {
     const startedAt = performance.now();
-    const nodes = await threeMembers();
+    const nodes = await startThreeMembers();
     const [node] = nodes;
     if (node === undefined) throw new Error("no node");
     // The cluster becomes healthy after five seconds, which a slow start can take.
@@ -269,7 +269,7 @@ describe("a cluster", () => {
     });
     await expect(node.port.removeMember(77n)).rejects.toMatchObject({ reason: expect.any(String) });
     // The leader drops a membership change until it has applied the previous one.
-    await leaderOf(nodes).port.linearize();
+    await findLeader(nodes).port.linearize();
     await expect(node.port.updateMember(77n, ["http://127.0.0.1:1"])).rejects.toMatchObject({
       reason: "idNotFound",
     });
@@ -278,26 +278,26 @@ describe("a cluster", () => {
 
 describe("--force-new-cluster", () => {
   test("restarts a member as a one-member cluster with all committed data", async () => {
-    const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
-    const [place] = places;
-    if (place === undefined) throw new Error("no place");
-    const nodes = await Promise.all(places.map((each) => lab.start(each, newCluster(places))));
+    const slots = [await lab.reserveSlot("a"), await lab.reserveSlot("b"), await lab.reserveSlot("c")];
+    const [slot] = slots;
+    if (slot === undefined) throw new Error("no place");
+    const nodes = await Promise.all(slots.map((each) => lab.start(each, newCluster(slots))));
     await Promise.all(nodes.map(({ ready }) => ready));
-    for (let at = 0; at < 20; at += 1) await write(nodes[0] ?? leaderOf(nodes), `k${at}`, `v${at}`);
+    for (let at = 0; at < 20; at += 1) await write(nodes[0] ?? findLeader(nodes), `k${at}`, `v${at}`);
     const clusterId = nodes[0]?.port.clusterId;
     const memberId = nodes[0]?.port.memberId;
     await Promise.all(nodes.map((node) => node.stop()));
 
-    const alone = await lab.start(place, neverAsked, ["--force-new-cluster"]);
+    const alone = await lab.start(slot, failIfBootstrapped, ["--force-new-cluster"]);
     await alone.ready;
     expect(alone.port).toMatchObject({ memberId, clusterId });
-    expect(alone.port.members).toMatchObject([{ id: memberId, peerUrls: [place.peerUrl] }]);
+    expect(alone.port.members).toMatchObject([{ id: memberId, peerUrls: [slot.peerUrl] }]);
     for (let at = 0; at < 20; at += 1) expect(read(alone, `k${at}`)).toBe(`v${at}`);
     expect(readMembers(alone.v3.node.machine.backend)).toEqual(alone.port.members);
     await write(alone, "more", "v");
     await alone.stop();
     // From then on it is a cluster like any other.
-    const again = await lab.start(place, neverAsked);
+    const again = await lab.start(slot, failIfBootstrapped);
     await again.ready;
     expect(read(again, "more")).toBe("v");
     expect(again.port.members).toHaveLength(1);
@@ -306,13 +306,13 @@ describe("--force-new-cluster", () => {
 
 describe("a disk failure", () => {
   test("stops the member with a reason", async () => {
-    const place = await lab.place("a");
+    const slot = await lab.reserveSlot("a");
     const walDir = join(lab.dir, "wal");
-    const node = await lab.start(place, newCluster([place]), ["--wal-dir", walDir, "--snapshot-count", "1"]);
+    const node = await lab.start(slot, newCluster([slot]), ["--wal-dir", walDir, "--snapshot-count", "1"]);
     await node.ready;
     // No snapshot can be written any more. Deleting the folder would race with the snapshot that is being written.
-    renameSync(join(place.dataDir, "member/snap"), join(lab.dir, "snap"));
-    writeFileSync(join(place.dataDir, "member/snap"), "");
+    renameSync(join(slot.dataDir, "member/snap"), join(lab.dir, "snap"));
+    writeFileSync(join(slot.dataDir, "member/snap"), "");
     const writes = Promise.allSettled([1, 2, 3, 4].map((at) => write(node, `k${at}`, "v")));
     expect(await node.stopped).toMatchObject({ type: "failed", error: { code: "snap_write" } });
     await writes;

@@ -19,7 +19,7 @@ test("v2 proposals are rejected while any member runs etcd 3.6 or later", async 
     },
     now: () => now,
   });
-  const isRefused = async (): Promise<string> => {
+  const tryProposal = async (): Promise<string> => {
     try {
       await members.check();
       return "no";
@@ -28,11 +28,11 @@ test("v2 proposals are rejected while any member runs etcd 3.6 or later", async 
     }
   };
   // Only the first check waits. Later ones use cached versions, which are refreshed periodically.
-  expect(await isRefused()).toBe("no");
+  expect(await tryProposal()).toBe("no");
   const answers = [];
-  for (now = 2_500; now <= 20_000; now += 2_500) answers.push(await isRefused());
-  const refusal = expect.stringMatching(
+  for (now = 2_500; now <= 20_000; now += 2_500) answers.push(await tryProposal());
+  const rejection = expect.stringMatching(
     /^ApiError: member b runs etcd 3\.6\.14, .* without --enable-v2$/,
   ) as string;
-  expect(answers).toEqual(["no", "no", refusal, refusal, refusal, refusal, "no", "no"]);
+  expect(answers).toEqual(["no", "no", rejection, rejection, rejection, rejection, "no", "no"]);
 });

@@ -3,36 +3,36 @@
  * them responds.
  */
 import { expect, test } from "vitest";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
 import { must } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import type { Outcome } from "#node/replica/effects.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import type { RequestOutcome } from "#node/replica/effects.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { readConsistentIndex } from "#node/storage/consistent-index.ts";
-import { copyOf, openV3 } from "#test/support/v3-state.ts";
+import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
 import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
 
 const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>
-  newPutRequest({ key: bytesOfLatin1(key), value: bytesOfLatin1(value), lease });
+  newPutRequest({ key: encodeLatin1(key), value: encodeLatin1(value), lease });
 
-function ask<K extends V3Kind>(
+function propose<K extends V3Kind>(
   group: Group,
   node: Node,
   kind: K,
   request: V3Requests[K],
-): Outcome | undefined {
+): RequestOutcome | undefined {
   const ticket = node.replica.requests.proposeV3(kind, request);
   group.settle();
   return node.outcomes.get(ticket);
 }
 
-function valueOf({ replica }: Node, key: string): string | undefined {
-  const { kvs } = replica.v3.kv.range(newRangeRequest({ key: bytesOfLatin1(key) }));
+function getValue({ replica }: Node, key: string): string | undefined {
+  const { kvs } = replica.v3.kv.range(newRangeRequest({ key: encodeLatin1(key) }));
   const [kv] = kvs;
   if (kv === undefined) return undefined;
   return Buffer.from("encoded" in kv ? kv.encoded : kv.value).toString("latin1");
@@ -60,37 +60,37 @@ function expectEqual(group: Group): void {
 
 test("a put is answered by the member that received it, and applied by all", () => {
   const group = new Group();
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const [follower] = group.followers;
   if (follower === undefined) throw new Error("no follower");
   for (const [at, node] of [leader, follower].entries()) {
-    const outcome = ask(group, node, "put", put(`k${at}`, "v"));
+    const outcome = propose(group, node, "put", put(`k${at}`, "v"));
     expect(outcome).toMatchObject({ type: "responded", response: { header: { revision: at + 2 } } });
   }
   group.tick();
-  for (const node of group.nodes.values()) expect(valueOf(node, "k1")).toContain("v");
+  for (const node of group.nodes.values()) expect(getValue(node, "k1")).toContain("v");
   expectEqual(group);
 });
 
 test("an error from the state machine is returned as the request's outcome", () => {
   const group = new Group();
-  const outcome = ask(group, group.ready(), "put", put("k", "v", 7n));
+  const outcome = propose(group, group.runUntilReady(), "put", put("k", "v", 7n));
   expect(outcome).toEqual({ type: "rejected", error: RPC_ERRORS.leaseNotFound });
 });
 
 test("an oversized request is rejected before it reaches the log", () => {
   const group = new Group({ options: { requestBytesMax: 100 } });
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const { committed } = leader.replica;
-  const outcome = ask(group, leader, "put", put("k", "v".repeat(100)));
+  const outcome = propose(group, leader, "put", put("k", "v".repeat(100)));
   expect(outcome).toEqual({ type: "rejected", error: RPC_ERRORS.requestTooLarge });
   expect(leader.replica.committed).toBe(committed);
 });
 
 test("the consistent index advances with every applied entry, including v2 entries", () => {
   const group = new Group();
-  const leader = group.ready();
-  ask(group, leader, "put", put("k", "v"));
+  const leader = group.runUntilReady();
+  propose(group, leader, "put", put("k", "v"));
   group.propose(leader, v2Put("/1/k", "v"));
   group.tick();
   for (const { replica } of group.nodes.values()) {
@@ -105,14 +105,14 @@ test("after a crash, replaying the log restores missing writes and applies none 
   group.settle();
   node.replica.campaign();
   group.settle();
-  for (let at = 0; at < 22; at += 1) ask(group, node, "put", put("k", `v${at}`));
+  for (let at = 0; at < 22; at += 1) propose(group, node, "put", put("k", `v${at}`));
   // The database was made durable with the last snapshot, some puts ago.
   expect(node.database.consistentIndex).toBeLessThan(node.replica.applied);
   const { revision } = node.replica.v3.kv;
   node.restart();
   group.settle();
   expect(node.replica.v3.kv.revision).toBe(revision);
-  expect(valueOf(node, "k")).toContain("v21");
+  expect(getValue(node, "k")).toContain("v21");
 });
 
 test("replaying the log skips entries that the database already contains", () => {
@@ -121,7 +121,7 @@ test("replaying the log skips entries that the database already contains", () =>
   group.settle();
   node.replica.campaign();
   group.settle();
-  for (let at = 0; at < 12; at += 1) ask(group, node, "put", put("k", `v${at}`));
+  for (let at = 0; at < 12; at += 1) propose(group, node, "put", put("k", `v${at}`));
   const { revision } = node.replica.v3.kv;
   node.restart({ v3: openV3(node.replica.v3.backend) });
   group.settle();
@@ -130,59 +130,61 @@ test("replaying the log skips entries that the database already contains", () =>
 
 test("a member that lags gets leases and keys with the snapshot", () => {
   const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const [slow] = group.followers;
   if (slow === undefined) throw new Error("no follower");
   slow.isUp = false;
-  ask(group, leader, "leaseGrant", { id: 7n, ttl: 60 });
-  for (let at = 0; at < 40; at += 1) ask(group, leader, "put", put(`k${at}`, "v", 7n));
+  propose(group, leader, "leaseGrant", { id: 7n, ttl: 60 });
+  for (let at = 0; at < 40; at += 1) propose(group, leader, "put", put(`k${at}`, "v", 7n));
   slow.isUp = true;
   group.tick(5);
-  expect(slow.saw("resetPeers")).toHaveLength(1);
+  expect(slow.listEffects("resetPeers")).toHaveLength(1);
   expectEqual(group);
-  expect(slow.replica.v3.lessor.keysOf(7n)).toHaveLength(40);
+  expect(slow.replica.v3.lessor.listKeys(7n)).toHaveLength(40);
   // The snapshot survives a restart, and later entries are applied on top of it.
   slow.restart();
-  ask(group, leader, "deleteRange", newDeleteRangeRequest({ key: bytesOfLatin1("k7") }));
+  propose(group, leader, "deleteRange", newDeleteRangeRequest({ key: encodeLatin1("k7") }));
   group.tick(5);
   expectEqual(group);
 });
 
 test("snapshots for peers have their database's index, and are dropped when no longer needed", () => {
   const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const [slow] = group.followers;
   if (slow === undefined) throw new Error("no follower");
   slow.isUp = false;
-  for (let at = 0; at < 40; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
+  for (let at = 0; at < 40; at += 1) propose(group, leader, "put", put(`k${at}`, "v"));
   slow.isUp = true;
   group.tick(40);
-  const made = leader.saw("gatherSnapshot").filter(({ isForPeers }) => isForPeers);
+  const made = leader.listEffects("gatherSnapshot").filter(({ isForPeers }) => isForPeers);
   expect(made.length).toBeGreaterThan(0);
-  expect(leader.saw("sendSnapshot").map(({ message }) => message.snapshot?.index)).toContain(made[0]?.index);
-  const dropped = leader.saw("dropSnapshot").map(({ index }) => index);
+  expect(leader.listEffects("sendSnapshot").map(({ message }) => message.snapshot?.index)).toContain(
+    made[0]?.index,
+  );
+  const dropped = leader.listEffects("dropSnapshot").map(({ index }) => index);
   expect(dropped).toEqual(made.map(({ index }) => index));
 });
 
 test("a lease expires by the leader's clock, and its keys are deleted on all members", () => {
   const group = new Group();
-  const leader = group.ready();
-  ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
-  ask(group, leader, "put", put("k", "v", 7n));
+  const leader = group.runUntilReady();
+  propose(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
+  propose(group, leader, "put", put("k", "v", 7n));
   group.tick(25);
-  expect(valueOf(leader, "k")).toContain("v");
+  expect(getValue(leader, "k")).toContain("v");
   group.tick(15);
   for (const node of group.nodes.values()) {
     expect(node.replica.v3.lessor.exists(7n)).toBe(false);
-    expect(valueOf(node, "k")).toBeUndefined();
+    expect(getValue(node, "k")).toBeUndefined();
   }
   expectEqual(group);
 });
 
 test("a new leader restarts each lease's TTL, and the old leader stops being the primary lessor", () => {
   const group = new Group();
-  const leader = group.ready();
-  ask(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
+  const leader = group.runUntilReady();
+  propose(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
   group.tick(20);
   const [next] = group.followers;
   if (next === undefined) throw new Error("no follower");
@@ -198,10 +200,10 @@ test("a new leader restarts each lease's TTL, and the old leader stops being the
 
 test("a member that exceeds its quota raises the NOSPACE alarm before it returns the error", () => {
   const group = new Group();
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   // These puts exceed the quota that `openV3` sets.
   const outcomes = Array.from({ length: 12 }, (_, at) =>
-    ask(group, leader, "put", put(`k${at}`, "v".repeat(99_000))),
+    propose(group, leader, "put", put(`k${at}`, "v".repeat(99_000))),
   );
   const refused = outcomes.findIndex((outcome) => outcome?.type === "rejected");
   expect(refused).toBeGreaterThan(5);
@@ -209,22 +211,22 @@ test("a member that exceeds its quota raises the NOSPACE alarm before it returns
   for (const { replica } of group.nodes.values())
     expect(replica.v3.alarms.get(0)).toEqual([{ memberId: leader.id, alarm: 1 }]);
   // The put that exceeded the quota was applied. The alarm blocks all later ones.
-  expect(valueOf(leader, `k${refused}`)).toBeDefined();
-  expect(valueOf(leader, `k${refused + 1}`)).toBeUndefined();
+  expect(getValue(leader, `k${refused}`)).toBeDefined();
+  expect(getValue(leader, `k${refused + 1}`)).toBeUndefined();
   group.tick();
   expectEqual(group);
 });
 
 test("a compaction is reported with the previous compact revision", () => {
   const group = new Group({ size: 1 });
-  const leader = group.ready();
-  for (let at = 0; at < 9; at += 1) ask(group, leader, "put", put("k", `v${at}`));
-  ask(group, leader, "compaction", { revision: 3, physical: false });
-  ask(group, leader, "compaction", { revision: 5, physical: false });
-  expect(ask(group, leader, "compaction", { revision: 5, physical: false })).toMatchObject({
+  const leader = group.runUntilReady();
+  for (let at = 0; at < 9; at += 1) propose(group, leader, "put", put("k", `v${at}`));
+  propose(group, leader, "compaction", { revision: 3, physical: false });
+  propose(group, leader, "compaction", { revision: 5, physical: false });
+  expect(propose(group, leader, "compaction", { revision: 5, physical: false })).toMatchObject({
     type: "rejected",
   });
-  expect(leader.saw("compact").map(({ revision, before }) => [before, revision])).toEqual([
+  expect(leader.listEffects("compact").map(({ revision, before }) => [before, revision])).toEqual([
     [-1, 3],
     [3, 5],
   ]);
@@ -234,8 +236,8 @@ test("a compaction is reported with the previous compact revision", () => {
 
 test("the membership buckets are stored in etcd's format", () => {
   const group = new Group();
-  const leader = group.ready();
-  const { id, peerUrls } = addedMember(["http://m4:2380"], true, 1);
+  const leader = group.runUntilReady();
+  const { id, peerUrls } = createAddedMember(["http://m4:2380"], true, 1);
   const member = { id, peerUrls, isLearner: true, name: "", clientUrls: [] };
   leader.replica.requests.proposeConfChange({
     type: "addLearnerNode",
@@ -266,8 +268,8 @@ const storedMembers = ({ replica }: Node): Set<unknown> => new Set(readMembers(r
 
 test("the members bucket follows attribute changes, URL updates and promotions", () => {
   const group = new Group();
-  const leader = group.ready();
-  const member = addedMember(["http://m4:2380"], true, 1);
+  const leader = group.runUntilReady();
+  const member = createAddedMember(["http://m4:2380"], true, 1);
   const { id } = member;
   for (const [type, context] of [
     ["addLearnerNode", encodeMemberContext(member)],
@@ -278,7 +280,7 @@ test("the members bucket follows attribute changes, URL updates and promotions",
     group.settle();
     expect(storedMembers(leader)).toEqual(new Set(leader.replica.cluster.members));
   }
-  ask(group, leader, "clusterMemberAttrSet", {
+  propose(group, leader, "clusterMemberAttrSet", {
     memberId: id,
     memberAttributes: { name: "m4", clientUrls: ["http://m4:2379"] },
   });
@@ -293,11 +295,11 @@ test.each(["its log", "its snapshot", "the leader's snapshot"])(
     const group = new Group({
       options: source === "its log" ? {} : { snapshotCount: 10, snapshotCatchUpEntries: 2 },
     });
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const node = must(group.followers[0], () => "no follower");
     const { members } = leader.replica.cluster;
     const makeStale = (backend: Backend): void => {
-      for (const member of [...members, addedMember(["http://gone:2380"], false, 1)])
+      for (const member of [...members, createAddedMember(["http://gone:2380"], false, 1)])
         backend.put(
           "members",
           member.id.toString(16),
@@ -306,9 +308,9 @@ test.each(["its log", "its snapshot", "the leader's snapshot"])(
     };
     makeStale(leader.replica.v3.backend);
     node.isUp = source !== "the leader's snapshot";
-    for (let at = 0; at < 30; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
+    for (let at = 0; at < 30; at += 1) propose(group, leader, "put", put(`k${at}`, "v"));
     if (node.isUp) {
-      if (source === "its log") node.database = copyOf(node.replica.v3.backend);
+      if (source === "its log") node.database = copyBackend(node.replica.v3.backend);
       makeStale(node.database);
       node.restart();
     }
@@ -320,10 +322,10 @@ test.each(["its log", "its snapshot", "the leader's snapshot"])(
 
 test("3.5's v3 cluster requests update member attributes, downgrade info and the cluster version", () => {
   const group = new Group();
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const named = { memberId: leader.id, memberAttributes: { name: "other", clientUrls: ["http://o:1"] } };
-  expect(ask(group, leader, "clusterMemberAttrSet", named)).toMatchObject({ type: "responded" });
-  ask(group, leader, "downgradeInfoSet", { enabled: true, ver: "3.4.0" });
+  expect(propose(group, leader, "clusterMemberAttrSet", named)).toMatchObject({ type: "responded" });
+  propose(group, leader, "downgradeInfoSet", { enabled: true, ver: "3.4.0" });
   group.tick();
   for (const node of group.nodes.values()) {
     expect(node.replica.cluster.member(leader.id)).toMatchObject({
@@ -335,15 +337,15 @@ test("3.5's v3 cluster requests update member attributes, downgrade info and the
       '{"target-version":"3.4.0","enabled":true}',
     );
   }
-  ask(group, leader, "clusterVersionSet", { ver: "3.6.0" });
-  expect(leader.saw("versionTooLow").map(({ clusterVersion }) => clusterVersion)).toEqual(["3.6.0"]);
+  propose(group, leader, "clusterVersionSet", { ver: "3.6.0" });
+  expect(leader.listEffects("versionTooLow").map(({ clusterVersion }) => clusterVersion)).toEqual(["3.6.0"]);
 });
 
 test("a member that joins gets the whole state", () => {
   const group = new Group({ options: { snapshotCount: 10, snapshotCatchUpEntries: 5 } });
-  const leader = group.ready();
-  for (let at = 0; at < 20; at += 1) ask(group, leader, "put", put(`k${at}`, "v"));
-  const { id, peerUrls } = addedMember(["http://m4:2380"], false, 1);
+  const leader = group.runUntilReady();
+  for (let at = 0; at < 20; at += 1) propose(group, leader, "put", put(`k${at}`, "v"));
+  const { id, peerUrls } = createAddedMember(["http://m4:2380"], false, 1);
   const member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
   leader.replica.requests.proposeConfChange({
     type: "addNode",
@@ -359,7 +361,7 @@ test("a member that joins gets the whole state", () => {
 
 test("without a leader, an unsent v3 request fails with Go's deadline error, others with etcd's", () => {
   const group = new Group();
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   for (const follower of group.followers) follower.isUp = false;
   const sent = leader.replica.requests.proposeV3("put", put("a", "1"));
   group.tick(30);
@@ -387,7 +389,7 @@ test.each([
   group.settle();
   node.replica.campaign();
   group.settle();
-  const before = node.saw("saveSnapshot").length;
-  for (let at = 0; at < 22; at += 1) ask(group, node, "put", put("k", `v${at}`));
-  expect(node.saw("saveSnapshot").length - before).toBe(snapshots);
+  const before = node.listEffects("saveSnapshot").length;
+  for (let at = 0; at < 22; at += 1) propose(group, node, "put", put("k", `v${at}`));
+  expect(node.listEffects("saveSnapshot").length - before).toBe(snapshots);
 });

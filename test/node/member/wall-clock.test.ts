@@ -9,7 +9,7 @@ import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { serveApi } from "../api/v2/support/serve.ts";
-import { Lab, newCluster, read, until } from "./running.ts";
+import { Lab, newCluster, read, waitUntil } from "./running.ts";
 
 const TEN_DAYS_MS = 10 * 86_400_000;
 const TTL_SECONDS = 3600;
@@ -22,7 +22,7 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
   vi.spyOn(performance, "now").mockImplementation(() => monotonicNow() + clock.skipped);
   const lab = new Lab();
   onTestFinished(() => lab.end().finally(() => vi.restoreAllMocks()));
-  const place = await lab.place("a");
+  const place = await lab.reserveSlot("a");
   const node = await lab.start(place, newCluster([place]), ["--auto-compaction-retention=1h"]);
   await node.ready;
   const { url } = await serveApi(
@@ -50,9 +50,9 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
     clock.jump = jump;
     expiry.mockClear();
     // The first round may have been proposed before the jump.
-    await until(() => expiry.mock.calls.length >= 2 || read(node, name) === undefined);
+    await waitUntil(() => expiry.mock.calls.length >= 2 || read(node, name) === undefined);
     expect(read(node, name)).toBe("v");
-    expect(await tokens.callerOf(token)).toMatchObject({ username: name });
+    expect(await tokens.resolveToken(token)).toMatchObject({ username: name });
   };
 
   await node.v3.node.propose("leaseGrant", { id: 1n, ttl: TTL_SECONDS });
@@ -63,8 +63,8 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
   await expectAliveAfterJump(TEN_DAYS_MS, "before", token);
 
   clock.skipped += 61_000;
-  await until(() => read(node, "before") === undefined);
-  await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  await waitUntil(() => read(node, "before") === undefined);
+  await expect(tokens.resolveToken(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
   expect(runToEnd(node.v3.node.machine.lessor.list())).toEqual([1n]);
   expect(node.v3.node.machine.kv.compactRevision).toBe(-1);
 });

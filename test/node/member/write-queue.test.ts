@@ -30,7 +30,7 @@ interface Step {
   readonly fail: (error: Error) => void;
 }
 
-class Bench {
+class Fixture {
   readonly steps: Step[] = [];
   readonly log: string[] = [];
   readonly disk: WriteQueue;
@@ -55,11 +55,11 @@ class Bench {
       return this.received;
     };
     this.disk = new WriteQueue(wal, folder, installDatabase, {
-      written: ({ hardState }, v3) => {
+      onWritten: ({ hardState }, v3) => {
         this.log.push(`written ${hardState?.commit}${v3 === this.received ? " with its database" : ""}`);
       },
-      saved: ({ index }) => void this.log.push(`saved ${index}`),
-      failed: (error) => void this.log.push(`failed ${String(error)}`),
+      onSaved: ({ index }) => void this.log.push(`saved ${index}`),
+      onFailed: (error) => void this.log.push(`failed ${String(error)}`),
     });
   }
 
@@ -86,24 +86,24 @@ class Bench {
 
 describe("queued writes", () => {
   test("are appended to the WAL in order, and reported only if they must be synced", async () => {
-    const bench = new Bench();
-    bench.disk.write(order(1));
-    bench.disk.write(order(2, { mustSync: false }));
-    bench.disk.write(order(3));
-    expect(bench.names).toEqual(["append 1 sync", "append 2", "append 3 sync"]);
-    for (const _ of [1, 2, 3]) await bench.finish();
-    expect(bench.log).toEqual(["append 1 sync", "written 1", "append 2", "append 3 sync", "written 3"]);
+    const fixture = new Fixture();
+    fixture.disk.write(order(1));
+    fixture.disk.write(order(2, { mustSync: false }));
+    fixture.disk.write(order(3));
+    expect(fixture.names).toEqual(["append 1 sync", "append 2", "append 3 sync"]);
+    for (const _ of [1, 2, 3]) await fixture.finish();
+    expect(fixture.log).toEqual(["append 1 sync", "written 1", "append 2", "append 3 sync", "written 3"]);
   });
 
   test("a received snapshot stores file, WAL mark, hard state and database before any later write", async () => {
-    const bench = new Bench();
-    bench.disk.write(order(1));
-    bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
-    bench.disk.write(order(10));
-    bench.disk.write(order(20, { snapshot: snapshotAt(20) }));
-    bench.disk.write(order(21));
-    while (bench.steps.length > 0) await bench.finish();
-    expect(bench.log).toEqual([
+    const fixture = new Fixture();
+    fixture.disk.write(order(1));
+    fixture.disk.write(order(9, { snapshot: snapshotAt(9) }));
+    fixture.disk.write(order(10));
+    fixture.disk.write(order(20, { snapshot: snapshotAt(20) }));
+    fixture.disk.write(order(21));
+    while (fixture.steps.length > 0) await fixture.finish();
+    expect(fixture.log).toEqual([
       "append 1 sync",
       "written 1",
       "save 9",
@@ -130,17 +130,17 @@ describe("queued writes", () => {
 
 describe("a local snapshot", () => {
   test("waits for a durable database, saves its file before its WAL mark, and blocks no write", async () => {
-    const bench = new Bench();
+    const fixture = new Fixture();
     const durable = Promise.withResolvers<void>();
-    bench.disk.saveSnapshot(snapshotAt(5), durable.promise);
-    bench.disk.write(order(6));
-    await bench.finish();
-    expect(bench.steps).toEqual([]);
+    fixture.disk.saveSnapshot(snapshotAt(5), durable.promise);
+    fixture.disk.write(order(6));
+    await fixture.finish();
+    expect(fixture.steps).toEqual([]);
     durable.resolve();
     await new Promise(setImmediate);
-    expect(bench.names).toEqual(["save 5"]);
-    while (bench.steps.length > 0) await bench.finish();
-    expect(bench.log.filter((line) => !line.includes("6"))).toEqual([
+    expect(fixture.names).toEqual(["save 5"]);
+    while (fixture.steps.length > 0) await fixture.finish();
+    expect(fixture.log.filter((line) => !line.includes("6"))).toEqual([
       "save 5",
       "mark 5",
       "recorded 5",
@@ -149,15 +149,15 @@ describe("a local snapshot", () => {
   });
 
   test("gets no WAL mark after that of a received snapshot, and releases nothing before that one is stored", async () => {
-    const bench = new Bench();
+    const fixture = new Fixture();
     const durable = Promise.withResolvers<void>();
-    bench.disk.saveSnapshot(snapshotAt(5), durable.promise);
-    bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
-    await bench.finish();
+    fixture.disk.saveSnapshot(snapshotAt(5), durable.promise);
+    fixture.disk.write(order(9, { snapshot: snapshotAt(9) }));
+    await fixture.finish();
     durable.resolve();
     await new Promise(setImmediate);
-    while (bench.steps.length > 0) await bench.finish();
-    expect(bench.log).toEqual([
+    while (fixture.steps.length > 0) await fixture.finish();
+    expect(fixture.log).toEqual([
       "save 9",
       "mark 9",
       "save 5",
@@ -171,42 +171,48 @@ describe("a local snapshot", () => {
   });
 
   test("is not saved if the database cannot be made durable", async () => {
-    const bench = new Bench();
-    bench.disk.saveSnapshot(snapshotAt(5), Promise.reject(new Error("disk full")));
+    const fixture = new Fixture();
+    fixture.disk.saveSnapshot(snapshotAt(5), Promise.reject(new Error("disk full")));
     await new Promise(setImmediate);
-    expect(bench.log).toEqual(["failed Error: disk full"]);
-    expect(bench.steps).toEqual([]);
+    expect(fixture.log).toEqual(["failed Error: disk full"]);
+    expect(fixture.steps).toEqual([]);
   });
 });
 
 describe("a disk failure", () => {
   test("is reported once, and nothing is reported after it", async () => {
-    const bench = new Bench();
-    bench.disk.write(order(1));
-    bench.disk.write(order(2));
-    bench.disk.saveSnapshot(snapshotAt(1), Promise.resolve());
+    const fixture = new Fixture();
+    fixture.disk.write(order(1));
+    fixture.disk.write(order(2));
+    fixture.disk.saveSnapshot(snapshotAt(1), Promise.resolve());
     await new Promise(setImmediate);
-    await bench.finish(new Error("disk full"));
-    await bench.finish();
-    while (bench.steps.length > 0) await bench.finish();
-    expect(bench.log).toEqual(["failed Error: disk full", "append 2 sync", "save 1", "mark 1", "recorded 1"]);
+    await fixture.finish(new Error("disk full"));
+    await fixture.finish();
+    while (fixture.steps.length > 0) await fixture.finish();
+    expect(fixture.log).toEqual([
+      "failed Error: disk full",
+      "append 2 sync",
+      "save 1",
+      "mark 1",
+      "recorded 1",
+    ]);
   });
 
   test("while storing a received snapshot prevents the writes queued after it", async () => {
-    const bench = new Bench();
-    bench.disk.write(order(9, { snapshot: snapshotAt(9) }));
-    bench.disk.write(order(10));
-    await bench.finish(new Error("disk full"));
-    expect(bench.log).toEqual(["failed Error: disk full"]);
-    expect(bench.steps).toEqual([]);
+    const fixture = new Fixture();
+    fixture.disk.write(order(9, { snapshot: snapshotAt(9) }));
+    fixture.disk.write(order(10));
+    await fixture.finish(new Error("disk full"));
+    expect(fixture.log).toEqual(["failed Error: disk full"]);
+    expect(fixture.steps).toEqual([]);
   });
 });
 
 test("closing the write queue waits for writes in flight", async () => {
-  const bench = new Bench();
-  bench.disk.write(order(1));
-  const closing = bench.disk.close();
-  await bench.finish();
+  const fixture = new Fixture();
+  fixture.disk.write(order(1));
+  const closing = fixture.disk.close();
+  await fixture.finish();
   await closing;
-  expect(bench.log).toEqual(["append 1 sync", "written 1", "close"]);
+  expect(fixture.log).toEqual(["append 1 sync", "written 1", "close"]);
 });

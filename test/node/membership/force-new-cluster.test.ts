@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
-import { standaloneLog } from "#node/membership/force-new-cluster.ts";
+import { buildStandaloneLog } from "#node/membership/force-new-cluster.ts";
 import { type ConfChangeV1, confChangeV1, EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { confChangeIn, confChangeProposal } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry, toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { decodeEntry, encodeEntry } from "#raft/raftpb.ts";
 
-const bytesOf = (hex: string): Uint8Array => Buffer.from(hex, "hex");
+const fromHex = (hex: string): Uint8Array => Buffer.from(hex, "hex");
 
 test("--force-new-cluster appends the same entries as etcd 3.4.23 for one of three members", () => {
   const log = [
@@ -14,8 +14,8 @@ test("--force-new-cluster appends the same entries as etcd 3.4.23 for one of thr
     "080110011802225c0800100018c69da5aaa3c8a28618224c7b226964223a313733323931313937333539373236393730322c227065657255524c73223a5b22687474703a2f2f3132372e302e302e313a3231313432225d2c226e616d65223a226d32227d",
     "080110011803225c0800100018c6adf69da79595f55e224c7b226964223a363833393337323037353137383439373733342c227065657255524c73223a5b22687474703a2f2f3132372e302e302e313a3231313431225d2c226e616d65223a226d31227d",
     "080010021804",
-  ].map((hex) => decodeEntry(bytesOf(hex)));
-  const { committed, appended } = standaloneLog({
+  ].map((hex) => decodeEntry(fromHex(hex)));
+  const { committed, appended } = buildStandaloneLog({
     memberId: 0x5eea_54aa_73bd_96c6n,
     confState: undefined,
     hardState: { term: 5, vote: 0x5eea_54aa_73bd_96c6n, commit: 8 },
@@ -31,14 +31,14 @@ test("--force-new-cluster appends the same entries as etcd 3.4.23 for one of thr
 
 describe("--force-new-cluster", () => {
   const entry = (index: number, change: ConfChangeV1): Entry => ({
-    ...confChangeProposal(change),
+    ...toConfChangeEntry(change),
     term: 2,
     index,
   });
 
   function changes(memberId: bigint, commit: number, entries: readonly Entry[], stored = 0): string[] {
     const confState = { ...EMPTY_CONF_STATE, voters: [1n, 4n], learners: [9n] };
-    const { committed, appended } = standaloneLog({
+    const { committed, appended } = buildStandaloneLog({
       memberId,
       confState,
       hardState: { term: 3, vote: 0n, commit },
@@ -47,7 +47,7 @@ describe("--force-new-cluster", () => {
     });
     expect(committed.every(({ index }) => index <= Math.max(commit, stored))).toBe(true);
     return appended.map((each) => {
-      const change = confChangeIn(each);
+      const change = decodeConfChangeEntry(each);
       if (change?.version !== 1) throw new Error("no change of one member");
       return `${each.index} of term ${each.term}: ${change.type} ${change.nodeId} ${utf8Decode(change.context)}`.trim();
     });

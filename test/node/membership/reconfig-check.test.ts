@@ -7,7 +7,7 @@ import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "#node/m
  * Parses a list of members such as `1 2 3- 4? 5l`. The suffix `-` means not connected, `~` connected for exactly 5 s,
  * `?` not started, and `l` a learner. The first member is the one that runs the check.
  */
-function healthOf(text: string): ClusterHealth {
+function parseHealth(text: string): ClusterHealth {
   const words = text.split(" ");
   const members = words.map(
     (word): Member => ({
@@ -38,7 +38,7 @@ describe("the strict check for adding a voter", () => {
     ["1 2 3 4?l", undefined],
     ["1 2 3 4-l", undefined],
   ])("with members %j returns %s", (members, expected) => {
-    expect(checkAdd(healthOf(members), false)).toBe(expected);
+    expect(checkAdd(parseHealth(members), false)).toBe(expected);
   });
 });
 
@@ -48,7 +48,7 @@ describe("the strict check for adding a learner", () => {
     ["1 2?", undefined],
     ["1 2?-", "unhealthy"],
   ])("with members %j returns %s", (members, expected) => {
-    expect(checkAdd(healthOf(members), true)).toBe(expected);
+    expect(checkAdd(parseHealth(members), true)).toBe(expected);
   });
 });
 
@@ -70,7 +70,7 @@ describe("the strict check for removing a member", () => {
     ["1 2? 3?-l", 3n, undefined],
     ["1 2 3", 9n, undefined],
   ])("with members %j and target %d returns %s", (members, id, expected) => {
-    expect(checkRemove(healthOf(members), id)).toBe(expected);
+    expect(checkRemove(parseHealth(members), id)).toBe(expected);
   });
 });
 
@@ -86,7 +86,7 @@ describe("the check for promoting a learner", () => {
   ])(
     "with members %j, match index %d of %d and strict=%s returns %s",
     (members, match, leaderMatch, isStrict, expected) => {
-      expect(checkPromote(healthOf(members).members, match, leaderMatch, isStrict)).toBe(expected);
+      expect(checkPromote(parseHealth(members).members, match, leaderMatch, isStrict)).toBe(expected);
     },
   );
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { CommitNotices } from "#node/peer/commit-notices.ts";
-import { type Message, MessageType, message } from "#raft/message.ts";
+import { type Message, MessageType, raftMessage } from "#raft/message.ts";
 import { append, heartbeat } from "./support/wire.ts";
 
 const LEADER = { id: 1n };
@@ -9,7 +9,7 @@ const entryAfter = (index: number): Message => ({ ...append(LEADER, FOLLOWER, in
 const notice = (index: number): Message => ({ ...append(LEADER, FOLLOWER, index, 0), commit: index });
 
 /** Returns a follower that has just received the second entry of a run, at time 1. */
-function inRun(): CommitNotices {
+function createNoticesInRun(): CommitNotices {
   const notices = new CommitNotices();
   for (const m of [entryAfter(1), notice(2), entryAfter(2)]) expect(notices.offer(m, 1)).toEqual([m]);
   return notices;
@@ -22,7 +22,7 @@ test("the commit of an occasional write is announced at once", () => {
 });
 
 test("in a run of writes, the next append replaces the commit notice", () => {
-  const notices = inRun();
+  const notices = createNoticesInRun();
   for (let index = 3; index < 6; index += 1) {
     expect(notices.offer(notice(index), index)).toEqual([]);
     expect(notices.offer(entryAfter(index), index)).toEqual([entryAfter(index)]);
@@ -52,13 +52,13 @@ test.each([
   ["an append of another term", { ...entryAfter(3), term: 2 }],
   ["an append at another index", entryAfter(4)],
 ])("%s does not overtake a pending commit notice", (_name, m) => {
-  const notices = inRun();
+  const notices = createNoticesInRun();
   notices.offer(notice(3), 2);
   expect(notices.offer(m, 2)).toEqual([notice(3), m]);
 });
 
 test("a commit notice that replaces a pending one is sent at once", () => {
-  const notices = inRun();
+  const notices = createNoticesInRun();
   notices.offer({ ...notice(3), commit: 2 }, 2);
   expect(notices.offer(notice(3), 2)).toEqual([notice(3)]);
 });
@@ -66,8 +66,8 @@ test("a commit notice that replaces a pending one is sent at once", () => {
 test.each([MessageType.prop, MessageType.readIndex])(
   "a follower that forwards messages of type %i gets commit notices at once",
   (type) => {
-    const notices = inRun();
-    notices.received(message(type, FOLLOWER.id, LEADER.id, 1), 1);
+    const notices = createNoticesInRun();
+    notices.onReceived(raftMessage(type, FOLLOWER.id, LEADER.id, 1), 1);
     expect(notices.offer(notice(3), 2)).toEqual([notice(3)]);
   },
 );

@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
-import { debouncedLog } from "#node/peer/debounced-log.ts";
+import { createDebouncedLog } from "#node/peer/debounced-log.ts";
 
 test("the debounced log writes the first line at once, then the last line of each second", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const lines: unknown[] = [];
-  const log = debouncedLog(
+  const log = createDebouncedLog(
     createLogger("info", (line) => {
       const { level, msg, n } = JSON.parse(line) as Readonly<Record<string, unknown>>;
       lines.push([level, msg, n]);

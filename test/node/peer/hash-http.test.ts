@@ -5,13 +5,13 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/ports.ts";
 import { CLUSTER_ID, servePeers } from "./support/handler.ts";
-import { ask } from "./support/request.ts";
+import { sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";
 
 const OPTIONS = { tls: undefined, timeoutMs: 5_000 };
 
 /** A GET request needs an explicit Content-Length, or the server would not expect a body. */
-const lengthOf = (body: Uint8Array): { readonly "Content-Length": string } => ({
+const contentLength = (body: Uint8Array): { readonly "Content-Length": string } => ({
   "Content-Length": String(body.length),
 });
 
@@ -36,11 +36,11 @@ test("/members/hashkv responds with the same bytes as etcd", async () => {
   const hash = { type: "hash", revision: 4, hash: 3_868_739_120, compactRevision: -1 } as const;
   const url = await servePeers({ hashKv: () => Promise.resolve(hash) });
   const body = new TextEncoder().encode('{"revision":4}');
-  const answer = await ask(
+  const answer = await sendRequest(
     { port: Number(new URL(url).port) },
     "GET",
     "/members/hashkv",
-    lengthOf(body),
+    contentLength(body),
     body,
   );
   expect(answer.body).toBe('{"header":{"revision":4},"hash":3868739120,"compact_revision":-1}');
@@ -57,11 +57,11 @@ test.each(["", "x", "[]", '{"revision":"4"}', '{"revision":1.5}', "null"])(
   async (body) => {
     const url = await servePeers();
     const bytes = new TextEncoder().encode(body);
-    const answer = await ask(
+    const answer = await sendRequest(
       { port: Number(new URL(url).port) },
       "GET",
       "/members/hashkv",
-      lengthOf(bytes),
+      contentLength(bytes),
       bytes,
     );
     expect([answer.status, answer.body]).toEqual([400, "error unmarshalling request\n"]);

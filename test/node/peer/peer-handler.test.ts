@@ -5,7 +5,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerHandlerOptions, PromoteResult } from "#node/peer/ports.ts";
 import { NO_LEASES } from "./support/leases.ts";
-import { ask } from "./support/request.ts";
+import { sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";
 
 const M1: Member = {
@@ -20,7 +20,7 @@ const LIST =
   '[{"id":7,"peerURLs":["http://b:2380"],"isLearner":true},' +
   '{"id":10501334649042878790,"peerURLs":["http://a:2380"],"name":"m1","clientURLs":["http://a:2379"]}]\n';
 
-async function served(options: Partial<PeerHandlerOptions> = {}): Promise<{ readonly port: number }> {
+async function startHandler(options: Partial<PeerHandlerOptions> = {}): Promise<{ readonly port: number }> {
   const server = createServer(
     createPeerHandler({
       transport: { handle: () => false },
@@ -39,17 +39,17 @@ async function served(options: Partial<PeerHandlerOptions> = {}): Promise<{ read
 }
 
 test("GET /members on the peer port lists the members by ID, with the cluster ID", async () => {
-  const answer = await ask(await served(), "GET", "/members");
+  const answer = await sendRequest(await startHandler(), "GET", "/members");
   expect([answer.status, answer.body]).toEqual([200, LIST]);
   expect(answer.headers).toMatchObject({ "content-type": "application/json", "x-etcd-cluster-id": "c1a5" });
 });
 
 test("GET /version on the peer port works before and after the cluster version is decided", async () => {
-  expect((await ask(await served(), "GET", "/version")).body).toBe(
+  expect((await sendRequest(await startHandler(), "GET", "/version")).body).toBe(
     '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}',
   );
-  const young = await served({ clusterVersion: () => undefined });
-  expect((await ask(young, "GET", "/version")).body).toBe(
+  const young = await startHandler({ clusterVersion: () => undefined });
+  expect((await sendRequest(young, "GET", "/version")).body).toBe(
     '{"etcdserver":"3.5.16","etcdcluster":"not_decided"}',
   );
 });
@@ -76,7 +76,7 @@ test.for([
     "member 18446744073709551616 not found in cluster\n",
   ],
 ] as const)("the peer port answers %s %s with %i %s", async ([method, path, status, body]) => {
-  const answer = await ask(await served(), method, path);
+  const answer = await sendRequest(await startHandler(), method, path);
   expect([answer.status, answer.body]).toEqual([status, body]);
 });
 
@@ -95,20 +95,20 @@ test.for([
   "/members/promote maps the result %s to etcd's status and body",
   async ([, result, status, body]) => {
     const asked: bigint[] = [];
-    const service = await served({
+    const service = await startHandler({
       promote: (id) => {
         asked.push(id);
         return Promise.resolve(result);
       },
     });
-    const answer = await ask(service, "POST", "/members/promote/18446744073709551615");
+    const answer = await sendRequest(service, "POST", "/members/promote/18446744073709551615");
     expect([answer.status, answer.body]).toEqual([status, body]);
     expect(asked).toEqual([2n ** 64n - 1n]);
   },
 );
 
 test("the peer handler leaves Raft requests to the transport", async () => {
-  const service = await served({
+  const service = await startHandler({
     transport: {
       handle: (request, response) => {
         if (request.url !== "/raft") return false;
@@ -117,5 +117,5 @@ test("the peer handler leaves Raft requests to the transport", async () => {
       },
     },
   });
-  expect((await ask(service, "POST", "/raft")).status).toBe(204);
+  expect((await sendRequest(service, "POST", "/raft")).status).toBe(204);
 });

@@ -13,7 +13,7 @@ interface Probed {
 }
 
 /** Starts a member whose only peer responds to probes with this body. */
-async function probing(body: () => string): Promise<Probed> {
+async function startProbing(body: () => string): Promise<Probed> {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => void vi.useRealTimers());
   const lines: string[] = [];
@@ -29,46 +29,48 @@ async function probing(body: () => string): Promise<Probed> {
   return { wire, lines, sockets };
 }
 
-const saying = (lines: readonly string[], text: string): string[] =>
+const filterLines = (lines: readonly string[], text: string): string[] =>
   lines.filter((line) => line.includes(text));
 
 test("the prober measures the round-trip time every four seconds", async () => {
-  const { wire, lines } = await probing(() => `{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
-  const { roundTripSeconds } = wire.stats.counters(2n);
+  const { wire, lines } = await startProbing(() => `{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
+  const { roundTripSeconds } = wire.stats.getCounters(2n);
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
     await expect.poll(() => roundTripSeconds.count).toBe(count);
   }
   expect(roundTripSeconds.sum).toBeLessThan(10);
-  expect(saying(lines, "prober")).toEqual([]);
+  expect(filterLines(lines, "prober")).toEqual([]);
 });
 
 test("the prober reuses its connection, and replaces it without a warning when the peer closes it", async () => {
-  const { wire, lines, sockets } = await probing(() => `{"Now":"${new Date().toISOString()}"}`);
+  const { wire, lines, sockets } = await startProbing(() => `{"Now":"${new Date().toISOString()}"}`);
   for (const count of [1, 2, 3]) {
     if (count === 3) sockets[1]?.destroy();
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => wire.stats.counters(2n).roundTripSeconds.count).toBe(count);
+    await expect.poll(() => wire.stats.getCounters(2n).roundTripSeconds.count).toBe(count);
   }
   expect(sockets.map((socket) => sockets.indexOf(socket))).toEqual([0, 0, 2]);
-  expect(saying(lines, "prober")).toEqual([]);
+  expect(filterLines(lines, "prober")).toEqual([]);
 });
 
 test("the prober parses Go's timestamps, and logs clock drift once for two probes", async () => {
-  const { wire, lines } = await probing(() => '{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n');
-  const { roundTripSeconds } = wire.stats.counters(2n);
+  const { wire, lines } = await startProbing(
+    () => '{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n',
+  );
+  const { roundTripSeconds } = wire.stats.getCounters(2n);
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
     await expect.poll(() => roundTripSeconds.count).toBe(count);
   }
-  expect(saying(lines, "prober found high clock drift")).toHaveLength(1);
+  expect(filterLines(lines, "prober found high clock drift")).toHaveLength(1);
 });
 
 test.for(["", "{}", '{"OK":true,"Now":"soon"}', "x".repeat(10_000)])(
   "the prober logs the response %j as unhealthy",
   async (body) => {
-    const { lines } = await probing(() => body);
+    const { lines } = await startProbing(() => body);
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => saying(lines, "prober detected unhealthy status")).toHaveLength(1);
+    await expect.poll(() => filterLines(lines, "prober detected unhealthy status")).toHaveLength(1);
   },
 );

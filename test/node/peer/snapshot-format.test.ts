@@ -5,15 +5,15 @@ import { expect, test } from "vitest";
 import { appendChecksum, SNAPSHOT_PATHS, verifyChecksum } from "#node/peer/snapshot-format.ts";
 import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { type Message, MessageType, message } from "#raft/message.ts";
-import { frameOf } from "./support/codec.ts";
-import { ask, GOOD } from "./support/request.ts";
+import { type Message, MessageType, raftMessage } from "#raft/message.ts";
+import { encodeFrame } from "./support/codec.ts";
+import { GOOD, sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";
 import { openPair, openWire, type Wire } from "./support/wire.ts";
 
 function createSnapshot(from: bigint, to: bigint): Message {
   const data = new Uint8Array(200_000).fill(0x7b);
-  return message(MessageType.snap, from, to, 2, {
+  return raftMessage(MessageType.snap, from, to, 2, {
     snapshot: { index: 7, term: 2, confState: EMPTY_CONF_STATE, data },
   });
 }
@@ -25,7 +25,7 @@ async function* readDatabase(offerSqlite: () => Promise<boolean>): AsyncGenerato
 async function send({ transport, sink }: Wire, to: bigint): Promise<string | undefined> {
   const before = sink.snapshots.length;
   transport.sendSnapshot(createSnapshot(1n, to), readDatabase);
-  await sink.until("its end", () => sink.snapshots.length > before);
+  await sink.waitUntil("its end", () => sink.snapshots.length > before);
   return sink.snapshots.at(-1);
 }
 
@@ -64,7 +64,7 @@ test("a program that replaces a node after the offer stores no SQLite file, and 
 test("a node accepts only its own version of the SQLite format", async () => {
   const wire = await openWire(1n);
   for (const method of ["GET", "POST"])
-    expect(await ask(wire, method, `${SNAPSHOT_PATHS.sqlite}0`, GOOD)).toMatchObject({ status: 404 });
+    expect(await sendRequest(wire, method, `${SNAPSHOT_PATHS.sqlite}0`, GOOD)).toMatchObject({ status: 404 });
 });
 
 test.for<[string, (body: Buffer) => Buffer]>([
@@ -73,9 +73,9 @@ test.for<[string, (body: Buffer) => Buffer]>([
   ["a missing end", (body) => body.subarray(0, -1)],
 ])("a snapshot in the SQLite format with %s is neither stored nor delivered", async ([, damage]) => {
   const wire = await openWire(1n);
-  const parts = [frameOf(new MessageEncoder(), createSnapshot(3n, 1n)), Buffer.from("SQLite")];
+  const parts = [encodeFrame(new MessageEncoder(), createSnapshot(3n, 1n)), Buffer.from("SQLite")];
   const body = damage(await buffer(appendChecksum(ReadableStream.from(parts))));
-  expect(await ask(wire, "POST", SNAPSHOT_PATHS.sqlite, GOOD, body)).toMatchObject({
+  expect(await sendRequest(wire, "POST", SNAPSHOT_PATHS.sqlite, GOOD, body)).toMatchObject({
     status: 500,
     body: "failed to save KV snapshot (the checksum does not match)\n",
   });

@@ -7,17 +7,19 @@ import { PeerStats } from "#node/peer/stats.ts";
 import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
 import { TransportContext } from "#node/peer/transport-context.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { MessageType, message, NO_BYTES } from "#raft/message.ts";
-import { frameOf } from "./support/codec.ts";
-import { ask, GOOD } from "./support/request.ts";
+import { MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
+import { encodeFrame } from "./support/codec.ts";
+import { GOOD, sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";
 import { Recorder } from "./support/wire.ts";
 
 const snapshot = { index: 7, term: 2, confState: EMPTY_CONF_STATE, data: NO_BYTES };
-const FRAME = frameOf(new MessageEncoder(), message(MessageType.snap, 3n, 1n, 2, { snapshot }));
+const FRAME = encodeFrame(new MessageEncoder(), raftMessage(MessageType.snap, 3n, 1n, 2, { snapshot }));
 
 /** Starts a receiver that accepts databases of at most 1 MiB. */
-async function receiving(sink: Recorder): Promise<{ readonly port: number; readonly begun: () => number }> {
+async function startReceiver(
+  sink: Recorder,
+): Promise<{ readonly port: number; readonly begun: () => number }> {
   let begun = 0;
   const local = new TransportContext({
     memberId: 1n,
@@ -31,26 +33,26 @@ async function receiving(sink: Recorder): Promise<{ readonly port: number; reado
   });
   const receiver = new SnapshotReceiver(local, 1024 * 1024);
   const server = createServer((incoming, response) => {
-    const answer = async (): Promise<void> => {
+    const respond = async (): Promise<void> => {
       const received = receiver.receive(incoming, "bbolt");
       begun += 1;
-      sink.changed();
+      sink.notifyWaiters();
       const { status, text } = await received;
       response.shouldKeepAlive = false;
       response.writeHead(status).end(text);
     };
-    void answer();
+    void respond();
   });
   return { port: await listen(server), begun: () => begun };
 }
 
 test("the snapshot receiver rejects a database over the size limit", async () => {
   const sink = new Recorder();
-  const service = await receiving(sink);
+  const service = await startReceiver(sink);
   const most = Buffer.concat([FRAME, new Uint8Array(1024 * 1024)]);
-  expect(await ask(service, "POST", "/", GOOD, most)).toMatchObject({ status: 204 });
+  expect(await sendRequest(service, "POST", "/", GOOD, most)).toMatchObject({ status: 204 });
   const more = Buffer.concat([most, new Uint8Array(1024 * 1024)]);
-  expect(await ask(service, "POST", "/", GOOD, more)).toMatchObject({
+  expect(await sendRequest(service, "POST", "/", GOOD, more)).toMatchObject({
     status: 500,
     body: "failed to save KV snapshot (the database is longer than 1048576 bytes)",
   });
@@ -59,15 +61,15 @@ test("the snapshot receiver rejects a database over the size limit", async () =>
 
 test("the snapshot receiver rejects a fifth concurrent transfer", async () => {
   const sink = new Recorder();
-  const service = await receiving(sink);
+  const service = await startReceiver(sink);
   const senders = Array.from({ length: 4 }, () => {
     const outgoing = request({ host: "127.0.0.1", port: service.port, method: "POST", agent: false });
     outgoing.on("error", () => undefined);
     outgoing.write(FRAME.subarray(0, 5));
     return outgoing;
   });
-  await sink.until("all four", () => service.begun() === 4);
-  const answer = await ask(service, "POST", "/", GOOD, FRAME);
-  expect(answer).toMatchObject({ status: 503, body: "too many concurrent incoming snapshots" });
+  await sink.waitUntil("all four", () => service.begun() === 4);
+  const respond = await sendRequest(service, "POST", "/", GOOD, FRAME);
+  expect(respond).toMatchObject({ status: 503, body: "too many concurrent incoming snapshots" });
   for (const outgoing of senders) outgoing.destroy();
 });

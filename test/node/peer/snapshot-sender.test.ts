@@ -3,40 +3,40 @@ import { createServer } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { type Message, MessageType, message } from "#raft/message.ts";
-import { frameOf } from "./support/codec.ts";
-import { ask, GOOD } from "./support/request.ts";
+import { type Message, MessageType, raftMessage } from "#raft/message.ts";
+import { encodeFrame } from "./support/codec.ts";
+import { GOOD, sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";
-import { connected, openPair, openWire, type Wire } from "./support/wire.ts";
+import { openPair, openWire, type Wire, waitForStreams } from "./support/wire.ts";
 
 const MIB = 1024 * 1024;
 
-function snapshotOf(from: bigint, to: bigint, index = 7, bytes = 10): Message {
+function buildSnapshotMessage(from: bigint, to: bigint, index = 7, bytes = 10): Message {
   const data = new Uint8Array(bytes).fill(0x7b);
   const snapshot = { index, term: 2, confState: { ...EMPTY_CONF_STATE, voters: [1n, 2n] }, data };
-  return message(MessageType.snap, from, to, 2, { snapshot });
+  return raftMessage(MessageType.snap, from, to, 2, { snapshot });
 }
 
-async function* databaseOf(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+async function* streamChunks(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) yield await Promise.resolve(chunk);
 }
 
-const snapshotsIn = ({ sink }: Wire): Message[] =>
+const listDeliveredSnapshots = ({ sink }: Wire): Message[] =>
   sink.delivered.filter(({ type }) => type === MessageType.snap);
 
 test("a snapshot transfer stores the database, delivers the message and reports success", async () => {
   const [one, two] = await openPair();
-  const m = snapshotOf(1n, 2n, 7, 3 * MIB);
+  const m = buildSnapshotMessage(1n, 2n, 7, 3 * MIB);
   const chunks = Array.from({ length: 40 }, (_, at) => new Uint8Array(100_000).fill(at));
   two.sink.removed.add(99n);
-  one.transport.sendSnapshot(m, () => databaseOf(...chunks));
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  one.transport.sendSnapshot(m, () => streamChunks(...chunks));
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   expect(one.sink.snapshots).toEqual(["2 finished"]);
   expect(Buffer.concat(chunks).equals(two.sink.databases.get(7) ?? new Uint8Array(0))).toBe(true);
-  expect(snapshotsIn(two)).toEqual([m]);
-  expect(one.stats.counters(2n)).toMatchObject({ snapshotSendSuccess: 1, snapshotSendInflights: 0 });
-  expect(two.stats.counters(1n)).toMatchObject({ snapshotReceiveSuccess: 1, snapshotReceiveInflights: 0 });
-  expect(two.stats.counters(1n).snapshotReceiveSeconds.count).toBe(1);
+  expect(listDeliveredSnapshots(two)).toEqual([m]);
+  expect(one.stats.getCounters(2n)).toMatchObject({ snapshotSendSuccess: 1, snapshotSendInflights: 0 });
+  expect(two.stats.getCounters(1n)).toMatchObject({ snapshotReceiveSuccess: 1, snapshotReceiveInflights: 0 });
+  expect(two.stats.getCounters(1n).snapshotReceiveSeconds.count).toBe(1);
 });
 
 test("the snapshot request starts only when the database's first chunk is ready", async () => {
@@ -44,19 +44,19 @@ test("the snapshot request starts only when the database's first chunk is ready"
   let waiting = Number.NaN;
   async function* large(): AsyncGenerator<Uint8Array> {
     // After this round trip, anything that was sent earlier has arrived.
-    await connected(one, two);
-    waiting = two.stats.counters(1n).snapshotReceiveInflights;
+    await waitForStreams(one, two);
+    waiting = two.stats.getCounters(1n).snapshotReceiveInflights;
     yield new Uint8Array(10);
   }
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), large);
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), large);
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   expect([one.sink.snapshots, waiting]).toEqual([["2 finished"], 0]);
 });
 
 test("a snapshot with an empty database is transferred", async () => {
   const [one, two] = await openPair();
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf());
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), () => streamChunks());
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   expect(two.sink.databases.get(7)).toHaveLength(0);
 });
 
@@ -65,10 +65,10 @@ test("a sent snapshot counts as in flight for 30 s more, and a failed one does n
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   one.transport.addPeer(9n, ["http://127.0.0.1:1"]);
-  one.transport.sendSnapshot(snapshotOf(1n, 9n), () => databaseOf());
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 9n), () => streamChunks());
   await expect.poll(() => one.sink.snapshots).toEqual(["9 failed"]);
   expect(one.transport.snapshotsInFlight).toBe(0);
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf());
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), () => streamChunks());
   await expect.poll(() => one.sink.snapshots).toEqual(["9 failed", "2 finished"]);
   await vi.advanceTimersByTimeAsync(29_000);
   expect(one.transport.snapshotsInFlight).toBe(1);
@@ -80,8 +80,8 @@ test("a large snapshot counts as in flight for longer, because its receiver conv
   const [one] = await openPair();
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), () => databaseOf(new Uint8Array(10_000_000)));
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), () => streamChunks(new Uint8Array(10_000_000)));
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   await vi.advanceTimersByTimeAsync(30_500);
   expect(one.transport.snapshotsInFlight).toBe(1);
   await vi.advanceTimersByTimeAsync(200);
@@ -91,14 +91,14 @@ test("a large snapshot counts as in flight for longer, because its receiver conv
 test("a snapshot transfer fails when the receiver's disk is full", async () => {
   const [one, two] = await openPair();
   two.sink.diskError = new Error("no space left on device");
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), () =>
-    databaseOf(new Uint8Array(8 * MIB), new Uint8Array(8 * MIB)),
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), () =>
+    streamChunks(new Uint8Array(8 * MIB), new Uint8Array(8 * MIB)),
   );
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   expect(one.sink.snapshots).toEqual(["2 failed"]);
   expect(one.sink.unreachable).toContain(2n);
-  expect(snapshotsIn(two)).toEqual([]);
-  expect(two.stats.counters(1n).snapshotReceiveFailures).toBe(1);
+  expect(listDeliveredSnapshots(two)).toEqual([]);
+  expect(two.stats.getCounters(1n).snapshotReceiveFailures).toBe(1);
 });
 
 test("a snapshot transfer fails and stores nothing when reading the database fails midway", async () => {
@@ -107,11 +107,11 @@ test("a snapshot transfer fails and stores nothing when reading the database fai
     yield await Promise.resolve(new Uint8Array(1_000));
     throw new Error("disk");
   }
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), broken);
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), broken);
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   expect(one.sink.snapshots).toEqual(["2 failed"]);
   expect([...two.sink.databases.keys()]).toEqual([]);
-  expect(snapshotsIn(two)).toEqual([]);
+  expect(listDeliveredSnapshots(two)).toEqual([]);
 });
 
 test("the snapshot sender stops once the receiver has rejected the transfer", async () => {
@@ -124,26 +124,30 @@ test("the snapshot sender stops once the receiver has rejected the transfer", as
       yield await Promise.resolve(new Uint8Array(MIB));
     }
   }
-  one.transport.sendSnapshot(snapshotOf(1n, 2n), endless);
-  await one.sink.until("its end", () => one.sink.snapshots.length > 0);
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 2n), endless);
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.length > 0);
   expect(one.sink.snapshots).toEqual(["2 failed"]);
   expect(sent).toBeLessThan(64 * MIB);
 });
 
 test("a snapshot fails for an unknown or removed peer, and beyond 16 concurrent transfers", async () => {
   const [one] = await openPair();
-  one.transport.sendSnapshot(snapshotOf(1n, 5n), () => databaseOf());
-  await one.sink.until("its end", () => one.sink.snapshots.includes("5 failed"));
+  one.transport.sendSnapshot(buildSnapshotMessage(1n, 5n), () => streamChunks());
+  await one.sink.waitUntil("its end", () => one.sink.snapshots.includes("5 failed"));
 
   const server = createServer(() => undefined);
   one.transport.addPeer(9n, [`http://127.0.0.1:${await listen(server)}`]);
-  for (let i = 0; i < 17; i += 1) one.transport.sendSnapshot(snapshotOf(1n, 9n), () => databaseOf());
-  await one.sink.until(
+  for (let i = 0; i < 17; i += 1)
+    one.transport.sendSnapshot(buildSnapshotMessage(1n, 9n), () => streamChunks());
+  await one.sink.waitUntil(
     "the seventeenth",
     () => one.sink.snapshots.filter((text) => text === "9 failed").length === 1,
   );
   one.transport.removePeer(9n);
-  await one.sink.until("all", () => one.sink.snapshots.filter((text) => text === "9 failed").length === 17);
+  await one.sink.waitUntil(
+    "all",
+    () => one.sink.snapshots.filter((text) => text === "9 failed").length === 17,
+  );
   expect(one.transport.snapshotsInFlight).toBe(0);
 });
 
@@ -164,32 +168,32 @@ test.for([
   ["a huge length", new Uint8Array(8).fill(0xff), 400, "failed to decode raft message"],
   [
     "a message of another type",
-    frameOf(new MessageEncoder(), message(MessageType.heartbeat, 3n, 1n, 1)),
+    encodeFrame(new MessageEncoder(), raftMessage(MessageType.heartbeat, 3n, 1n, 1)),
     400,
     "wrong raft message type",
   ],
   [
     "a snapshot for another member",
-    frameOf(new MessageEncoder(), snapshotOf(3n, 2n)),
+    encodeFrame(new MessageEncoder(), buildSnapshotMessage(3n, 2n)),
     500,
     "failed to process raft message",
   ],
   [
     "a snapshot from a removed member",
-    frameOf(new MessageEncoder(), snapshotOf(0xdeadn, 1n)),
+    encodeFrame(new MessageEncoder(), buildSnapshotMessage(0xdeadn, 1n)),
     500,
     "failed to process raft message",
   ],
   [
     "a snapshot from this member itself",
-    frameOf(new MessageEncoder(), snapshotOf(1n, 1n)),
+    encodeFrame(new MessageEncoder(), buildSnapshotMessage(1n, 1n)),
     500,
     "failed to process raft message",
   ],
 ] as const)("POST /raft/snapshot rejects %s", async ([, body, status, text]) => {
   const wire = await openWire(1n);
   wire.sink.removed.add(0xdeadn);
-  const answer = await ask(wire, "POST", "/raft/snapshot", GOOD, body);
+  const answer = await sendRequest(wire, "POST", "/raft/snapshot", GOOD, body);
   expect(answer.status).toBe(status);
   expect(answer.body).toContain(text);
   expect(wire.sink.delivered).toEqual([]);
@@ -198,9 +202,11 @@ test.for([
 
 test("POST /raft/snapshot disconnects a sender that stalls midway", async () => {
   const wire = await openWire(1n, { readTimeoutMs: 150 });
-  const frame = frameOf(new MessageEncoder(), snapshotOf(3n, 1n));
+  const frame = encodeFrame(new MessageEncoder(), buildSnapshotMessage(3n, 1n));
   const headers = { ...GOOD, "Content-Length": String(frame.length + 100) };
-  await expect(ask(wire, "POST", "/raft/snapshot", headers, frame)).rejects.toThrow(/hang up|ECONNRESET/);
+  await expect(sendRequest(wire, "POST", "/raft/snapshot", headers, frame)).rejects.toThrow(
+    /hang up|ECONNRESET/,
+  );
   expect([...wire.sink.databases]).toEqual([]);
-  expect(wire.stats.counters(3n).snapshotReceiveFailures).toBe(1);
+  expect(wire.stats.getCounters(3n).snapshotReceiveFailures).toBe(1);
 });

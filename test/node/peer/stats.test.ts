@@ -6,19 +6,19 @@ const START_TEXT = "2026-01-02T03:04:05.06Z";
 
 test("peer statistics start as a follower without a leader", () => {
   const stats = new PeerStats(0xabcn, "<m1>", START);
-  expect(stats.selfJson(START + 6_360)).toBe(
+  expect(stats.renderSelfJson(START + 6_360)).toBe(
     `{"name":"\\u003cm1\\u003e","id":"abc","state":"StateFollower","startTime":"${START_TEXT}",` +
       `"leaderInfo":{"leader":"","uptime":"6.36s","startTime":"${START_TEXT}"},` +
       `"recvAppendRequestCnt":0,"sendAppendRequestCnt":0}`,
   );
-  expect(stats.leaderJson()).toBe('{"leader":"abc","followers":{}}');
+  expect(stats.renderLeaderJson()).toBe('{"leader":"abc","followers":{}}');
 });
 
 test("received appends set the leader, its uptime and the receive rates in the statistics", () => {
   const stats = new PeerStats(1n, "m", START);
-  stats.receivedAppend(0xf00n, 100, START + 1_000);
-  stats.receivedAppend(0xf00n, 300, START + 1_500);
-  expect(JSON.parse(stats.selfJson(START + 2_000))).toMatchObject({
+  stats.recordReceivedAppend(0xf00n, 100, START + 1_000);
+  stats.recordReceivedAppend(0xf00n, 300, START + 1_500);
+  expect(JSON.parse(stats.renderSelfJson(START + 2_000))).toMatchObject({
     state: "StateFollower",
     leaderInfo: { leader: "f00", uptime: "1s", startTime: "2026-01-02T03:04:06.06Z" },
     recvAppendRequestCnt: 2,
@@ -29,11 +29,11 @@ test("received appends set the leader, its uptime and the receive rates in the s
 
 test("the first sent append makes the statistics report this member as leader", () => {
   const stats = new PeerStats(1n, "m", START);
-  stats.receivedAppend(2n, 1, START);
-  stats.sentAppend(50, START + 1_000);
-  stats.sentAppend(50, START + 1_500);
-  stats.becameLeader(START + 1_700);
-  const self: unknown = JSON.parse(stats.selfJson(START + 2_000));
+  stats.recordReceivedAppend(2n, 1, START);
+  stats.recordSentAppend(50, START + 1_000);
+  stats.recordSentAppend(50, START + 1_500);
+  stats.onBecameLeader(START + 1_700);
+  const self: unknown = JSON.parse(stats.renderSelfJson(START + 2_000));
   expect(self).toMatchObject({
     state: "StateLeader",
     leaderInfo: { leader: "1", uptime: "1s" },
@@ -46,23 +46,25 @@ test("the first sent append makes the statistics report this member as leader", 
 
 test("leader statistics list each follower's latency and counts, sorted by ID", () => {
   const stats = new PeerStats(1n, "m", START);
-  stats.addPeer(0xbn).failed();
+  stats.addPeer(0xbn).recordFailure();
   const a = stats.addPeer(0xan);
-  for (const ms of [1, 3]) a.succeeded(ms);
-  expect(stats.leaderJson()).toBe(
+  for (const ms of [1, 3]) a.recordSuccess(ms);
+  expect(stats.renderLeaderJson()).toBe(
     '{"leader":"1","followers":{' +
       '"a":{"latency":{"current":3,"average":2,"standardDeviation":1,"minimum":1,"maximum":3},"counts":{"fail":0,"success":2}},' +
       '"b":{"latency":{"current":0,"average":0,"standardDeviation":0,"minimum":9223372036854776000,"maximum":0},"counts":{"fail":1,"success":0}}}}',
   );
   stats.removePeer(0xan);
-  expect(Object.keys((JSON.parse(stats.leaderJson()) as { followers: object }).followers)).toEqual(["b"]);
+  expect(Object.keys((JSON.parse(stats.renderLeaderJson()) as { followers: object }).followers)).toEqual([
+    "b",
+  ]);
 });
 
 test("peer statistics count all unknown sender IDs together under ID 0", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.addPeer(2n);
-  for (let id = 2n; id <= 2_000n; id += 1n) stats.counters(id).receivedBytes += 1;
-  expect([...stats.allCounters()].map(([id, { receivedBytes }]) => [id, receivedBytes])).toEqual([
+  for (let id = 2n; id <= 2_000n; id += 1n) stats.getCounters(id).receivedBytes += 1;
+  expect([...stats.getAllCounters()].map(([id, { receivedBytes }]) => [id, receivedBytes])).toEqual([
     [2n, 1],
     [0n, 1_998],
   ]);
@@ -71,8 +73,8 @@ test("peer statistics count all unknown sender IDs together under ID 0", () => {
 test("a peer that is removed and added again keeps its counters", () => {
   const stats = new PeerStats(1n, "m", START);
   stats.addPeer(2n);
-  stats.counters(2n).sentBytes += 5;
+  stats.getCounters(2n).sentBytes += 5;
   stats.removePeer(2n);
   stats.addPeer(2n);
-  expect(stats.counters(2n).sentBytes).toBe(5);
+  expect(stats.getCounters(2n).sentBytes).toBe(5);
 });

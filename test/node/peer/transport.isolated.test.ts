@@ -2,13 +2,13 @@ import { createServer, type ServerResponse } from "node:http";
 import { connect } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type Message, MessageType, message } from "#raft/message.ts";
+import { type Message, MessageType, raftMessage } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { pauseProcess } from "#test/support/pause-process.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { open } from "./support/request.ts";
+import { openRequest } from "./support/request.ts";
 import { listen, listenTcp } from "./support/serve.ts";
-import { append, connected, heartbeat, openPair, openWire } from "./support/wire.ts";
+import { append, heartbeat, openPair, openWire, waitForStreams } from "./support/wire.ts";
 
 const KIB = 1024;
 const MIB = KIB * KIB;
@@ -16,7 +16,7 @@ const MIB = KIB * KIB;
 /**
  * Returns the delivered appends, except for the connectivity probes of `openPair`, the last of which may arrive late.
  */
-function appendsIn(delivered: readonly Message[]): Message[] {
+function filterAppends(delivered: readonly Message[]): Message[] {
   return delivered.filter(({ type, index }) => type === MessageType.app && index > 0);
 }
 
@@ -28,8 +28,8 @@ test("a batch of appends arrives complete and in order, in both directions", asy
   ] as const) {
     const batch = Array.from({ length: 500 }, (_, at) => append(from, to, at + 1, 3, 100));
     from.transport.send(batch);
-    await to.sink.until("all appends", () => appendsIn(to.sink.delivered).length === batch.length);
-    expect(appendsIn(to.sink.delivered)).toEqual(batch);
+    await to.sink.waitUntil("all appends", () => filterAppends(to.sink.delivered).length === batch.length);
+    expect(filterAppends(to.sink.delivered)).toEqual(batch);
   }
 });
 
@@ -37,8 +37,8 @@ test("large and small appends keep their order under back-pressure", async () =>
   const [one, two] = await openPair();
   const sizes = [10, 2 * MIB, 10, 3 * MIB, 10, 2 * MIB, 10];
   for (const [at, size] of sizes.entries()) one.transport.send([append(one, two, at + 1, 1, size)]);
-  await two.sink.until("all", () => appendsIn(two.sink.delivered).length === sizes.length);
-  expect(appendsIn(two.sink.delivered).map(({ index }) => index)).toEqual([1, 2, 3, 4, 5, 6, 7]);
+  await two.sink.waitUntil("all", () => filterAppends(two.sink.delivered).length === sizes.length);
+  expect(filterAppends(two.sink.delivered).map(({ index }) => index)).toEqual([1, 2, 3, 4, 5, 6, 7]);
   expect(one.sink.unreachable).toEqual([]);
 });
 
@@ -47,14 +47,17 @@ test("the last commit notice of a run of writes arrives without a further messag
   stopClock();
   const last = append(one, two, 3, 0);
   one.transport.send([append(one, two, 1), append(one, two, 2, 0), append(one, two, 2), last]);
-  await two.sink.until("the notice", () => appendsIn(two.sink.delivered).at(-1)?.index === last.index);
-  expect(appendsIn(two.sink.delivered).at(-1)).toEqual(last);
+  await two.sink.waitUntil(
+    "the notice",
+    () => filterAppends(two.sink.delivered).at(-1)?.index === last.index,
+  );
+  expect(filterAppends(two.sink.delivered).at(-1)).toEqual(last);
 });
 
 test("a received entry's data is a Uint8Array, not a Buffer", async () => {
   const [one, two] = await openPair();
   one.transport.send([append(one, two, 7, 1, 5)]);
-  await two.sink.until("it", () => two.sink.delivered.some(({ index }) => index === 7));
+  await two.sink.waitUntil("it", () => two.sink.delivered.some(({ index }) => index === 7));
   const data = two.sink.delivered.find(({ index }) => index === 7)?.entries[0]?.data;
   expect(Buffer.isBuffer(data)).toBe(false);
 });
@@ -66,11 +69,11 @@ test("the transport reopens broken connections to a peer", async () => {
   for (let i = 0; i < 3; i += 1) {
     one.cut();
     two.cut();
-    await connected(one, two);
-    await connected(two, one);
+    await waitForStreams(one, two);
+    await waitForStreams(two, one);
   }
-  expect(one.stats.counters(2n)).toMatchObject({ active: true });
-  expect(one.stats.counters(2n).disconnected).toBeGreaterThan(0);
+  expect(one.stats.getCounters(2n)).toMatchObject({ active: true });
+  expect(one.stats.getCounters(2n).disconnected).toBeGreaterThan(0);
 });
 
 test("streams outlast a pause of the process that is longer than the read and write timeouts", async () => {
@@ -78,8 +81,8 @@ test("streams outlast a pause of the process that is longer than the read and wr
   const before = [...one.streams, ...two.streams].filter(({ destroyed }) => !destroyed);
   await setImmediate();
   pauseProcess(400);
-  await connected(one, two);
-  await connected(two, one);
+  await waitForStreams(one, two);
+  await waitForStreams(two, one);
   expect(before.map(({ destroyed }) => destroyed)).toEqual([false, false, false, false]);
 });
 
@@ -102,7 +105,7 @@ test("a peer with invalid URLs connects once its URLs are updated", async () => 
   one.transport.addPeer(2n, ["http://someone@two:2380"]);
   two.transport.addPeer(1n, [one.url]);
   one.transport.updatePeer(2n, [two.url]);
-  await connected(one, two);
+  await waitForStreams(one, two);
   await expect.poll(() => one.transport.activeSince(2n)).toBeDefined();
 });
 
@@ -110,10 +113,10 @@ test("a peer's second stream request replaces its first stream", async () => {
   const one = await openWire(1n);
   // Member 3 requests streams but serves none, because its port is closed.
   one.transport.addPeer(3n, ["http://127.0.0.1:1"]);
-  const first = await open(one, "GET", "/raft/stream/message/3");
+  const first = await openRequest(one, "GET", "/raft/stream/message/3");
   const closed = new Promise((resolve) => first.on("close", resolve));
   first.resume();
-  const second = await open(one, "GET", "/raft/stream/message/3");
+  const second = await openRequest(one, "GET", "/raft/stream/message/3");
   await closed;
   one.transport.send([heartbeat(one, { id: 3n })]);
   const [bytes] = await new Promise<Buffer[]>((resolve) => second.once("data", (chunk) => resolve([chunk])));
@@ -127,11 +130,11 @@ test("without streams, messages go by POST, and lost messages are reported", asy
   // `two` does not know `one` as a peer, so it serves no stream, but it accepts POST requests.
   one.transport.addPeer(2n, [two.url]);
   one.transport.send([heartbeat(one, two), append(one, two, 3)]);
-  await two.sink.until("both", () => two.sink.delivered.length === 2);
+  await two.sink.waitUntil("both", () => two.sink.delivered.length === 2);
   one.transport.addPeer(9n, ["http://127.0.0.1:1"]);
   one.transport.send([heartbeat(one, { id: 9n }), append(one, { id: 9n }, 0)]);
-  await one.sink.until("two losses", () => one.sink.unreachable.filter((id) => id === 9n).length === 2);
-  const { followers } = JSON.parse(one.stats.leaderJson()) as {
+  await one.sink.waitUntil("two losses", () => one.sink.unreachable.filter((id) => id === 9n).length === 2);
+  const { followers } = JSON.parse(one.stats.renderLeaderJson()) as {
     readonly followers: Record<string, { readonly counts: object }>;
   };
   expect(followers["9"]?.counts).toEqual({ fail: 1, success: 0 });
@@ -147,7 +150,7 @@ test("messages beyond 64 queued requests are dropped, and reported once, asynchr
   expect(one.sink.unreachable).toEqual([]);
   await Promise.resolve();
   expect(one.sink.unreachable).toEqual([9n]);
-  expect(one.stats.counters(9n).sentFailures).toBe(100 - 64 - 4);
+  expect(one.stats.getCounters(9n).sentFailures).toBe(100 - 64 - 4);
 });
 
 test("messages queued too long for an unresponsive peer are dropped, not delivered late", async () => {
@@ -191,13 +194,13 @@ test.for([1, 500])(
     // copied.
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * MIB);
     // The peer is reported once for the dropped messages, and once for those that were lost with the connection.
-    await one.sink.until("its loss", () => one.sink.unreachable.length >= 2);
+    await one.sink.waitUntil("its loss", () => one.sink.unreachable.length >= 2);
     await new Promise((resolve) => {
       deaf.on("close", resolve);
       deaf.on("error", resolve);
       deaf.resume();
     });
-    expect(one.stats.counters(3n).sentFailures).toBeGreaterThan(1_900);
+    expect(one.stats.getCounters(3n).sentFailures).toBeGreaterThan(1_900);
   },
 );
 
@@ -208,8 +211,8 @@ test("the transport reconnects to a peer that moves to another address", async (
   await two.transport.close();
   two.cut();
   one.transport.updatePeer(2n, [moved.url]);
-  await connected(one, moved);
-  await connected(moved, one);
+  await waitForStreams(one, moved);
+  await waitForStreams(moved, one);
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
@@ -228,11 +231,11 @@ test("a peer stays active when a request to its former address fails after its s
   await expect.poll(() => held.length).toBe(1);
   one.transport.updatePeer(2n, [two.url]);
   two.transport.addPeer(1n, [one.url]);
-  await connected(one, two);
-  await connected(two, one);
+  await waitForStreams(one, two);
+  await waitForStreams(two, one);
   held[0]?.writeHead(500).end();
-  await one.sink.until("the failure", () => one.sink.unreachable.length > 0);
-  await connected(two, one);
+  await one.sink.waitUntil("the failure", () => one.sink.unreachable.length > 0);
+  await waitForStreams(two, one);
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
@@ -241,7 +244,7 @@ test("the transport finds the working URL among a peer's several URLs", async ()
   const two = await openWire(2n);
   two.transport.addPeer(1n, [one.url]);
   one.transport.addPeer(2n, ["http://127.0.0.1:1", "nonsense", two.url]);
-  await connected(two, one);
+  await waitForStreams(two, one);
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
@@ -250,12 +253,12 @@ test("a removed peer is sent no more messages, and learns of its removal", async
   one.sink.removed.add(2n);
   one.transport.removePeer(2n);
   one.transport.removePeer(2n);
-  await two.sink.until("its removal", () => two.sink.removedSelfTimes > 0);
+  await two.sink.waitUntil("its removal", () => two.sink.removedSelfTimes > 0);
   expect(one.transport.activeSince(2n)).toBeUndefined();
   const before = two.sink.delivered.length;
   one.transport.send([heartbeat(one, two)]);
   expect(two.sink.delivered.slice(before)).toEqual([]);
-  expect(one.stats.leaderJson()).toContain('"followers":{}');
+  expect(one.stats.renderLeaderJson()).toContain('"followers":{}');
 });
 
 test("peers reconnect after all were removed and added again, as after a snapshot", async () => {
@@ -263,8 +266,8 @@ test("peers reconnect after all were removed and added again, as after a snapsho
   one.transport.removeAllPeers();
   expect(one.transport.activeSince(2n)).toBeUndefined();
   one.transport.addPeer(2n, [two.url]);
-  await connected(one, two);
-  await connected(two, one);
+  await waitForStreams(one, two);
+  await waitForStreams(two, one);
   expect(one.transport.activeSince(2n)).toBeDefined();
 });
 
@@ -272,9 +275,9 @@ test("the transport never adds its own member as a peer or remote", async () => 
   const one = await openWire(1n);
   one.transport.addPeer(1n, [one.url]);
   one.transport.addRemote(1n, [one.url]);
-  one.transport.send([message(MessageType.appResp, 1n, 1n, 1)]);
+  one.transport.send([raftMessage(MessageType.appResp, 1n, 1n, 1)]);
   expect(one.transport.activeSince(1n)).toBeUndefined();
-  expect([...one.stats.allCounters().keys()]).toEqual([0n]);
+  expect([...one.stats.getAllCounters().keys()]).toEqual([0n]);
 });
 
 test("a closed transport ignores new peers and messages", async () => {
@@ -282,7 +285,7 @@ test("a closed transport ignores new peers and messages", async () => {
   await one.transport.close();
   one.transport.addPeer(3n, [two.url]);
   one.transport.addRemote(4n, [two.url]);
-  one.transport.send([heartbeat(one, two), message(MessageType.appResp, 1n, 4n, 1)]);
+  one.transport.send([heartbeat(one, two), raftMessage(MessageType.appResp, 1n, 4n, 1)]);
   expect(one.transport.activeSince(3n)).toBeUndefined();
   await one.transport.close();
 });
@@ -294,12 +297,12 @@ test("peer requests carry the sender's ID, URLs and versions, in Go's header cap
     createServer((request, response) => {
       seen.set(request.url ?? "", request.rawHeaders);
       response.writeHead(request.method === "POST" ? 204 : 404).end();
-      one.sink.changed();
+      one.sink.notifyWaiters();
     }),
   );
   one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
   one.transport.send([heartbeat(one, { id: 2n })]);
-  await one.sink.until("requests of all kinds", () => seen.size === 3);
+  await one.sink.waitUntil("requests of all kinds", () => seen.size === 3);
   const common = ["X-Server-From", "abc", "X-Server-Version", "3.5.16", "X-Min-Cluster-Version", "3.0.0"];
   const where = ["X-Etcd-Cluster-Id", "c1a5", "X-Peerurls", one.url];
   const host = ["Host", `127.0.0.1:${port}`];
@@ -319,7 +322,7 @@ test("peer requests carry the sender's ID, URLs and versions, in Go's header cap
 
   const moved = ["http://10.0.0.1:2380", "http://10.0.0.2:2380"];
   one.sink.members = [{ id: one.id, peerUrls: moved, isLearner: false, name: "", clientUrls: [] }];
-  const telling = (): number =>
+  const countWithMovedUrls = (): number =>
     [...seen.values()].filter((headers) => headers.includes(moved.join(","))).length;
-  await one.sink.until("the next attempt at each stream", () => telling() === 2);
+  await one.sink.waitUntil("the next attempt at each stream", () => countWithMovedUrls() === 2);
 });

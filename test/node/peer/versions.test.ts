@@ -16,8 +16,8 @@ test.for([
   ["3.5", "3.0.0", false],
   ["garbage", "3.0.0", false],
   ["3.5.16", "1e9.0.0", false],
-] as const)("a peer of version %s, minimum %s, is compatible: %s", ([server, minimum, isWelcome]) => {
-  expect(isCompatible(server, minimum)).toBe(isWelcome);
+] as const)("a peer of version %s, minimum %s, is compatible: %s", ([server, minimum, isAccepted]) => {
+  expect(isCompatible(server, minimum)).toBe(isAccepted);
 });
 
 test("peers of version 2.1 or newer support streams", () => {

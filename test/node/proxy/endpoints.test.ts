@@ -40,15 +40,16 @@ async function open(options: Partial<EndpointsOptions> = {}): Promise<{
   };
 }
 
-const urlsOf = (endpoints: Endpoints): string[] => endpoints.available().map(({ url }) => url.text);
+const listAvailableUrls = (endpoints: Endpoints): string[] =>
+  endpoints.available().map(({ url }) => url.text);
 
 test("the proxy shuffles its endpoints at each refresh", async () => {
   const numbers = [0.999, 0.999, 0, 0];
   const { endpoints, asked } = await open({ random: () => numbers.shift() ?? 0 });
-  expect(urlsOf(endpoints)).toEqual(M);
+  expect(listAvailableUrls(endpoints)).toEqual(M);
   await vi.advanceTimersByTimeAsync(30_000);
   expect(asked()).toBe(2);
-  expect(urlsOf(endpoints)).toEqual([M[1], M[2], M[0]]);
+  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], M[0]]);
   endpoints.close();
 });
 
@@ -59,11 +60,11 @@ test("the proxy skips a failed endpoint until the failure wait ends or it refres
   const [first] = endpoints.available();
   first?.fail();
   first?.fail();
-  expect(urlsOf(endpoints)).toEqual(M.slice(1));
+  expect(listAvailableUrls(endpoints)).toEqual(M.slice(1));
   await vi.advanceTimersByTimeAsync(4_999);
-  expect(urlsOf(endpoints)).toEqual(M.slice(1));
+  expect(listAvailableUrls(endpoints)).toEqual(M.slice(1));
   await vi.advanceTimersByTimeAsync(1);
-  expect(urlsOf(endpoints)).toEqual(M);
+  expect(listAvailableUrls(endpoints)).toEqual(M);
   expect(lines).toEqual([
     "endpoints found",
     "marked endpoint unavailable",
@@ -71,9 +72,9 @@ test("the proxy skips a failed endpoint until the failure wait ends or it refres
   ]);
   await vi.advanceTimersByTimeAsync(24_000);
   endpoints.available()[1]?.fail();
-  expect(urlsOf(endpoints)).toHaveLength(2);
+  expect(listAvailableUrls(endpoints)).toHaveLength(2);
   await vi.advanceTimersByTimeAsync(1_000);
-  expect(urlsOf(endpoints)).toEqual(M);
+  expect(listAvailableUrls(endpoints)).toEqual(M);
   endpoints.close();
 });
 
@@ -85,13 +86,13 @@ test("without endpoints, the proxy refreshes every second unless a short interva
     const { endpoints, asked, answer } = await open({ refreshIntervalMs });
     answer([]);
     await vi.advanceTimersByTimeAsync(refreshIntervalMs);
-    expect(urlsOf(endpoints)).toEqual([]);
+    expect(listAvailableUrls(endpoints)).toEqual([]);
     const before = asked();
     await vi.advanceTimersByTimeAsync(4_000);
     expect(asked() - before).toBe(times === 1 ? 0 : times);
     answer(M);
     await vi.advanceTimersByTimeAsync(refreshIntervalMs);
-    expect(urlsOf(endpoints)).toEqual(M);
+    expect(listAvailableUrls(endpoints)).toEqual(M);
     endpoints.close();
   }
 });
@@ -100,7 +101,7 @@ test("the proxy keeps its endpoints when a refresh fails", async () => {
   const { endpoints, answer } = await open();
   answer(undefined);
   await vi.advanceTimersByTimeAsync(60_000);
-  expect(urlsOf(endpoints)).toEqual(M);
+  expect(listAvailableUrls(endpoints)).toEqual(M);
   endpoints.close();
 });
 
@@ -110,7 +111,7 @@ test("the proxy logs and skips invalid endpoint URLs", async () => {
     fetchUrls: () => Promise.resolve(["", "http://nowhere", ...M]),
     logger: createLogger("info", (line) => lines.push(line)),
   });
-  expect(urlsOf(endpoints)).toEqual(M);
+  expect(listAvailableUrls(endpoints)).toEqual(M);
   expect(lines.filter((line) => line.includes("upstream URL invalid"))).toHaveLength(2);
   endpoints.close();
 });
@@ -141,6 +142,6 @@ test("a proxy's refresh interval and failure wait may exceed the range of a time
   const { endpoints, asked } = await open({ refreshIntervalMs: 2 ** 32, failureWaitMs: 2 ** 32 });
   endpoints.available()[0]?.fail();
   await vi.advanceTimersByTimeAsync(100);
-  expect([asked(), urlsOf(endpoints)]).toEqual([1, M.slice(1)]);
+  expect([asked(), listAvailableUrls(endpoints)]).toEqual([1, M.slice(1)]);
   endpoints.close();
 });

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BODY_BYTES_MAX } from "#node/proxy/reverse.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { deadUrl, exchange, openMember, openProxy, type TestProxy } from "./support.ts";
+import { exchange, findUnusedUrl, openMember, openProxy, type TestProxy } from "./support.ts";
 
 const CORS = {
   "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
@@ -18,11 +18,11 @@ async function counters({ metrics }: TestProxy): Promise<string[]> {
 
 describe("the proxy itself", () => {
   test("lists its endpoints at /v2/config/local/proxy", async () => {
-    const dead = await deadUrl();
+    const dead = await findUnusedUrl();
     const { url } = await openProxy([dead, "http://10.0.0.1:1"]);
-    const answer = await fetch(`${url}/v2/config/local/proxy`);
-    expect(await answer.text()).toBe(`{"endpoints":["${dead}","http://10.0.0.1:1"]}\n`);
-    expect(Object.fromEntries(answer.headers)).toMatchObject({
+    const response = await fetch(`${url}/v2/config/local/proxy`);
+    expect(await response.text()).toBe(`{"endpoints":["${dead}","http://10.0.0.1:1"]}\n`);
+    expect(Object.fromEntries(response.headers)).toMatchObject({
       "content-type": "text/plain; charset=utf-8",
       ...CORS,
     });
@@ -38,7 +38,7 @@ describe("the proxy itself", () => {
 
   test("serves its own metrics at /metrics", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.writeHead(201).end("made"));
-    const proxy = await openProxy([await deadUrl(), member.url]);
+    const proxy = await openProxy([await findUnusedUrl(), member.url]);
     await fetch(`${proxy.url}/v2/keys/a`, { method: "PUT", body: "value=1" });
     const text = await (await fetch(`${proxy.url}/metrics`)).text();
     expect(text).toContain("# HELP etcd_proxy_requests_total Counter requests incoming by method.");
@@ -52,9 +52,9 @@ describe("the proxy itself", () => {
   });
 
   test("answers OPTIONS with CORS headers", async () => {
-    const answer = await fetch(`${(await openProxy([])).url}/v2/keys/a`, { method: "OPTIONS" });
-    expect([answer.status, await answer.text()]).toEqual([200, ""]);
-    expect(Object.fromEntries(answer.headers)).toMatchObject(CORS);
+    const response = await fetch(`${(await openProxy([])).url}/v2/keys/a`, { method: "OPTIONS" });
+    expect([response.status, await response.text()]).toEqual([200, ""]);
+    expect(Object.fromEntries(response.headers)).toMatchObject(CORS);
   });
 
   test("redirects an unclean path to the clean one", async () => {
@@ -80,8 +80,8 @@ test("a read-only proxy answers 501 to every method except GET", async () => {
   const { url } = await openProxy([member.url], { isReadonly: true });
   expect(await (await fetch(`${url}/v2/keys/a`)).text()).toBe("got");
   for (const method of ["PUT", "POST", "DELETE", "HEAD", "OPTIONS"]) {
-    const answer = await fetch(`${url}/v2/keys/a`, { method });
-    expect([method, answer.status, await answer.text()]).toEqual([method, 501, ""]);
+    const response = await fetch(`${url}/v2/keys/a`, { method });
+    expect([method, response.status, await response.text()]).toEqual([method, 501, ""]);
   }
   expect(member.seen).toHaveLength(1);
 });
@@ -144,8 +144,8 @@ describe("the proxy", () => {
       ["HEAD", 200],
       ["GET", 204],
     ] as const) {
-      const answer = await fetch(`${url}/a`, { method });
-      expect([answer.status, answer.headers.get("x-etcd-index"), await answer.text()]).toEqual([
+      const response = await fetch(`${url}/a`, { method });
+      expect([response.status, response.headers.get("x-etcd-index"), await response.text()]).toEqual([
         status,
         "3",
         "",
@@ -154,12 +154,12 @@ describe("the proxy", () => {
   });
 
   test("tries the next member when one does not respond, even for a write", async () => {
-    const dead = await deadUrl();
+    const dead = await findUnusedUrl();
     const breaking = await openMember((incoming) => incoming.socket.destroy());
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const proxy = await openProxy([dead, breaking.url, member.url]);
-    const answer = await fetch(`${proxy.url}/v2/keys/a`, { method: "POST", body: "value=1" });
-    expect(await answer.text()).toBe("got");
+    const response = await fetch(`${proxy.url}/v2/keys/a`, { method: "POST", body: "value=1" });
+    expect(await response.text()).toBe("got");
     expect(breaking.seen.map(({ body }) => body)).toEqual(["value=1"]);
     expect(member.seen.map(({ body }) => body)).toEqual(["value=1"]);
     expect(proxy.failed).toEqual([dead, breaking.url]);
@@ -167,23 +167,23 @@ describe("the proxy", () => {
 
   test("relays an error status without marking the member as failed", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.writeHead(503).end("no leader"));
-    const proxy = await openProxy([member.url, await deadUrl()]);
+    const proxy = await openProxy([member.url, await findUnusedUrl()]);
     expect((await fetch(`${proxy.url}/a`)).status).toBe(503);
     expect(proxy.failed).toEqual([]);
   });
 
   test("answers 502 when all members fail, and then 503", async () => {
-    const proxy = await openProxy([await deadUrl(), await deadUrl()]);
-    const ask = async (): Promise<unknown[]> => {
-      const answer = await fetch(`${proxy.url}/a`);
-      return [answer.status, answer.headers.get("content-type"), await answer.text()];
+    const proxy = await openProxy([await findUnusedUrl(), await findUnusedUrl()]);
+    const getKey = async (): Promise<unknown[]> => {
+      const response = await fetch(`${proxy.url}/a`);
+      return [response.status, response.headers.get("content-type"), await response.text()];
     };
-    expect(await ask()).toEqual([
+    expect(await getKey()).toEqual([
       502,
       "application/json",
       '{"message":"httpproxy: unable to get response from 2 endpoint(s)"}',
     ]);
-    expect(await ask()).toEqual([
+    expect(await getKey()).toEqual([
       503,
       "application/json",
       '{"message":"httpproxy: zero endpoints currently available"}',
@@ -237,10 +237,10 @@ describe("the proxy", () => {
     });
     const { url } = await openProxy([member.url]);
     const controller = new AbortController();
-    const answer = await fetch(`${url}/v2/keys/a?wait=true`, { signal: controller.signal });
-    expect(answer.headers.get("x-etcd-index")).toBe("3");
+    const response = await fetch(`${url}/v2/keys/a?wait=true`, { signal: controller.signal });
+    expect(response.headers.get("x-etcd-index")).toBe("3");
     send?.();
-    const reader = answer.body?.getReader();
+    const reader = response.body?.getReader();
     const first = (await reader?.read())?.value;
     expect(Buffer.from(first ?? []).toString()).toBe("event");
     controller.abort();
@@ -275,8 +275,8 @@ describe("the proxy", () => {
 
 describe("the proxy does not forward a request body", () => {
   const put = async (url: string, bytes: number): Promise<unknown[]> => {
-    const answer = await fetch(`${url}/v2/keys/a`, { method: "PUT", body: "x".repeat(bytes) });
-    return [answer.status, await answer.text()];
+    const response = await fetch(`${url}/v2/keys/a`, { method: "PUT", body: "x".repeat(bytes) });
+    return [response.status, await response.text()];
   };
 
   test("that is too long, and answers 413", async () => {

@@ -1,9 +1,9 @@
 /** Which headers pass a proxy. */
 import { expect, test } from "vitest";
-import { requestHeaders, responseHeaders } from "#node/proxy/request-headers.ts";
+import { filterRequestHeaders, filterResponseHeaders } from "#node/proxy/request-headers.ts";
 
 const pass = (rawHeaders: string[], more = {}): string[] =>
-  requestHeaders({
+  filterRequestHeaders({
     rawHeaders,
     clientAddress: undefined,
     endpointHost: "m1:2379",
@@ -49,5 +49,5 @@ test("the proxy forwards only the first Host header", () => {
 
 test("the proxy keeps a response's Content-Length and drops its hop-by-hop headers", () => {
   const raw = ["Content-Length", "4", "Connection", "keep-alive", "Set-Cookie", "a", "Set-Cookie", "b"];
-  expect(responseHeaders(raw)).toEqual(["Content-Length", "4", "Set-Cookie", "a", "Set-Cookie", "b"]);
+  expect(filterResponseHeaders(raw)).toEqual(["Content-Length", "4", "Set-Cookie", "a", "Set-Cookie", "b"]);
 });

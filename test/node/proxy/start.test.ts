@@ -8,8 +8,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { type Proxy, startProxy } from "#node/proxy/start.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
-import { deadUrl, exchange, type FakeMember, openMember } from "./support.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { exchange, type FakeMember, findUnusedUrl, openMember } from "./support.ts";
 
 interface Started extends Proxy {
   readonly dataDir: string;
@@ -33,7 +33,7 @@ async function start(
   let asked = 0;
   const given = ["--proxy=on", `--data-dir=${dataDir}`, "--listen-client-urls=http://127.0.0.1:0", ...flags];
   const proxy = await startProxy(
-    nodeConfig("--proxy-dial-timeout=60000", ...given),
+    buildNodeConfig("--proxy-dial-timeout=60000", ...given),
     () => {
       asked++;
       return Promise.resolve(peerUrls);
@@ -63,7 +63,7 @@ const text = async (proxy: Proxy, path = "/v2/keys/a"): Promise<string> =>
 
 test("the proxy finds the members through any live peer, and saves their URLs", async () => {
   const member = await openCluster();
-  const proxy = await start([await deadUrl(), member.url]);
+  const proxy = await start([await findUnusedUrl(), member.url]);
   expect(await text(proxy)).toBe("got");
   const file = join(proxy.dataDir, "proxy", "cluster");
   expect(readFileSync(file, "utf8")).toBe(`{"PeerURLs":["${member.url}"]}`);
@@ -85,7 +85,7 @@ test("the proxy prefers its saved peer URLs to its flags", async () => {
   const first = await start([member.url]);
   await first.close(0);
   const flags = ["--discovery=http://127.0.0.1:9/token"];
-  const again = await start([await deadUrl()], flags, first.dataDir);
+  const again = await start([await findUnusedUrl()], flags, first.dataDir);
   expect(await text(again)).toBe("got");
   expect([first.asked(), again.asked()]).toEqual([1, 0]);
   expect(again.lines.join("")).toContain(

@@ -10,8 +10,8 @@ import { createProxyMetrics, type ProxyMetrics } from "#node/proxy/metrics.ts";
 import { createForward } from "#node/proxy/reverse.ts";
 import { Tunnels } from "#node/proxy/tunnel.ts";
 import { Upstream, type UpstreamOptions } from "#node/proxy/upstream.ts";
-import { freePort } from "#test/support/ports.ts";
-import { dialTarget } from "#wire/client/dial-target.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { Listener } from "#wire/server/listener.ts";
 
 export interface FakeMember {
@@ -23,7 +23,7 @@ export interface FakeMember {
 }
 
 export async function openMember(
-  answer: (incoming: IncomingMessage, outgoing: ServerResponse) => void,
+  respond: (incoming: IncomingMessage, outgoing: ServerResponse) => void,
 ): Promise<FakeMember> {
   const seen: FakeMember["seen"] = [];
   const sockets = new Set<Socket>();
@@ -33,7 +33,7 @@ export async function openMember(
     incoming.on("end", () => {
       const line = `${incoming.method} ${incoming.url}`;
       seen.push({ line, headers: incoming.rawHeaders, body: Buffer.concat(chunks).toString() });
-      answer(incoming, outgoing);
+      respond(incoming, outgoing);
     });
   });
   server.on("connection", (socket: Socket) => {
@@ -49,8 +49,8 @@ export async function openMember(
 }
 
 /** Returns a URL at which nothing listens. */
-export async function deadUrl(): Promise<string> {
-  return `http://127.0.0.1:${await freePort()}`;
+export async function findUnusedUrl(): Promise<string> {
+  return `http://127.0.0.1:${await getFreePort()}`;
 }
 
 export interface TestProxy {
@@ -73,7 +73,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
       urls
         .filter((url) => !failed.includes(url))
         .map((text) => {
-          const url = dialTarget(text);
+          const url = parseDialTarget(text);
           if (url === undefined) throw new Error(text);
           return { url, fail: () => failed.push(text) };
         }),

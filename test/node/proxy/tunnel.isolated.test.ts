@@ -2,7 +2,7 @@
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { deadUrl, exchange, openProxy } from "./support.ts";
+import { exchange, findUnusedUrl, openProxy } from "./support.ts";
 
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -27,7 +27,7 @@ async function openRawMember(): Promise<{ readonly url: string; readonly accepte
 }
 
 test("the proxy tunnels HTTP/2 to the first live member", async () => {
-  const dead = await deadUrl();
+  const dead = await findUnusedUrl();
   const proxy = await openProxy([dead, await openHttp2Member()]);
   const session = connectHttp2(proxy.url);
   onTestFinished(() => session.destroy());
@@ -38,7 +38,7 @@ test("the proxy tunnels HTTP/2 to the first live member", async () => {
 
 test("the proxy closes an HTTP/2 connection if no member is reachable or it is read-only", async () => {
   expect(await exchange((await openProxy([])).port, PREFACE)).toBe("");
-  const proxy = await openProxy([await deadUrl()]);
+  const proxy = await openProxy([await findUnusedUrl()]);
   expect(await exchange(proxy.port, PREFACE)).toBe("");
   expect(proxy.failed).toHaveLength(1);
   const readonly = await openProxy([await openHttp2Member()], { isReadonly: true });

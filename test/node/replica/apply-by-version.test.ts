@@ -1,8 +1,8 @@
 /** Entries whose effect depends on the cluster version, and must not depend on one member's flags. */
 import { expect, test } from "vitest";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
-import { copyOf } from "#test/support/v3-state.ts";
+import { copyBackend } from "#test/support/v3-state.ts";
 import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { Group } from "../member/group.ts";
 
@@ -11,7 +11,7 @@ test.for([
   ["3.6.14", true],
 ] as const)("without the persist flag, version %s persists a lease checkpoint: %s", ([version, isStored]) => {
   const group = new Group({ size: 1, options: { version } });
-  const { requests, v3 } = group.ready().replica;
+  const { requests, v3 } = group.runUntilReady().replica;
   requests.proposeV3("leaseGrant", newLeaseGrantRequest({ id: 1n, ttl: 900 }));
   group.settle();
   const before = String(v3.backend.entries("lease"));
@@ -20,11 +20,11 @@ test.for([
   expect(String(v3.backend.entries("lease")) !== before).toBe(isStored);
 });
 
-function afterThreeLearners(version: string): Group {
+function addThreeLearners(version: string): Group {
   const group = new Group({ size: 1, options: { version, learnersMax: 2 } });
-  const { requests } = group.ready().replica;
+  const { requests } = group.runUntilReady().replica;
   for (const host of ["a", "b", "c"]) {
-    const member = addedMember([`http://${host}:2380`], true, 1);
+    const member = createAddedMember([`http://${host}:2380`], true, 1);
     requests.proposeConfChange({
       type: "addLearnerNode",
       nodeId: member.id,
@@ -36,17 +36,17 @@ function afterThreeLearners(version: string): Group {
 }
 
 test("a cluster at 3.5 accepts only one learner, because its older members allow no more", () => {
-  expect(afterThreeLearners("3.5.16").leader.replica.cluster.members).toHaveLength(2);
+  expect(addThreeLearners("3.5.16").leader.replica.cluster.members).toHaveLength(2);
 });
 
 test.for([1, 3])(
   "a restart with --max-learners=%i does not change the outcome of earlier additions",
   (learnersMax) => {
-    const group = afterThreeLearners("3.6.14");
+    const group = addThreeLearners("3.6.14");
     const { leader } = group;
     const { members } = leader.replica.cluster;
     expect(members).toHaveLength(3);
-    leader.database = copyOf(leader.replica.v3.backend);
+    leader.database = copyBackend(leader.replica.v3.backend);
     leader.restart({ learnersMax });
     group.settle();
     expect(leader.replica.cluster.members).toEqual(members);

@@ -1,9 +1,9 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
-import { presentedVersion, versionRange } from "#node/membership/presented-version.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { choosePresentedVersion, getVersionRange } from "#node/membership/presented-version.ts";
 import { decideVersion } from "#node/membership/version.ts";
 import { MemberVersions } from "#node/replica/member-versions.ts";
 import type { ReplicaSettings } from "#node/replica/replica-options.ts";
@@ -20,10 +20,10 @@ class Pair {
   readonly #peerVersions = new Map<bigint, string>();
   readonly group = new Group({
     size: 1,
-    options: { ...versionRange(undefined), connections: connections(this.#peerVersions) },
+    options: { ...getVersionRange(undefined), connections: connections(this.#peerVersions) },
   });
-  readonly leader = this.group.ready();
-  readonly #member = { ...addedMember(["http://m2:2380"], true, 1), name: "m2" };
+  readonly leader = this.group.runUntilReady();
+  readonly #member = { ...createAddedMember(["http://m2:2380"], true, 1), name: "m2" };
 
   join(version: string): Node {
     const context = encodeMemberContext(this.#member);
@@ -35,11 +35,11 @@ class Pair {
     this.group.settle();
     const options = { version, connections: connections(new Map([[this.leader.id, "3.5.16"]])) };
     const node = this.group.start(this.#member, EMPTY, this.leader.replica.cluster.members, options);
-    this.neighbourRuns(version);
+    this.setNeighbourVersion(version);
     return node;
   }
 
-  neighbourRuns(version: string): void {
+  setNeighbourVersion(version: string): void {
     for (const versions of [this.#peerVersions, this.group.versions]) versions.set(this.#member.id, version);
     this.group.tick(CHECK_TICKS);
   }
@@ -53,7 +53,7 @@ class Pair {
   get versions(): readonly (string | undefined)[] {
     const { cluster, v3, versions } = this.leader.replica;
     const stored = v3.backend.get("meta", "storageVersion");
-    return [cluster.version, stored && latin1Of(stored), versions.forLeader];
+    return [cluster.version, stored && decodeLatin1(stored), versions.forLeader];
   }
 }
 
@@ -63,7 +63,7 @@ const connections = (peerVersions: ReadonlyMap<bigint, string>) => ({
   peerVersions,
 });
 
-function requestsIn({ entries }: Node): readonly string[] {
+function listRequests({ entries }: Node): readonly string[] {
   return entries
     .filter(({ type }) => type === EntryType.normal)
     .map(({ data }) => decodePayload(data))
@@ -79,7 +79,7 @@ test.for([
   ["3.5", "3.7.0", "3.5.16"],
   ["3.7", "3.5.0", "3.7.1"],
 ] as const)("pinned to %s and next to %s, a node presents %s", ([pinned, followed, expected]) => {
-  expect(presentedVersion(versionRange(pinned), [followed])).toBe(expected);
+  expect(choosePresentedVersion(getVersionRange(pinned), [followed])).toBe(expected);
 });
 
 test.for([
@@ -90,7 +90,7 @@ test.for([
   "if %i of %i voters have run, a commit needs an unknown voter: %s",
   ([known, voters, expected]) => {
     const members = Array.from({ length: voters }, (_, at) => ({
-      ...addedMember([`http://m${at}:2380`], false, 1),
+      ...createAddedMember([`http://m${at}:2380`], false, 1),
       name: at < known ? `m${at}` : "",
     }));
     const settings = { connections: connections(new Map()) } as unknown as ReplicaSettings;
@@ -119,7 +119,7 @@ test("members publish themselves once more when the cluster reaches 3.6", () => 
   const pair = new Pair();
   pair.join("3.6.14");
   pair.group.tick(CHECK_TICKS);
-  expect(requestsIn(pair.leader).slice(-3)).toEqual([
+  expect(listRequests(pair.leader).slice(-3)).toEqual([
     "cluster_version_set",
     "cluster_member_attr_set",
     "cluster_member_attr_set",
@@ -131,7 +131,7 @@ test("only a founder publishes itself with a v2 entry", () => {
   pair.join("3.5.16");
   pair.leader.restart();
   pair.group.tick(CHECK_TICKS);
-  expect(requestsIn(pair.leader)).toEqual([
+  expect(listRequests(pair.leader)).toEqual([
     "v2",
     "cluster_version_set",
     "cluster_member_attr_set",
@@ -151,8 +151,8 @@ test.for([
     const pair = new Pair();
     if (hadClient) pair.group.propose(pair.leader, { ...NO_REQUEST, method: "QGET" });
     const node = pair.join(version);
-    expect(node.saw("published")).toHaveLength(1);
-    expect(pair.leader.saw("sendSnapshot").length > 0).toBe(needsSnapshot);
-    expect(requestsIn(node).includes("v2")).toBe(!needsSnapshot);
+    expect(node.listEffects("published")).toHaveLength(1);
+    expect(pair.leader.listEffects("sendSnapshot").length > 0).toBe(needsSnapshot);
+    expect(listRequests(node).includes("v2")).toBe(!needsSnapshot);
   },
 );

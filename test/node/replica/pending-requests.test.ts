@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Pending, PendingRequests } from "#node/replica/pending-requests.ts";
+import { type PendingRequest, PendingRequests } from "#node/replica/pending-requests.ts";
 import { NO_BYTES } from "#raft/message.ts";
 
-const pending = (ticket: number, deadline: number, data: Uint8Array = NO_BYTES): Pending => ({
+const pending = (ticket: number, deadline: number, data: Uint8Array = NO_BYTES): PendingRequest => ({
   ticket,
   startedAt: 0,
   deadline,

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { must } from "#lib/assert.ts";
-import type { Outcome } from "#node/replica/effects.ts";
+import type { RequestOutcome } from "#node/replica/effects.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
-import { EntryType, MessageType, message, NO_BYTES, proposal } from "#raft/message.ts";
+import { EntryType, MessageType, NO_BYTES, proposal, raftMessage } from "#raft/message.ts";
 import { EMPTY, Group, NO_REQUEST, type Node, put } from "../member/group.ts";
 
-function eventOf(outcome: Outcome): Event {
+function expectEvent(outcome: RequestOutcome): Event {
   if (outcome.type !== "applied" || outcome.result === undefined || outcome.result instanceof V2Error) {
     throw new Error(`no event: ${JSON.stringify(outcome)}`);
   }
@@ -21,7 +21,7 @@ const valueAt = (node: Node, path: string): string | undefined => {
 };
 
 /** Returns the tree without its member-local statistics. */
-function treeOf({ replica }: Node): unknown {
+function readTree({ replica }: Node): unknown {
   const saved = JSON.parse(new TextDecoder().decode(replica.store.save())) as Record<string, unknown>;
   delete saved["Stats"];
   return saved;
@@ -31,7 +31,7 @@ function expectEqualTrees(group: Group): void {
   const [first, ...others] = [...group.nodes.values()].filter(({ isUp }) => isUp);
   for (const other of others) {
     expect(other.replica.applied).toBe(first?.replica.applied);
-    expect(treeOf(other)).toEqual(treeOf(must(first, () => "a node")));
+    expect(readTree(other)).toEqual(readTree(must(first, () => "a node")));
   }
 }
 
@@ -57,17 +57,17 @@ describe("a new cluster", () => {
       [3, 2],
       [4, 2],
     ]);
-    expect(eventOf(group.propose(node, put("/1/foo", "bar"))).etcdIndex).toBe(4);
+    expect(expectEvent(group.propose(node, put("/1/foo", "bar"))).etcdIndex).toBe(4);
   });
 
   test("of three lists all members on each member, and adds the others as peers", () => {
     const group = new Group();
-    group.ready();
+    group.runUntilReady();
     for (const node of group.nodes.values()) {
       expect(node.replica.cluster.members.map(({ name }) => name).toSorted()).toEqual(["m1", "m2", "m3"]);
       const others = group.members.map(({ id }) => id).filter((id) => id !== node.id);
-      expect(new Set(node.saw("addPeer").map(({ id }) => id))).toEqual(new Set(others));
-      expect(node.saw("published")).toHaveLength(1);
+      expect(new Set(node.listEffects("addPeer").map(({ id }) => id))).toEqual(new Set(others));
+      expect(node.listEffects("published")).toHaveLength(1);
     }
     expectEqualTrees(group);
   });
@@ -84,7 +84,7 @@ describe("a new cluster", () => {
     absent.isUp = true;
     group.tick(60);
     expect(leader.replica.cluster.version).toBe("3.4.0");
-    expect(leader.saw("clusterVersion").map(({ from, to }) => [from, to])).toEqual([
+    expect(leader.listEffects("clusterVersion").map(({ from, to }) => [from, to])).toEqual([
       [undefined, "3.0.0"],
       ["3.0.0", "3.4.0"],
     ]);
@@ -94,13 +94,13 @@ describe("a new cluster", () => {
 describe("a request", () => {
   test("is answered only by the member that received it", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [follower, other] = group.followers;
     if (follower === undefined || other === undefined) throw new Error("no followers");
     const before = other.outcomes.size;
-    const event = eventOf(group.propose(follower, put("/1/a", "1")));
+    const event = expectEvent(group.propose(follower, put("/1/a", "1")));
     expect(event).toMatchObject({ action: "set", node: { key: "/1/a", value: "1" } });
-    expect(eventOf(group.propose(leader, { ...put("/1/a", "2"), prevValue: "1" })).action).toBe(
+    expect(expectEvent(group.propose(leader, { ...put("/1/a", "2"), prevValue: "1" })).action).toBe(
       "compareAndSwap",
     );
     expect(other.outcomes.size).toBe(before);
@@ -111,7 +111,11 @@ describe("a request", () => {
 
   test("that the v2 store rejects counts as applied, with the error as its result", () => {
     const group = new Group();
-    const outcome = group.propose(group.ready(), { ...NO_REQUEST, method: "DELETE", path: "/1/none" });
+    const outcome = group.propose(group.runUntilReady(), {
+      ...NO_REQUEST,
+      method: "DELETE",
+      path: "/1/none",
+    });
     expect(outcome.type === "applied" && outcome.result).toMatchObject({
       name: "keyNotFound",
       cause: "/1/none",
@@ -120,7 +124,7 @@ describe("a request", () => {
 
   test("is not answered before it is durable on a quorum", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     for (const node of group.nodes.values()) node.isDiskFast = false;
     const ticket = leader.replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
@@ -134,9 +138,9 @@ describe("a request", () => {
 
   test("has the same effect on the proposer as on members that decode it from the log", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const odd = { ...put("/1/\ud800x", "half \udc00"), expiration: 2n ** 64n + 5n };
-    eventOf(group.propose(leader, odd));
+    expectEvent(group.propose(leader, odd));
     group.tick();
     expectEqualTrees(group);
     expect(valueAt(leader, "/1/\ufffdx")).toBe("half \ufffd");
@@ -144,7 +148,7 @@ describe("a request", () => {
 
   test("waits while there is no leader, and succeeds after an election", () => {
     const group = new Group();
-    const old = group.ready();
+    const old = group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     old.isUp = false;
@@ -160,14 +164,14 @@ describe("a request", () => {
 
   test("is forwarded to the leader in bounded batches if many are waiting", () => {
     const group = new Group();
-    group.ready();
+    group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     const megabyte = "x".repeat(2 ** 20);
     const tickets = Array.from({ length: 40 }, () =>
       follower.replica.requests.proposeV2(put("/1/a", megabyte)),
     );
-    const forwarded = follower.turn().filter(({ type }) => type === MessageType.prop);
+    const forwarded = follower.runTurn().filter(({ type }) => type === MessageType.prop);
     expect(forwarded).toHaveLength(16);
     for (const m of forwarded) group.leader.replica.step(m);
     group.tick(5);
@@ -176,7 +180,7 @@ describe("a request", () => {
 
   test("without a quorum times out with etcd's message after 5 s plus two election timeouts", () => {
     const group = new Group();
-    group.ready();
+    group.runUntilReady();
     for (const follower of group.followers) follower.isUp = false;
     const { leader } = group;
     group.tick(30);
@@ -195,7 +199,7 @@ describe("a request", () => {
 
   test("is replicated in bounded batches to a member that is far behind", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [slow] = group.followers;
     if (slow === undefined) throw new Error("no follower");
     slow.isUp = false;
@@ -235,9 +239,9 @@ describe("a request", () => {
     const group = new Group({ size: 1 });
     const { replica, outcomes } = group.node(0);
     for (let at = 0; at < 131_071; at += 1) replica.requests.readIndex();
-    const refused = replica.requests.proposeV2(put("/1/a", "1"));
+    const rejected = replica.requests.proposeV2(put("/1/a", "1"));
     group.settle();
-    expect(outcomes.get(refused)).toEqual({
+    expect(outcomes.get(rejected)).toEqual({
       type: "failed",
       reason: "tooManyRequests",
       message: "etcdserver: too many requests",
@@ -248,7 +252,7 @@ describe("a request", () => {
 describe("a linearizable read", () => {
   test("is served by the leader and by a follower that have applied all committed entries", () => {
     const group = new Group();
-    group.ready();
+    group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     const tickets = [
@@ -264,7 +268,7 @@ describe("a linearizable read", () => {
 
   test("waits on a member that is far behind in applying, while a write there is rejected", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     follower.isDiskFast = false;
@@ -285,7 +289,7 @@ describe("a linearizable read", () => {
 
   test("is retried if its message was lost, and fails without a quorum", () => {
     const group = new Group();
-    group.ready();
+    group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     group.loses = ({ type }) => type === MessageType.readIndex;
@@ -303,7 +307,7 @@ describe("a linearizable read", () => {
 
   test("fails with leaderChanged if it was sent to a failed leader, while queued reads succeed", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     leader.isUp = false;
@@ -323,9 +327,9 @@ describe("a linearizable read", () => {
 describe("a v2 key with a TTL", () => {
   test("expires by the leader's clock, through a log entry", () => {
     const group = new Group();
-    group.ready();
+    group.runUntilReady();
     const expiration = group.wall + 1_000_000_000n;
-    eventOf(group.propose(group.leader, { ...put("/1/a", "1"), expiration }));
+    expectEvent(group.propose(group.leader, { ...put("/1/a", "1"), expiration }));
     const before = group.leader.replica.applied;
     group.tick(9);
     expect(valueAt(group.leader, "/1/a")).toBe("1");
@@ -344,7 +348,7 @@ const add = (
   name: string,
   isLearner = false,
 ): Parameters<Node["replica"]["requests"]["proposeConfChange"]>[0] => {
-  const member = addedMember([`http://${name}:2380`], isLearner, 1);
+  const member = createAddedMember([`http://${name}:2380`], isLearner, 1);
   const type = isLearner ? "addLearnerNode" : "addNode";
   return { type, nodeId: member.id, context: encodeMemberContext(member) };
 };
@@ -364,9 +368,9 @@ describe("the membership", () => {
       group.start({ id: change.nodeId, name }, EMPTY, known);
       group.tick(5);
       expect(leader.outcomes.get(ticket)).toEqual({ type: "changed" });
-      expect(leader.saw("addPeer").map(({ id }) => id)).toContain(change.nodeId);
+      expect(leader.listEffects("addPeer").map(({ id }) => id)).toContain(change.nodeId);
     }
-    group.ready();
+    group.runUntilReady();
     expectEqualTrees(group);
     const leaving = group.followers;
     for (const follower of leaving) {
@@ -377,20 +381,20 @@ describe("the membership", () => {
       });
       group.tick();
       expect(group.leader.outcomes.get(ticket)).toEqual({ type: "changed" });
-      expect(follower.saw("removed")).toHaveLength(1);
+      expect(follower.listEffects("removed")).toHaveLength(1);
       follower.isUp = false;
     }
     expect(group.leader.replica.cluster.members).toHaveLength(1);
-    expect(eventOf(group.propose(group.leader, put("/1/a", "1"))).action).toBe("set");
+    expect(expectEvent(group.propose(group.leader, put("/1/a", "1"))).action).toBe("set");
   });
 
   test("a change that is rejected is answered with the reason, and does not block the next", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const taken = { ...add("m1") };
-    const refused = leader.replica.requests.proposeConfChange(taken);
+    const rejected = leader.replica.requests.proposeConfChange(taken);
     group.settle();
-    expect(leader.outcomes.get(refused)).toEqual({
+    expect(leader.outcomes.get(rejected)).toEqual({
       type: "failed",
       reason: "peerUrlExists",
       message: "membership: peerURL exists",
@@ -421,14 +425,14 @@ describe("the membership", () => {
     });
     group.settle();
     expect(node.outcomes.get(ticket)).toMatchObject({ type: "failed", reason: "raft" });
-    expect(node.saw("removed")).toEqual([]);
+    expect(node.listEffects("removed")).toEqual([]);
     expect(node.replica.cluster.members).toHaveLength(1);
-    expect(eventOf(group.propose(node, put("/1/a", "1"))).action).toBe("set");
+    expect(expectEvent(group.propose(node, put("/1/a", "1"))).action).toBe("set");
   });
 
   test("a peer URL update reaches the other members' transports", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [moved] = group.followers;
     if (moved === undefined) throw new Error("no follower");
     const member = {
@@ -444,10 +448,10 @@ describe("the membership", () => {
       context: encodeMemberContext(member),
     });
     group.tick();
-    expect(leader.saw("updatePeer")).toEqual([
+    expect(leader.listEffects("updatePeer")).toEqual([
       { type: "updatePeer", id: moved.id, peerUrls: ["http://new:2380"] },
     ]);
-    expect(moved.saw("updatePeer")).toEqual([]);
+    expect(moved.listEffects("updatePeer")).toEqual([]);
     expect(leader.replica.cluster.member(moved.id)).toMatchObject({
       peerUrls: ["http://new:2380"],
       name: expect.any(String),
@@ -457,40 +461,40 @@ describe("the membership", () => {
 
   test("a removed member is ignored and gets no messages, and detects its removal on restart", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [gone] = group.followers;
     if (gone === undefined) throw new Error("no follower");
     leader.replica.requests.proposeConfChange({ type: "removeNode", nodeId: gone.id, context: NO_BYTES });
     group.settle();
-    expect(leader.saw("removePeer")).toEqual([{ type: "removePeer", id: gone.id }]);
+    expect(leader.listEffects("removePeer")).toEqual([{ type: "removePeer", id: gone.id }]);
     const { term } = leader.replica;
-    leader.replica.step(message(MessageType.appResp, gone.id, leader.id, term + 5, { index: 1 }));
-    expect(leader.turn().filter(({ to }) => to === gone.id)).toEqual([]);
+    leader.replica.step(raftMessage(MessageType.appResp, gone.id, leader.id, term + 5, { index: 1 }));
+    expect(leader.runTurn().filter(({ to }) => to === gone.id)).toEqual([]);
     expect(leader.replica.term).toBe(term);
     // After a restart, the member detects its removal by itself.
     gone.restart();
     gone.effects.length = 0;
     group.settle();
-    expect(gone.saw("removed")).toHaveLength(1);
+    expect(gone.listEffects("removed")).toHaveLength(1);
   });
 });
 
 describe("leadership", () => {
   test("is transferred on request", () => {
     const group = new Group();
-    const old = group.ready();
+    const old = group.runUntilReady();
     const [next] = group.followers;
     if (next === undefined) throw new Error("no follower");
     old.replica.transferLeadership(next.id);
     group.settle();
     expect(group.leader).toBe(next);
-    expect(old.saw("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: false });
-    expect(next.saw("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: true });
+    expect(old.listEffects("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: false });
+    expect(next.listEffects("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: true });
   });
 
   test("requests that arrive during a transfer are not lost", () => {
     const group = new Group();
-    const old = group.ready();
+    const old = group.runUntilReady();
     const [next] = group.followers;
     if (next === undefined) throw new Error("no follower");
     group.loses = ({ type }) => type === MessageType.timeoutNow;
@@ -506,7 +510,7 @@ describe("leadership", () => {
 
   test("a request lost with the old leader times out, and only the new leader names that cause", () => {
     const group = new Group();
-    const old = group.ready();
+    const old = group.runUntilReady();
     group.tick(70);
     const { followers } = group;
     group.loses = ({ type }) => type === MessageType.prop;
@@ -515,7 +519,7 @@ describe("leadership", () => {
     old.isUp = false;
     group.loses = () => false;
     group.tick(71);
-    const timeout = (why: string): Outcome => ({
+    const timeout = (why: string): RequestOutcome => ({
       type: "failed",
       reason: "timeout",
       message: `etcdserver: request timed out${why}`,
@@ -537,18 +541,18 @@ describe("a member with an old version", () => {
     group.settle();
     expect(node.replica.cluster.version).toBe("3.4.0");
     group.propose(node, put("/0/version", "3.5.0"));
-    expect(node.saw("versionTooLow")).toEqual([{ type: "versionTooLow", clusterVersion: "3.5.0" }]);
+    expect(node.listEffects("versionTooLow")).toEqual([{ type: "versionTooLow", clusterVersion: "3.5.0" }]);
   });
 });
 
 describe("input from peers", () => {
   test("a joint configuration change proposed by a follower is dropped", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const before = leader.entries.length;
     const joint = proposal(NO_BYTES, EntryType.confChangeV2);
     leader.replica.step(
-      message(MessageType.prop, group.followers[0]?.id ?? 0n, leader.id, 0, { entries: [joint] }),
+      raftMessage(MessageType.prop, group.followers[0]?.id ?? 0n, leader.id, 0, { entries: [joint] }),
     );
     group.settle();
     expect(leader.entries).toHaveLength(before);
@@ -556,26 +560,28 @@ describe("input from peers", () => {
 
   test("an invalid snapshot is dropped before it is stored", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
     const confState = leader.replica.status().config;
     for (const data of ["", "{}", "not json", '{"Root":{"Path":"/","Children":{"0":7}}}']) {
       const snapshot = { index: 500, term: leader.replica.term, confState, data: Buffer.from(data) };
       follower.replica.step(
-        message(MessageType.snap, leader.id, follower.id, leader.replica.term, { snapshot }),
+        raftMessage(MessageType.snap, leader.id, follower.id, leader.replica.term, { snapshot }),
       );
     }
     group.settle();
     expect(follower.snapshot).toBeUndefined();
-    expect(eventOf(group.propose(follower, put("/1/a", "1"))).action).toBe("set");
+    expect(expectEvent(group.propose(follower, put("/1/a", "1"))).action).toBe("set");
   });
 
   test("an undecodable entry is skipped by all members", () => {
     const group = new Group();
-    const leader = group.ready();
+    const leader = group.runUntilReady();
     const entries = [proposal(Buffer.from([0xff, 0xff, 0xff])), proposal(Buffer.from("\b\x01\x12\x05WHAT!"))];
-    leader.replica.step(message(MessageType.prop, group.followers[0]?.id ?? 0n, leader.id, 0, { entries }));
+    leader.replica.step(
+      raftMessage(MessageType.prop, group.followers[0]?.id ?? 0n, leader.id, 0, { entries }),
+    );
     const before = leader.replica.applied;
     group.tick();
     expect(leader.replica.applied).toBe(before + 2);
@@ -591,13 +597,13 @@ describe("publishing a member's attributes", () => {
     group.tick(60);
     const [follower] = group.followers;
     if (follower === undefined) throw new Error("no follower");
-    expect(follower.saw("published")).toEqual([]);
+    expect(follower.listEffects("published")).toEqual([]);
     group.loses = () => false;
     group.tick(75);
-    expect(follower.saw("published")).toHaveLength(1);
+    expect(follower.listEffects("published")).toHaveLength(1);
     follower.restart({ attributes: { name: "renamed", clientUrls: ["http://elsewhere:2379"] } });
     group.tick(30);
-    expect(follower.saw("published")).toHaveLength(2);
+    expect(follower.listEffects("published")).toHaveLength(2);
     expect(group.leader.replica.cluster.member(follower.id)).toMatchObject({
       name: "renamed",
       clientUrls: ["http://elsewhere:2379"],
@@ -627,7 +633,7 @@ describe("publishing a member's attributes", () => {
     joining.isDiskFast = true;
     joining.finishWrites();
     group.tick(80);
-    expect(joining.saw("published")).toHaveLength(1);
+    expect(joining.listEffects("published")).toHaveLength(1);
   });
 
   test("completes when a new member finds its attributes in a received snapshot", () => {
@@ -649,7 +655,7 @@ describe("publishing a member's attributes", () => {
     group.loses = () => false;
     group.tick(20);
     expect(joining.snapshot).toBeDefined();
-    expect(joining.saw("published")).toHaveLength(1);
+    expect(joining.listEffects("published")).toHaveLength(1);
   });
 });
 
@@ -661,5 +667,5 @@ test("reporting a disk write out of order fails an assertion", () => {
   node.replica.campaign();
   group.settle();
   const order = must(node.writing[0], () => "a write");
-  expect(() => node.replica.written({ ...order })).toThrow(/out of order/);
+  expect(() => node.replica.onWritten({ ...order })).toThrow(/out of order/);
 });

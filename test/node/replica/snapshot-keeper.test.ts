@@ -1,6 +1,6 @@
 /** Snapshots of a whole replica: when they are taken, how the log is compacted, and how members catch up. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { ReplicaLog } from "#node/replica/replica-log.ts";
 import { MessageType } from "#raft/message.ts";
@@ -12,7 +12,7 @@ function write(group: Group, count: number, from = 0): void {
   for (let at = from; at < from + count; at += 1) group.propose(group.leader, put(`/1/k${at % 7}`, `v${at}`));
 }
 
-const firstIndex = (node: Node): number | undefined => node.saw("release").at(-1)?.index;
+const firstIndex = (node: Node): number | undefined => node.listEffects("release").at(-1)?.index;
 const contents = ({ replica }: Node): string => {
   const { Root } = JSON.parse(new TextDecoder().decode(replica.store.save())) as { Root: unknown };
   return JSON.stringify(Root);
@@ -33,29 +33,29 @@ test("a snapshot is saved once more than snapshotCount entries were applied sinc
   // Four entries are there from the start.
   write(group, 6);
   expect(node.replica.applied).toBe(10);
-  expect(node.saw("saveSnapshot")).toEqual([]);
+  expect(node.listEffects("saveSnapshot")).toEqual([]);
   write(group, 1);
-  expect(node.saw("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11]);
+  expect(node.listEffects("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11]);
   expect(node.snapshot).toMatchObject({ index: 11, term: 2, confState: { voters: [node.id] } });
   expect(firstIndex(node)).toBe(11);
   write(group, 10);
-  expect(node.saw("saveSnapshot")).toHaveLength(1);
+  expect(node.listEffects("saveSnapshot")).toHaveLength(1);
   write(group, 1);
-  expect(node.saw("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11, 22]);
+  expect(node.listEffects("saveSnapshot").map(({ snapshot }) => snapshot.index)).toEqual([11, 22]);
 });
 
 test("large entries trigger an early snapshot, but only once they outweigh the last snapshot", () => {
   const group = new Group({ size: 1 });
-  const node = group.ready();
+  const node = group.runUntilReady();
   const mebibyte = "v".repeat(2 ** 20);
-  const savedAfter = (count: number, keyOf: (at: number) => string): number => {
-    for (let at = 0; at < count; at += 1) group.propose(node, put(keyOf(at), mebibyte));
-    return node.saw("saveSnapshot").length;
+  const writeAndCountSnapshots = (count: number, getKey: (at: number) => string): number => {
+    for (let at = 0; at < count; at += 1) group.propose(node, put(getKey(at), mebibyte));
+    return node.listEffects("saveSnapshot").length;
   };
-  expect(savedAfter(31, (at) => `/1/a${at}`)).toBe(0);
-  expect(savedAfter(1, () => "/1/a31")).toBe(1);
+  expect(writeAndCountSnapshots(31, (at) => `/1/a${at}`)).toBe(0);
+  expect(writeAndCountSnapshots(1, () => "/1/a31")).toBe(1);
   // That snapshot has 64 MiB, because it holds each value in the tree and in the history of events.
-  expect(savedAfter(40, () => "/1/a0")).toBe(1);
+  expect(writeAndCountSnapshots(40, () => "/1/a0")).toBe(1);
 });
 
 test("the hard state that commits a snapshot's index is written before the snapshot", () => {
@@ -95,7 +95,7 @@ test("a restart recovers from the snapshot and the entries after it", () => {
 
 test("a member slightly behind catches up from the log, one far behind from a fresh snapshot", () => {
   const group = new Group({ options: SMALL });
-  group.ready();
+  group.runUntilReady();
   write(group, 12);
   const [slow] = group.followers;
   if (slow === undefined) throw new Error("no follower");
@@ -104,16 +104,16 @@ test("a member slightly behind catches up from the log, one far behind from a fr
   slow.isUp = true;
   group.tick(5);
   expectEqual(group);
-  expect(slow.saw("resetPeers")).toEqual([]);
+  expect(slow.listEffects("resetPeers")).toEqual([]);
 
   slow.isUp = false;
   write(group, 40);
-  const kept = group.leader.saw("saveSnapshot").at(-1)?.snapshot.index ?? 0;
+  const kept = group.leader.listEffects("saveSnapshot").at(-1)?.snapshot.index ?? 0;
   write(group, 3);
   slow.isUp = true;
   group.tick(5);
   expectEqual(group);
-  const [reset] = slow.saw("resetPeers");
+  const [reset] = slow.listEffects("resetPeers");
   expect(reset?.members.map(({ name }) => name).toSorted()).toEqual(["m1", "m2", "m3"]);
   // The member gets a fresh snapshot, because the saved one predates the last writes.
   expect(reset?.index).toBeGreaterThan(kept);
@@ -126,9 +126,9 @@ test("a member slightly behind catches up from the log, one far behind from a fr
 
 test("a member that joins after log compaction receives a snapshot", () => {
   const group = new Group({ options: SMALL });
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   write(group, 20);
-  const { id, peerUrls } = addedMember(["http://m4:2380"], false, 1);
+  const { id, peerUrls } = createAddedMember(["http://m4:2380"], false, 1);
   const member = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
   leader.replica.requests.proposeConfChange({
     type: "addNode",
@@ -138,8 +138,8 @@ test("a member that joins after log compaction receives a snapshot", () => {
   group.settle();
   const joined = group.start({ id, name: "m4" }, EMPTY, leader.replica.cluster.members);
   group.tick(20);
-  expect(joined.saw("resetPeers")).toHaveLength(1);
-  expect(joined.saw("published")).toHaveLength(1);
+  expect(joined.listEffects("resetPeers")).toHaveLength(1);
+  expect(joined.listEffects("published")).toHaveLength(1);
   expectEqual(group);
 });
 
@@ -147,14 +147,14 @@ test("a member without peers keeps no applied entries after its first snapshot, 
   const append = vi.spyOn(ReplicaLog.prototype, "append");
   onTestFinished(() => append.mockRestore());
   const group = new Group({ size: 1, options: SMALL });
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const log = append.mock.contexts[0] as ReplicaLog;
   expect(log.firstIndex()).toBe(1);
   write(group, 10);
   expect(leader.snapshot?.index).toBeLessThan(leader.replica.applied);
   expect(log.firstIndex()).toBe(leader.replica.applied + 1);
 
-  const { id, peerUrls } = addedMember(["http://m2:2380"], false, 1);
+  const { id, peerUrls } = createAddedMember(["http://m2:2380"], false, 1);
   const context = encodeMemberContext({ id, peerUrls, isLearner: false, name: "", clientUrls: [] });
   leader.replica.requests.proposeConfChange({ type: "addNode", nodeId: id, context });
   group.settle();
@@ -168,7 +168,7 @@ test("a member without peers keeps no applied entries after its first snapshot, 
 
 test("a snapshot that is lost in transit is released, and a new one is sent", () => {
   const group = new Group({ options: SMALL });
-  const leader = group.ready();
+  const leader = group.runUntilReady();
   const [slow] = group.followers;
   if (slow === undefined) throw new Error("no follower");
   slow.isUp = false;
@@ -191,7 +191,7 @@ test("a snapshot that is lost in transit is released, and a new one is sent", ()
 test("the log is not compacted while a snapshot is in flight", () => {
   const inFlight = { activeSince: () => 0, snapshotsInFlight: 1 };
   const group = new Group({ options: { ...SMALL, connections: inFlight } });
-  group.ready();
+  group.runUntilReady();
   const [slow] = group.followers;
   if (slow === undefined) throw new Error("no follower");
   slow.isUp = false;
@@ -199,7 +199,7 @@ test("the log is not compacted while a snapshot is in flight", () => {
   slow.isUp = true;
   group.tick(5);
   expectEqual(group);
-  expect(slow.saw("resetPeers")).toEqual([]);
+  expect(slow.listEffects("resetPeers")).toEqual([]);
   // The log is compacted as soon as the snapshot has arrived.
   slow.isUp = false;
   inFlight.snapshotsInFlight = 0;
@@ -212,5 +212,5 @@ test("the log is not compacted while a snapshot is in flight", () => {
   slow.isUp = true;
   group.tick(5);
   expectEqual(group);
-  expect(slow.saw("resetPeers")).toHaveLength(1);
+  expect(slow.listEffects("resetPeers")).toHaveLength(1);
 });

@@ -1,7 +1,7 @@
 /** etcd `server/etcdserver/server.go`, parseProposeCtxErr: the message of a timeout. */
 import { expect, test } from "vitest";
 import type { Member } from "#etcd/members/member.ts";
-import { type TimeoutContext, timeoutOutcome } from "#node/replica/timeout-outcome.ts";
+import { buildTimeoutOutcome, type TimeoutContext } from "#node/replica/timeout-outcome.ts";
 
 const member = (id: bigint): Member => ({ id, peerUrls: [], isLearner: false, name: "", clientUrls: [] });
 const STARTED = 10_000;
@@ -44,7 +44,7 @@ test.each(ROWS)(
       members: Array.from({ length: size }, (_, at) => member(BigInt(at + 1))),
       connections: { activeSince: (id) => since[String(id)], snapshotsInFlight: 0 },
     };
-    expect(timeoutOutcome(STARTED, circumstances)).toEqual({
+    expect(buildTimeoutOutcome(STARTED, circumstances)).toEqual({
       type: "failed",
       reason: "timeout",
       message: `etcdserver: request timed out${says}`,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { refuseV2Content } from "#node/replica/v2-content.ts";
+import { checkNoV2Content } from "#node/replica/v2-content.ts";
 
 const file = { Path: "/x", Value: "1", Children: null };
 const saved = (children: object): Uint8Array =>
@@ -11,7 +11,7 @@ test.each([
   ["hidden keys", { 0: cluster, 1: { Path: "/1", Children: { _x: file } } }],
   ["no key directory", { 0: cluster }],
 ])("--v2-deprecation=gone accepts a v2 store with %s", (_what, children) => {
-  expect(() => refuseV2Content(saved(children), "gone")).not.toThrow();
+  expect(() => checkNoV2Content(saved(children), "gone")).not.toThrow();
 });
 
 test.each([
@@ -22,7 +22,7 @@ test.each([
     { 0: cluster, 1: { Path: "/1", Children: {} }, 2: { Path: "/2", Children: { users: {} } } },
   ],
 ])("--v2-deprecation=write-only rejects a v2 store with %s, and names the remedy", (_what, children) => {
-  expect(() => refuseV2Content(saved(children), "write-only")).toThrow(
+  expect(() => checkNoV2Content(saved(children), "write-only")).toThrow(
     /^detected disallowed custom content in v2store for stage --v2-deprecation=write-only; start with --v2-deprecation=not-yet/,
   );
 });

@@ -1,8 +1,8 @@
 /** A cluster with v2 clients gets a member that has no v2 API. */
 import { expect, test } from "vitest";
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
-import { versionRange } from "#node/membership/presented-version.ts";
+import { getVersionRange } from "#node/membership/presented-version.ts";
 import { SILENT } from "#test/raft/support/silent-logger.ts";
 import { EMPTY, Group, put } from "../member/group.ts";
 
@@ -14,11 +14,11 @@ function found(size: number) {
   const connections = { activeSince: () => 0, snapshotsInFlight: 0, peerVersions };
   const warnings: string[] = [];
   const logger = { ...SILENT, warn: (text: () => string) => void warnings.push(text()) };
-  const group = new Group({ size, options: { ...versionRange(undefined), connections, logger } });
+  const group = new Group({ size, options: { ...getVersionRange(undefined), connections, logger } });
   const upgrade = (id: bigint): void => {
     for (const versions of [peerVersions, group.versions]) versions.set(id, "3.6.14");
   };
-  return { group, leader: group.ready(), upgrade, warnings };
+  return { group, leader: group.runUntilReady(), upgrade, warnings };
 }
 
 test("v2 keys keep the cluster at 3.5, and each member logs a warning", () => {
@@ -44,7 +44,7 @@ test("a forwarded v2 write does not block the log of a mostly upgraded cluster",
 test("a cluster of one writes no v2 entry that only its unknown second member could commit", () => {
   const { group, leader, upgrade } = found(1);
   group.propose(leader, { ...put("/1/key", "value"), expiration: group.wall * 2n });
-  const member = addedMember(["http://m2:2380"], false, 1);
+  const member = createAddedMember(["http://m2:2380"], false, 1);
   const context = encodeMemberContext(member);
   leader.replica.requests.proposeConfChange({ type: "addNode", nodeId: member.id, context });
   group.settle();
@@ -54,5 +54,5 @@ test("a cluster of one writes no v2 entry that only its unknown second member co
     version: "3.6.14",
   });
   group.tick(3 * CHECK_TICKS);
-  expect(node.saw("published")).toHaveLength(1);
+  expect(node.listEffects("published")).toHaveLength(1);
 });

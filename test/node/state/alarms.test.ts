@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { Alarms } from "#node/state/alarms.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
@@ -42,7 +42,7 @@ test("alarms are stored in etcd's format and survive a restart", () => {
   expect(
     backend
       .entries("alarm")
-      .map(([key, value]) => [Buffer.from(bytesOfLatin1(key)).toString("hex"), value.length]),
+      .map(([key, value]) => [Buffer.from(encodeLatin1(key)).toString("hex"), value.length]),
   ).toEqual([["08cdd291 8bd2b8 81 cf8e01 1001".replaceAll(" ", ""), 0]]);
   expect(new Alarms(backend).get(none)).toEqual([{ memberId: 0x8e9e_05c5_2164_694dn, alarm: nospace }]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { canBeProposed, mayHaveOldMembers, passwordFields } from "#node/state/old-members.ts";
+import { buildPasswordFields, canBeProposed, mayHaveOldMembers } from "#node/state/old-members.ts";
 
 test("a cluster below 3.5, or without a version yet, may have etcd 3.4 members", () => {
   expect(["3.4.0", "3.0.0", "2.3.0", undefined].map(mayHaveOldMembers)).toEqual([true, true, true, true]);
@@ -20,9 +20,12 @@ test("requests that would crash etcd 3.4 are not proposed in a 3.4 cluster", () 
 });
 
 test("a 3.4 cluster gets the plain password and its hash, a 3.5 cluster only the hash", () => {
-  expect(passwordFields("secret", "aGFzaA==", "3.4.0")).toEqual({
+  expect(buildPasswordFields("secret", "aGFzaA==", "3.4.0")).toEqual({
     password: "secret",
     hashedPassword: "aGFzaA==",
   });
-  expect(passwordFields("secret", "aGFzaA==", "3.5.0")).toEqual({ password: "", hashedPassword: "aGFzaA==" });
+  expect(buildPasswordFields("secret", "aGFzaA==", "3.5.0")).toEqual({
+    password: "",
+    hashedPassword: "aGFzaA==",
+  });
 });

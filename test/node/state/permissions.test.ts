@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import { checkApplied, checkProposal, checkReads, isBeyondApplied } from "#node/state/permissions.ts";
+import { checkApplied, checkProposal, checkReads, needsCurrentAuthState } from "#node/state/permissions.ts";
 import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   AlarmAction,
@@ -25,34 +25,34 @@ import { bytes, Member } from "./support/member.ts";
 
 /** Alice reads [a, b), writes [a, c), and holds lease 1 with key `a`; lease 2 has key `z`, which is not hers. */
 const member = new Member();
-for (const name of ["root", "alice"]) member.must("authUserAdd", newAuthUserAddRequest({ name }));
-member.must("authUserGrantRole", { user: "root", role: "root" });
-member.must("authRoleAdd", { name: "r" });
-member.must("authRoleAdd", { name: "other" });
+for (const name of ["root", "alice"]) member.mustServe("authUserAdd", newAuthUserAddRequest({ name }));
+member.mustServe("authUserGrantRole", { user: "root", role: "root" });
+member.mustServe("authRoleAdd", { name: "r" });
+member.mustServe("authRoleAdd", { name: "other" });
 const grant = (permType: number, rangeEnd: string): void => {
   const perm = { permType, key: bytes("a"), rangeEnd: bytes(rangeEnd) };
-  member.must("authRoleGrantPermission", { name: "r", perm });
+  member.mustServe("authRoleGrantPermission", { name: "r", perm });
 };
 grant(2, "b");
 grant(1, "c");
-member.must("authUserGrantRole", { user: "alice", role: "r" });
+member.mustServe("authUserGrantRole", { user: "alice", role: "r" });
 for (const [id, key] of [
   [1n, "a"],
   [2n, "z"],
 ] as const) {
-  member.must("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
-  member.must("put", newPutRequest({ key: bytes(key), lease: id }));
+  member.mustServe("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
+  member.mustServe("put", newPutRequest({ key: bytes(key), lease: id }));
 }
-member.must("authEnable", {});
+member.mustServe("authEnable", {});
 const by = member.machine;
 const alice = member.as("alice");
 const root = member.as("root");
 
-const putOf = (key: string, more: Partial<PutRequest> = {}): PutRequest =>
+const buildPut = (key: string, more: Partial<PutRequest> = {}): PutRequest =>
   newPutRequest({ key: bytes(key), ...more });
 const put = (key: string, more: Partial<PutRequest> = {}): V3Command => ({
   kind: "put",
-  request: putOf(key, more),
+  request: buildPut(key, more),
 });
 const range = (key: string, rangeEnd = ""): V3Command => ({
   kind: "range",
@@ -67,7 +67,7 @@ const txn = (...success: readonly RequestOp[]): V3Command & { kind: "txn" } => (
   request: newTxnRequest({ success }),
 });
 const opPut = (key: string, more: Partial<PutRequest> = {}): RequestOp =>
-  newRequestOp({ requestPut: putOf(key, more) });
+  newRequestOp({ requestPut: buildPut(key, more) });
 const opDelete = (key: string, prevKv = false): RequestOp =>
   newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key: bytes(key), prevKv }) });
 const opRange = (key: string): RequestOp =>
@@ -77,7 +77,7 @@ const opTxn = (command: { readonly request: object }): RequestOp =>
 
 type Verdict = "allowed" | Error;
 
-function verdict(check: () => void): Verdict {
+function getVerdict(check: () => void): Verdict {
   try {
     check();
     return "allowed";
@@ -86,12 +86,12 @@ function verdict(check: () => void): Verdict {
   }
 }
 
-const applied = (command: V3Command, caller: Caller = alice): Verdict =>
-  verdict(() => {
+const checkOnApply = (command: V3Command, caller: AuthCaller = alice): Verdict =>
+  getVerdict(() => {
     checkApplied(by, caller, command);
   });
-const proposed = (command: V3Command, caller: Caller = alice): Verdict =>
-  verdict(() => {
+const checkOnProposal = (command: V3Command, caller: AuthCaller = alice): Verdict =>
+  getVerdict(() => {
     checkProposal(by, caller, command);
   });
 
@@ -134,10 +134,10 @@ test.each<[string, V3Command, Verdict]>([
     denied,
   ],
 ])("a user's permission is checked correctly for %s", (_, command, expected) => {
-  expect(applied(command)).toBe(expected);
-  expect(proposed(command)).toBe(expected);
-  expect(applied(command, root)).toBe("allowed");
-  expect(proposed(command, root)).toBe("allowed");
+  expect(checkOnApply(command)).toBe(expected);
+  expect(checkOnProposal(command)).toBe(expected);
+  expect(checkOnApply(command, root)).toBe("allowed");
+  expect(checkOnProposal(command, root)).toBe("allowed");
 });
 
 /** The checks that etcd omits in transactions run only before the proposal. */
@@ -153,37 +153,37 @@ test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
   ["a nested delete on a forbidden key", txn(opTxn(txn(opDelete("c")))), "allowed", denied],
   ["permitted nested operations", txn(opTxn(txn(opPut("b"), opRange("a")))), "allowed", "allowed"],
 ])("a user's transaction is checked correctly for %s", (_, command, whenApplied, whenProposed) => {
-  expect(applied(command)).toBe(whenApplied);
-  expect(proposed(command)).toBe(whenProposed);
+  expect(checkOnApply(command)).toBe(whenApplied);
+  expect(checkOnProposal(command)).toBe(whenProposed);
   const otherBranch: V3Command = {
     kind: "txn",
     request: newTxnRequest({ failure: command.request.success }),
   };
-  expect(applied(otherBranch)).toBe(whenApplied);
-  expect(proposed(otherBranch)).toBe(whenProposed);
+  expect(checkOnApply(otherBranch)).toBe(whenApplied);
+  expect(checkOnProposal(otherBranch)).toBe(whenProposed);
   // If the two verdicts differ, the transaction must be flagged. It may also be flagged when they agree.
-  expect(whenApplied === whenProposed || isBeyondApplied(command)).toBe(true);
+  expect(whenApplied === whenProposed || needsCurrentAuthState(command)).toBe(true);
 });
 
 test("a transaction's compares require read permission", () => {
   const compare = [newCompare({ key: bytes("b") })];
   const outer: V3Command = { kind: "txn", request: newTxnRequest({ compare }) };
-  expect([applied(outer), proposed(outer)]).toEqual([denied, denied]);
+  expect([checkOnApply(outer), checkOnProposal(outer)]).toEqual([denied, denied]);
   const inner = txn(opTxn(outer));
-  expect([applied(inner), proposed(inner)]).toEqual(["allowed", denied]);
+  expect([checkOnApply(inner), checkOnProposal(inner)]).toEqual(["allowed", denied]);
 });
 
 test("top-level ranges are checked at proposal and by checkReads, but not when applied", () => {
   const command = txn(opRange("b"), opPut("a"));
-  expect(applied(command)).toBe("allowed");
-  expect(proposed(command)).toBe(denied);
+  expect(checkOnApply(command)).toBe("allowed");
+  expect(checkOnProposal(command)).toBe(denied);
   expect(
-    verdict(() => {
+    getVerdict(() => {
       checkReads(by, alice, command.request);
     }),
   ).toBe(denied);
   expect(
-    verdict(() => {
+    getVerdict(() => {
       checkReads(by, alice, txn(opRange("a"), opPut("z")).request);
     }),
   ).toBe("allowed");
@@ -192,22 +192,22 @@ test("top-level ranges are checked at proposal and by checkReads, but not when a
 test("only root may propose alarm changes, any user may list alarms, and apply checks neither", () => {
   const alarm = (action: number): V3Command => ({ kind: "alarm", request: newAlarmRequest({ action }) });
   const { get, activate, deactivate } = AlarmAction;
-  expect([get, activate, deactivate].map((action) => proposed(alarm(action)))).toEqual([
+  expect([get, activate, deactivate].map((action) => checkOnProposal(alarm(action)))).toEqual([
     "allowed",
     denied,
     denied,
   ]);
-  expect([activate, deactivate].map((action) => proposed(alarm(action), NOBODY))).toEqual(
+  expect([activate, deactivate].map((action) => checkOnProposal(alarm(action), NOBODY))).toEqual(
     Array(2).fill(RPC_ERRORS.userEmpty),
   );
-  expect([activate, deactivate].map((action) => proposed(alarm(action), root))).toEqual([
+  expect([activate, deactivate].map((action) => checkOnProposal(alarm(action), root))).toEqual([
     "allowed",
     "allowed",
   ]);
-  expect([get, activate, deactivate].map((action) => applied(alarm(action)))).toEqual(
+  expect([get, activate, deactivate].map((action) => checkOnApply(alarm(action)))).toEqual(
     Array(3).fill("allowed"),
   );
-  expect([get, activate, deactivate].map((action) => isBeyondApplied(alarm(action)))).toEqual([
+  expect([get, activate, deactivate].map((action) => needsCurrentAuthState(alarm(action)))).toEqual([
     false,
     true,
     true,
@@ -216,20 +216,20 @@ test("only root may propose alarm changes, any user may list alarms, and apply c
 
 test("only root may propose a compaction, and apply does not check it", () => {
   const compaction: V3Command = { kind: "compaction", request: newCompactionRequest() };
-  expect([NOBODY, alice, root].map((caller) => proposed(compaction, caller))).toEqual([
+  expect([NOBODY, alice, root].map((caller) => checkOnProposal(compaction, caller))).toEqual([
     RPC_ERRORS.userEmpty,
     denied,
     "allowed",
   ]);
-  expect([NOBODY, alice].map((caller) => applied(compaction, caller))).toEqual(["allowed", "allowed"]);
-  expect(isBeyondApplied(compaction)).toBe(true);
+  expect([NOBODY, alice].map((caller) => checkOnApply(compaction, caller))).toEqual(["allowed", "allowed"]);
+  expect(needsCurrentAuthState(compaction)).toBe(true);
 });
 
-test("isBeyondApplied flags transactions with checks that run only before the proposal", () => {
+test("needsCurrentAuthState flags transactions with checks that run only before the proposal", () => {
   for (const op of [opPut("b", { prevKv: true }), opPut("b", { lease: 2n }), opTxn(txn())])
-    expect(isBeyondApplied(txn(op))).toBe(true);
-  expect(isBeyondApplied(txn(opPut("a"), opRange("a"), opDelete("a", true)))).toBe(false);
-  expect(isBeyondApplied(put("a", { prevKv: true, lease: 1n }))).toBe(false);
+    expect(needsCurrentAuthState(txn(op))).toBe(true);
+  expect(needsCurrentAuthState(txn(opPut("a"), opRange("a"), opDelete("a", true)))).toBe(false);
+  expect(needsCurrentAuthState(put("a", { prevKv: true, lease: 1n }))).toBe(false);
 });
 
 test("proposing a lease grant or revoke requires a user, but applying it does not", () => {
@@ -237,22 +237,22 @@ test("proposing a lease grant or revoke requires a user, but applying it does no
     { kind: "leaseGrant", request: newLeaseGrantRequest() },
     { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) },
   ] as const) {
-    expect(proposed(command, NOBODY)).toBe(RPC_ERRORS.userEmpty);
-    expect(applied(command, NOBODY)).toBe("allowed");
+    expect(checkOnProposal(command, NOBODY)).toBe(RPC_ERRORS.userEmpty);
+    expect(checkOnApply(command, NOBODY)).toBe("allowed");
   }
 });
 
 test("an anonymous caller may only do what needs no permission", () => {
-  expect(applied(put("a"), NOBODY)).toBe(RPC_ERRORS.userEmpty);
-  expect(proposed(txn(opPut("a")), NOBODY)).toBe(RPC_ERRORS.userEmpty);
-  expect(applied(txn(), NOBODY)).toBe("allowed");
-  expect(applied({ kind: "authDisable", request: {} }, NOBODY)).toBe(RPC_ERRORS.userEmpty);
+  expect(checkOnApply(put("a"), NOBODY)).toBe(RPC_ERRORS.userEmpty);
+  expect(checkOnProposal(txn(opPut("a")), NOBODY)).toBe(RPC_ERRORS.userEmpty);
+  expect(checkOnApply(txn(), NOBODY)).toBe("allowed");
+  expect(checkOnApply({ kind: "authDisable", request: {} }, NOBODY)).toBe(RPC_ERRORS.userEmpty);
 });
 
 test("a caller with an outdated auth revision is rejected", () => {
   const late = { ...alice, authRevision: alice.authRevision - 1 };
-  expect(applied(put("a"), late)).toBe(RPC_ERRORS.authOldRevision);
-  expect(proposed(txn(opTxn(txn(opPut("a")))), late)).toBe(RPC_ERRORS.authOldRevision);
+  expect(checkOnApply(put("a"), late)).toBe(RPC_ERRORS.authOldRevision);
+  expect(checkOnProposal(txn(opTxn(txn(opPut("a")))), late)).toBe(RPC_ERRORS.authOldRevision);
 });
 
 test("while auth is disabled, anonymous callers may do everything", () => {
@@ -264,7 +264,7 @@ test("while auth is disabled, anonymous callers may do everything", () => {
   ]) {
     for (const check of [checkApplied, checkProposal]) {
       expect(
-        verdict(() => {
+        getVerdict(() => {
           check(open, NOBODY, command);
         }),
       ).toBe("allowed");
@@ -274,16 +274,16 @@ test("while auth is disabled, anonymous callers may do everything", () => {
 
 test("with etcd 3.4 members, a lease revoke by root with an outdated auth revision is rejected", () => {
   const cluster = new Member();
-  cluster.must("authUserAdd", newAuthUserAddRequest({ name: "root" }));
-  cluster.must("authUserGrantRole", { user: "root", role: "root" });
+  cluster.mustServe("authUserAdd", newAuthUserAddRequest({ name: "root" }));
+  cluster.mustServe("authUserGrantRole", { user: "root", role: "root" });
   for (const id of [1n, 2n]) {
-    cluster.must("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
-    cluster.must("put", newPutRequest({ key: bytes(`k${id}`), lease: id }));
+    cluster.mustServe("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
+    cluster.mustServe("put", newPutRequest({ key: bytes(`k${id}`), lease: id }));
   }
-  cluster.must("authEnable", {});
+  cluster.mustServe("authEnable", {});
   const before = cluster.as("root");
-  cluster.must("authRoleAdd", { name: "new" }, before);
-  const end = (id: bigint, hasOldMembers: boolean, caller: Caller): unknown => {
+  cluster.mustServe("authRoleAdd", { name: "new" }, before);
+  const end = (id: bigint, hasOldMembers: boolean, caller: AuthCaller): unknown => {
     const header = { id: 1n, ...caller };
     const request = newInternalRaftRequest({ header, leaseRevoke: newLeaseRevokeRequest({ id }) });
     const outcome = cluster.apply(request, { hasOldMembers });

@@ -6,7 +6,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
+import type { AuthCaller } from "#node/state/auth/caller.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
   newCompare,
@@ -19,7 +19,7 @@ import {
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { bytes, Member, requestOf } from "./support/member.ts";
+import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
 const key = fc.constantFrom("a", "b", "c", "d").map(bytes);
 const rangeEnd = fc.constantFrom("", "", "b", "c", "\0").map(bytes);
@@ -53,7 +53,7 @@ const compare = fc
   })
   .map((fields) => newCompare(fields));
 
-function txnOf(op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> {
+function txnArbitrary(op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> {
   const ops = fc.array(op, { maxLength: 3 });
   return fc
     .record({ compare: fc.array(compare, { maxLength: 2 }), success: ops, failure: ops })
@@ -64,17 +64,17 @@ const flatOp = fc.oneof(
   put.map((requestPut) => newRequestOp({ requestPut })),
   deletion.map((requestDeleteRange) => newRequestOp({ requestDeleteRange })),
 );
-const txn = txnOf(
+const txn = txnArbitrary(
   fc.oneof(
     { weight: 4, arbitrary: flatOp },
-    { weight: 1, arbitrary: txnOf(flatOp).map((requestTxn) => newRequestOp({ requestTxn })) },
+    { weight: 1, arbitrary: txnArbitrary(flatOp).map((requestTxn) => newRequestOp({ requestTxn })) },
   ),
 );
 
 const permission = fc.record({ permType: fc.constantFrom(0, 1, 2), key, rangeEnd });
 const member = fc.constantFrom(1n, 2n);
 
-type Step = readonly [...Parameters<typeof requestOf>];
+type Step = readonly [...Parameters<typeof buildRaftRequest>];
 const step = (kind: Step[0], request: fc.Arbitrary<object>): fc.Arbitrary<Step> =>
   request.map((fields) => [kind, fields] as unknown as Step);
 
@@ -146,7 +146,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 );
 
 /** The caller as the serving member sees it. Its auth revision is sometimes out of date. */
-const asker = fc.record({
+const sender = fc.record({
   username: fc.constantFrom("", "root", "root", "alice", "bob", "eve"),
   isLate: rarely,
 });
@@ -157,11 +157,15 @@ interface Entry {
   readonly isRestarted: boolean;
 }
 
-const entry: fc.Arbitrary<Entry> = fc.record({ step: anyStep, asker, isRestarted: rarely });
+const entry: fc.Arbitrary<Entry> = fc.record({ step: anyStep, asker: sender, isRestarted: rarely });
 
 /** Whether the request's writes are applied although it returns an error. */
-function isAfterwards(asked: Member, { txn: request }: InternalRaftRequest, error: Error): boolean {
-  if (error === RPC_ERRORS.noSpace) return !asked.machine.alarms.isActive(1);
+function isAppliedDespiteError(
+  serving: Member,
+  { txn: request }: InternalRaftRequest,
+  error: Error,
+): boolean {
+  if (error === RPC_ERRORS.noSpace) return !serving.machine.alarms.isActive(1);
   return (
     request !== undefined &&
     [...request.success, ...request.failure].some((op) => op.requestRange !== undefined)
@@ -193,7 +197,7 @@ test("members that apply the same log reach the same state", () => {
       fc.constantFrom(USERS, []),
       fc.constantFrom(Infinity, 900),
       (entries, users, quotaBytes) => {
-        const [asked, following, restarted] = [0, 0, 0].map(() => new Member({ quotaBytes })) as [
+        const [serving, following, restarted] = [0, 0, 0].map(() => new Member({ quotaBytes })) as [
           Member,
           Member,
           Member,
@@ -203,28 +207,29 @@ test("members that apply the same log reach the same state", () => {
           asker: { username, isLate },
           isRestarted,
         } of [...users.map(asRoot), ...entries]) {
-          const { auth } = asked.machine;
-          const caller: Caller = {
+          const { auth } = serving.machine;
+          const caller: AuthCaller = {
             username,
             authRevision: username === "" ? 0 : auth.revision - Number(isLate),
           };
-          const made = requestOf(kind, content, caller);
-          const before = asked.contents;
-          const outcome = asked.apply(made, { isServing: true });
-          const isRefused = outcome.type === "rejected" && !isAfterwards(asked, made, outcome.error);
-          expect(isRefused ? asked.contents : before).toEqual(before);
+          const made = buildRaftRequest(kind, content, caller);
+          const before = serving.contents;
+          const outcome = serving.apply(made, { isServing: true });
+          const isRejected =
+            outcome.type === "rejected" && !isAppliedDespiteError(serving, made, outcome.error);
+          expect(isRejected ? serving.contents : before).toEqual(before);
           following.apply(made, { isServing: false });
           if (isRestarted) restarted.restart();
           restarted.apply(made, { isServing: false });
         }
-        const leasesOf = ({ machine: { lessor } }: Member): unknown =>
-          runToEnd(lessor.list()).map((id) => [id, lessor.keysOf(id)?.toSorted()]);
+        const listLeases = ({ machine: { lessor } }: Member): unknown =>
+          runToEnd(lessor.list()).map((id) => [id, lessor.listKeys(id)?.toSorted()]);
         for (const other of [following, restarted]) {
-          expect(other.contents).toEqual(asked.contents);
-          expect(leasesOf(other)).toEqual(leasesOf(asked));
+          expect(other.contents).toEqual(serving.contents);
+          expect(listLeases(other)).toEqual(listLeases(serving));
         }
-        for (const { machine } of [asked, following, restarted]) while (machine.kv.compactSlice());
-        for (const other of [following, restarted]) expect(other.contents).toEqual(asked.contents);
+        for (const { machine } of [serving, following, restarted]) while (machine.kv.compactSlice());
+        for (const other of [following, restarted]) expect(other.contents).toEqual(serving.contents);
       },
     ),
     { numRuns: 300 },

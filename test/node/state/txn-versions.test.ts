@@ -7,7 +7,7 @@ import {
   newRequestOp,
   newTxnRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { bytes, Member, requestOf } from "./support/member.ts";
+import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
 const put = newRequestOp({ requestPut: newPutRequest({ key: bytes("a") }) });
 const range = (revision: number) =>
@@ -23,10 +23,10 @@ test.for([
   "each cluster version treats a peer's transaction with %s as etcd does",
   ([, user, success, rejectedBy]) => {
     const member = new Member();
-    for (const name of ["root", "guest"]) member.must("authUserAdd", newAuthUserAddRequest({ name }));
-    member.must("authUserGrantRole", { user: "root", role: "root" });
-    member.must("authEnable", {});
-    const request = requestOf("txn", newTxnRequest({ success }), member.as(user));
+    for (const name of ["root", "guest"]) member.mustServe("authUserAdd", newAuthUserAddRequest({ name }));
+    member.mustServe("authUserGrantRole", { user: "root", role: "root" });
+    member.mustServe("authEnable", {});
+    const request = buildRaftRequest("txn", newTxnRequest({ success }), member.as(user));
     const rejects = (clusterVersion: string): boolean =>
       member.apply(request, { clusterVersion }).type === "rejected";
     expect(["3.5.0", "3.6.0", "3.7.0"].filter(rejects)).toEqual(rejectedBy);

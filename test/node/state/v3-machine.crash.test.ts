@@ -5,8 +5,8 @@ import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { SEED } from "#test/support/seed.ts";
-import { copyOf, openV3 } from "#test/support/v3-state.ts";
-import { deleteOf, putOf, putOp, txnOf } from "./mvcc/support/requests.ts";
+import { copyBackend, openV3 } from "#test/support/v3-state.ts";
+import { buildDelete, buildPut, buildTxn, putOp } from "./mvcc/support/requests.ts";
 import {
   applyEntry,
   drawWrites,
@@ -40,8 +40,8 @@ class Pair {
   ): Promise<string[]> {
     const { machine, model } = this;
     const freeze = (): (() => MemoryBackend) => {
-      const frozen = copyOf(machine.backend);
-      return () => copyOf(frozen);
+      const frozen = copyBackend(machine.backend);
+      return () => copyBackend(frozen);
     };
     return crashAtEveryStep({
       storage: { freeze },
@@ -98,10 +98,13 @@ test("a compaction of several chunks of the index changes nothing visible at any
   const pair = new Pair();
   const { kv } = pair.machine;
   const keys = Array.from({ length: 300 }, (_, at) => `key${String(at).padStart(3, "0")}`);
-  pair.apply({ txn: txnOf(keys.map((key) => putOp(key))) });
+  pair.apply({ txn: buildTxn(keys.map((key) => putOp(key))) });
   for (const key of [keys[0], random.pick(keys), keys.at(-1)].map(String))
-    pair.apply({ put: putOf(key, "again") }, { deleteRange: deleteOf(key) });
-  pair.apply({ put: putOf("last") }, { compaction: { revision: pair.model.revision + 1, physical: false } });
+    pair.apply({ put: buildPut(key, "again") }, { deleteRange: buildDelete(key) });
+  pair.apply(
+    { put: buildPut("last") },
+    { compaction: { revision: pair.model.revision + 1, physical: false } },
+  );
   const steps = await pair.crashAtEveryStep(async (step) => {
     for (let before = 0; kv.compactSlice(1); before = kv.compactedCount)
       await step(kv.compactedCount > before ? "deletion" : "scan");
@@ -118,7 +121,7 @@ test.each(SEEDS)("an expired lease and its keys disappear in one step (seed %i)"
   for (let id = 10n; id < 16n; id += 1n) {
     pair.apply({ leaseGrant: { id, ttl: random.between(2, 9) } });
     for (let count = random.below(4); count > 0; count -= 1)
-      pair.apply({ put: putOf(`leased${random.below(12)}`, "", { lease: id }) });
+      pair.apply({ put: buildPut(`leased${random.below(12)}`, "", { lease: id }) });
   }
   const writes = drawWrites(seed, 30);
   lessor.promote(0, 0);

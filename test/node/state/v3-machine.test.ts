@@ -17,11 +17,11 @@ import {
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { bytes, Member, requestOf } from "./support/member.ts";
+import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
 const put = (key: string, more: Partial<ReturnType<typeof newPutRequest>> = {}) =>
   newPutRequest({ key: bytes(key), value: bytes("v"), ...more });
-const rangeOf = (key: string, rangeEnd = "") =>
+const buildRange = (key: string, rangeEnd = "") =>
   newRangeRequest({ key: bytes(key), rangeEnd: bytes(rangeEnd) });
 const grant = (id: bigint, ttl = 60) => newLeaseGrantRequest({ id, ttl });
 const alarm = (action: number, type: number, memberId = 1n) =>
@@ -32,43 +32,48 @@ const { nospace, corrupt, none } = AlarmType;
 /** Root, alice who writes in [a, c) and reads in [a, b), and auth enabled. */
 function withUsers(member = new Member()): Member {
   for (const name of ["root", "alice"])
-    member.must("authUserAdd", newAuthUserAddRequest({ name, hashedPassword: "aGFzaA==" }));
-  member.must("authUserGrantRole", { user: "root", role: "root" });
-  member.must("authRoleAdd", { name: "r" });
+    member.mustServe("authUserAdd", newAuthUserAddRequest({ name, hashedPassword: "aGFzaA==" }));
+  member.mustServe("authUserGrantRole", { user: "root", role: "root" });
+  member.mustServe("authRoleAdd", { name: "r" });
   for (const [permType, rangeEnd] of [
     [1, "c"],
     [2, "b"],
   ] as const) {
-    member.must("authRoleGrantPermission", {
+    member.mustServe("authRoleGrantPermission", {
       name: "r",
       perm: { permType, key: bytes("a"), rangeEnd: bytes(rangeEnd) },
     });
   }
-  member.must("authUserGrantRole", { user: "alice", role: "r" });
-  member.must("authEnable", {});
+  member.mustServe("authUserGrantRole", { user: "alice", role: "r" });
+  member.mustServe("authEnable", {});
   return member;
 }
 
 test("a response header from the state machine carries only the store's revision", () => {
   const member = new Member();
   const header = (revision: number): object => ({ clusterId: 0n, memberId: 0n, revision, raftTerm: 0 });
-  expect(member.must("leaseGrant", grant(7n, 1))).toEqual({ header: header(1), id: 7n, ttl: 2, error: "" });
-  expect(member.must("put", put("a")).header).toEqual(header(2));
-  expect(member.must("compaction", newCompactionRequest({ revision: 2 })).header).toEqual(header(2));
-  expect(member.must("leaseCheckpoint", newLeaseCheckpointRequest()).header).toEqual(header(2));
-  expect(member.must("authStatus", {})).toEqual({ header: header(2), enabled: false, authRevision: 1 });
-  expect(member.must("authUserAdd", newAuthUserAddRequest({ name: "u" })).header).toEqual(header(2));
-  expect(member.must("authUserGet", { name: "u" })).toEqual({ header: header(2), roles: [] });
+  expect(member.mustServe("leaseGrant", grant(7n, 1))).toEqual({
+    header: header(1),
+    id: 7n,
+    ttl: 2,
+    error: "",
+  });
+  expect(member.mustServe("put", put("a")).header).toEqual(header(2));
+  expect(member.mustServe("compaction", newCompactionRequest({ revision: 2 })).header).toEqual(header(2));
+  expect(member.mustServe("leaseCheckpoint", newLeaseCheckpointRequest()).header).toEqual(header(2));
+  expect(member.mustServe("authStatus", {})).toEqual({ header: header(2), enabled: false, authRevision: 1 });
+  expect(member.mustServe("authUserAdd", newAuthUserAddRequest({ name: "u" })).header).toEqual(header(2));
+  expect(member.mustServe("authUserGet", { name: "u" })).toEqual({ header: header(2), roles: [] });
 });
 
 test("revoking a lease deletes its keys in order in one revision, or in none if it has no keys", () => {
   const member = new Member();
-  member.must("leaseGrant", grant(1n));
-  member.must("leaseGrant", grant(2n));
-  for (const key of ["b", "a", "c"]) member.must("put", put(key, { lease: 1n }));
-  member.must("put", put("c"));
-  expect(member.must("leaseRevoke", newLeaseRevokeRequest({ id: 2n })).header?.revision).toBe(5);
-  expect(member.must("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).header?.revision).toBe(6);
+  member.mustServe("leaseGrant", grant(1n));
+  member.mustServe("leaseGrant", grant(2n));
+  for (const key of ["b", "a", "c"]) member.mustServe("put", put(key, { lease: 1n }));
+  member.mustServe("put", put("c"));
+  expect(member.mustServe("leaseRevoke", newLeaseRevokeRequest({ id: 2n })).header?.revision).toBe(5);
+  expect(member.mustServe("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).header?.revision).toBe(6);
   expect(member.contents.filter((line) => line.startsWith("key 6_"))).toEqual([
     "key 6_0t 0a0161",
     "key 6_1t 0a0162",
@@ -85,23 +90,23 @@ test("revoking a lease deletes its keys in order in one revision, or in none if 
 
 test("keys are attached to their leases again after a restart", () => {
   const member = new Member();
-  member.must("leaseGrant", grant(1n));
-  member.must("put", put("a", { lease: 1n }));
-  member.must("put", put("b", { lease: 1n }));
-  member.must("put", put("b"));
+  member.mustServe("leaseGrant", grant(1n));
+  member.mustServe("put", put("a", { lease: 1n }));
+  member.mustServe("put", put("b", { lease: 1n }));
+  member.mustServe("put", put("b"));
   member.restart();
-  expect(member.machine.lessor.keysOf(1n)).toEqual(["a"]);
-  member.must("leaseRevoke", newLeaseRevokeRequest({ id: 1n }));
-  expect(member.must("range", rangeOf("\0", "\0"))).toMatchObject({ count: 1 });
+  expect(member.machine.lessor.listKeys(1n)).toEqual(["a"]);
+  member.mustServe("leaseRevoke", newLeaseRevokeRequest({ id: 1n }));
+  expect(member.mustServe("range", buildRange("\0", "\0"))).toMatchObject({ count: 1 });
 });
 
 test("one entry checkpoints several leases, and skips unknown ones", () => {
   const member = new Member({
     leases: { minTtl: 2, retryMs: 1, checkpointMs: 1000, isCheckpointKept: true },
   });
-  member.must("leaseGrant", grant(1n));
-  member.must("leaseGrant", grant(2n));
-  member.must("leaseCheckpoint", {
+  member.mustServe("leaseGrant", grant(1n));
+  member.mustServe("leaseGrant", grant(2n));
+  member.mustServe("leaseCheckpoint", {
     checkpoints: [
       { id: 1n, remainingTtl: 30 },
       { id: 9n, remainingTtl: 30 },
@@ -115,18 +120,18 @@ test("one entry checkpoints several leases, and skips unknown ones", () => {
 
 test("read-only requests are skipped on a member where no client waits", () => {
   const member = new Member();
-  expect(member.apply(requestOf("range", rangeOf("a")), {})).toEqual({ type: "skipped" });
+  expect(member.apply(buildRaftRequest("range", buildRange("a")), {})).toEqual({ type: "skipped" });
   for (const kind of ["authUserGet", "authRoleGet"] as const) {
-    expect(member.apply(requestOf(kind, { name: "x", role: "x" }), {})).toEqual({ type: "skipped" });
+    expect(member.apply(buildRaftRequest(kind, { name: "x", role: "x" }), {})).toEqual({ type: "skipped" });
   }
-  expect(member.apply(requestOf("authStatus", {}), {})).toEqual({ type: "skipped" });
-  expect(member.apply(requestOf("authUserList", {}), {})).toEqual({ type: "skipped" });
+  expect(member.apply(buildRaftRequest("authStatus", {}), {})).toEqual({ type: "skipped" });
+  expect(member.apply(buildRaftRequest("authUserList", {}), {})).toEqual({ type: "skipped" });
 });
 
 test("membership commands are passed on, and unknown ones are reported", () => {
   const member = new Member();
   const request = { ver: "3.5.0" };
-  expect(member.apply(requestOf("clusterVersionSet", request), {})).toEqual({
+  expect(member.apply(buildRaftRequest("clusterVersionSet", request), {})).toEqual({
     type: "membership",
     command: { kind: "clusterVersionSet", request },
   });
@@ -151,11 +156,11 @@ test("a request without a header is treated as anonymous", () => {
 test("a simple token carries the index before its entry's, as in etcd 3.5", () => {
   const member = withUsers();
   const answer = member.apply(
-    requestOf("authenticate", { name: "alice", password: "", simpleToken: "AbC" }),
+    buildRaftRequest("authenticate", { name: "alice", password: "", simpleToken: "AbC" }),
     { index: 40 },
   );
   expect(answer).toMatchObject({ type: "responded", response: { token: "AbC.39" } });
-  expect(member.machine.auth.callerOfToken("AbC.39", 0).username).toBe("alice");
+  expect(member.machine.auth.resolveToken("AbC.39", 0).username).toBe("alice");
 });
 
 test("a write beyond the quota is applied, but returns a NOSPACE error", () => {
@@ -179,18 +184,18 @@ test("a write beyond the quota is applied, but returns a NOSPACE error", () => {
 
 test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes or compactions", () => {
   const member = new Member();
-  member.must("put", put("a"));
-  member.must("leaseGrant", grant(1n));
-  expect(member.must("alarm", alarm(activate, nospace))).toMatchObject({
+  member.mustServe("put", put("a"));
+  member.mustServe("leaseGrant", grant(1n));
+  expect(member.mustServe("alarm", alarm(activate, nospace))).toMatchObject({
     alarms: [{ memberId: 1n, alarm: nospace }],
   });
-  const refused = { type: "rejected", error: RPC_ERRORS.noSpace };
+  const rejected = { type: "rejected", error: RPC_ERRORS.noSpace };
   const writing = [newRequestOp({ requestPut: put("b") })];
   const inside = newTxnRequest({ success: writing });
-  expect(member.serve("put", put("b"))).toEqual(refused);
-  expect(member.serve("leaseGrant", grant(2n))).toEqual(refused);
-  expect(member.serve("txn", inside)).toEqual(refused);
-  expect(member.serve("txn", newTxnRequest({ failure: writing }))).toEqual(refused);
+  expect(member.serve("put", put("b"))).toEqual(rejected);
+  expect(member.serve("leaseGrant", grant(2n))).toEqual(rejected);
+  expect(member.serve("txn", inside)).toEqual(rejected);
+  expect(member.serve("txn", newTxnRequest({ failure: writing }))).toEqual(rejected);
   // No member checks nested transactions for puts.
   expect(member.serve("txn", newTxnRequest({ success: [newRequestOp({ requestTxn: inside })] })).type).toBe(
     "responded",
@@ -199,27 +204,27 @@ test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes o
   expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).type).toBe("responded");
   expect(member.serve("compaction", newCompactionRequest({ revision: 2 })).type).toBe("responded");
   expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("responded");
-  member.must("alarm", alarm(deactivate, nospace));
+  member.mustServe("alarm", alarm(deactivate, nospace));
   expect(member.serve("put", put("b")).type).toBe("responded");
 });
 
 test("the CORRUPT alarm blocks key and lease requests, and survives a restart", () => {
   const member = new Member();
-  member.must("leaseGrant", grant(1n));
-  member.must("alarm", alarm(activate, corrupt));
+  member.mustServe("leaseGrant", grant(1n));
+  member.mustServe("alarm", alarm(activate, corrupt));
   member.restart();
   const before = member.contents;
-  const refused = { type: "rejected", error: RPC_ERRORS.corrupt };
+  const rejected = { type: "rejected", error: RPC_ERRORS.corrupt };
   const outcomes = [
     member.serve("put", put("b")),
-    member.serve("range", rangeOf("b")),
+    member.serve("range", buildRange("b")),
     member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })),
     member.serve("txn", newTxnRequest()),
     member.serve("compaction", newCompactionRequest()),
     member.serve("leaseGrant", grant(2n)),
     member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })),
   ];
-  for (const outcome of outcomes) expect(outcome).toEqual(refused);
+  for (const outcome of outcomes) expect(outcome).toEqual(rejected);
   expect(member.contents).toEqual(before);
   expect(member.serve("leaseCheckpoint", newLeaseCheckpointRequest()).type).toBe("responded");
   expect(member.serve("authUserList", {}).type).toBe("responded");
@@ -227,14 +232,14 @@ test("the CORRUPT alarm blocks key and lease requests, and survives a restart", 
 
 test("deactivating one alarm leaves another active", () => {
   const member = new Member();
-  for (const kind of [corrupt, nospace]) member.must("alarm", alarm(activate, kind));
-  member.must("alarm", alarm(deactivate, nospace));
+  for (const kind of [corrupt, nospace]) member.mustServe("alarm", alarm(activate, kind));
+  member.mustServe("alarm", alarm(deactivate, nospace));
   expect(member.serve("put", put("a"))).toEqual({ type: "rejected", error: RPC_ERRORS.corrupt });
 });
 
 test("alarms are listed, activated and deactivated; unknown types and actions do nothing", () => {
   const member = new Member();
-  const alarms = (request: ReturnType<typeof alarm>): unknown => member.must("alarm", request);
+  const alarms = (request: ReturnType<typeof alarm>): unknown => member.mustServe("alarm", request);
   alarms(alarm(activate, nospace, 2n));
   expect(alarms(alarm(activate, nospace, 2n))).toMatchObject({ alarms: [{ memberId: 2n, alarm: nospace }] });
   expect(alarms(alarm(get, none, 9n))).toMatchObject({ alarms: [{ memberId: 2n, alarm: nospace }] });
@@ -256,7 +261,7 @@ test("alarms are listed, activated and deactivated; unknown types and actions do
 
 test("permissions are still checked while an alarm is active", () => {
   const member = withUsers();
-  member.must("alarm", alarm(activate, nospace));
+  member.mustServe("alarm", alarm(activate, nospace));
   expect(member.serve("authDisable", {})).toEqual({ type: "rejected", error: RPC_ERRORS.userEmpty });
   expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") }), member.as("x"))).toEqual({
     type: "rejected",
@@ -267,7 +272,7 @@ test("permissions are still checked while an alarm is active", () => {
 // Transactions whose reads fail on the serving member, while the other members skip those reads.
 
 /** Builds a transaction with the given range, which is meant to fail, and a put of `a`. */
-const putAndRead = (read: ReturnType<typeof rangeOf>): TxnRequest =>
+const putAndRead = (read: ReturnType<typeof buildRange>): TxnRequest =>
   newTxnRequest({ success: [newRequestOp({ requestRange: read }), newRequestOp({ requestPut: put("a") })] });
 
 test.each([
@@ -277,7 +282,7 @@ test.each([
     RPC_ERRORS.futureRevision,
   ],
   ["at a compacted revision", () => newRangeRequest({ key: bytes("a"), revision: 2 }), RPC_ERRORS.compacted],
-  ["without permission", () => rangeOf("b"), RPC_ERRORS.permissionDenied],
+  ["without permission", () => buildRange("b"), RPC_ERRORS.permissionDenied],
   [
     "with an unknown sort target",
     () => newRangeRequest({ key: bytes("a"), sortTarget: 9 }),
@@ -286,29 +291,29 @@ test.each([
 ])("a transaction with a range %s fails, but applies its writes", (_, read, error) => {
   const members = [withUsers(), withUsers()] as const;
   for (const member of members) {
-    for (const key of ["a", "a", "a"]) member.must("put", put(key), member.as("root"));
-    member.must("compaction", newCompactionRequest({ revision: 3 }));
+    for (const key of ["a", "a", "a"]) member.mustServe("put", put(key), member.as("root"));
+    member.mustServe("compaction", newCompactionRequest({ revision: 3 }));
   }
-  const [asked, other] = members;
-  const request = requestOf("txn", putAndRead(read()), asked.as("alice"));
-  expect(asked.apply(request, { isServing: true })).toEqual({ type: "rejected", error });
+  const [serving, other] = members;
+  const request = buildRaftRequest("txn", putAndRead(read()), serving.as("alice"));
+  expect(serving.apply(request, { isServing: true })).toEqual({ type: "rejected", error });
   expect(other.apply(request, { isServing: false }).type).toBe("responded");
-  expect(asked.machine.kv.revision).toBe(5);
-  expect(asked.contents).toEqual(other.contents);
+  expect(serving.machine.kv.revision).toBe(5);
+  expect(serving.contents).toEqual(other.contents);
 });
 
 test("a transaction whose writes are also rejected changes nothing on any member", () => {
-  const asked = withUsers();
+  const serving = withUsers();
   const other = withUsers();
-  const before = asked.contents;
+  const before = serving.contents;
   for (const denied of [put("x"), put("a", { lease: 9n })]) {
     const txn = newTxnRequest({
-      success: [newRequestOp({ requestRange: rangeOf("b") }), newRequestOp({ requestPut: denied })],
+      success: [newRequestOp({ requestRange: buildRange("b") }), newRequestOp({ requestPut: denied })],
     });
-    const request = requestOf("txn", txn, asked.as("alice"));
-    expect(asked.apply(request, { isServing: true }).type).toBe("rejected");
+    const request = buildRaftRequest("txn", txn, serving.as("alice"));
+    expect(serving.apply(request, { isServing: true }).type).toBe("rejected");
     expect(other.apply(request, {}).type).toBe("rejected");
   }
-  expect(asked.contents).toEqual(before);
+  expect(serving.contents).toEqual(before);
   expect(other.contents).toEqual(before);
 });

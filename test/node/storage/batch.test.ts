@@ -4,16 +4,16 @@ import { type BatchTarget, BatchWriter, readBatch } from "#node/storage/batch.ts
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
 function read(bytes: Uint8Array): string[] {
-  const said: string[] = [];
+  const changes: string[] = [];
   const target: BatchTarget = {
     putRevision: (main, sub, isTombstone, value) =>
-      said.push(`put ${main}/${sub} ${isTombstone} ${text(value)}`),
-    deleteRevision: (main, sub) => said.push(`delete ${main}/${sub}`),
-    put: (bucket, key, value) => said.push(`put ${bucket} ${text(key)} ${text(value)}`),
-    delete: (bucket, key) => said.push(`delete ${bucket} ${text(key)}`),
+      changes.push(`put ${main}/${sub} ${isTombstone} ${text(value)}`),
+    deleteRevision: (main, sub) => changes.push(`delete ${main}/${sub}`),
+    put: (bucket, key, value) => changes.push(`put ${bucket} ${text(key)} ${text(value)}`),
+    delete: (bucket, key) => changes.push(`delete ${bucket} ${text(key)}`),
   };
   readBatch(bytes, target);
-  return said;
+  return changes;
 }
 
 test("a batch's changes are read back in the order written", () => {

@@ -4,13 +4,13 @@ import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { defragmentFile } from "#node/storage/defragment-file.ts";
 import { type OpenBackendOptions, openBackend } from "#node/storage/open-backend.ts";
-import { bboltOf, fill, snapFolder } from "./support/files.ts";
+import { buildBboltFile, createSnapFolder, fill } from "./support/files.ts";
 import { write } from "./support/key-values.ts";
 
 const REVISIONS = Array.from({ length: 500 }, (_value, at) => ({ main: 1000 + at, sub: 0 }));
 
 test("offline defragmentation shrinks a quorate database and keeps its data", async () => {
-  const files: OpenBackendOptions = { folder: snapFolder(), logger: silentLogger };
+  const files: OpenBackendOptions = { folder: createSnapFolder(), logger: silentLogger };
   const log = { isNew: true, snapshotIndex: 0 };
   const backend = await openBackend(files, log);
   fill(300, 40)(backend);
@@ -29,9 +29,9 @@ test("offline defragmentation shrinks a quorate database and keeps its data", as
 });
 
 test("offline defragmentation removes unused pages from an etcd database", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const path = join(folder, "db");
-  const used = await bboltOf(fill(300, 40));
+  const used = await buildBboltFile(fill(300, 40));
   writeFileSync(path, Buffer.concat([used, Buffer.alloc(64 * 1024)]));
   expect(await defragmentFile(folder)).toEqual({
     path,

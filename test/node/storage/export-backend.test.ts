@@ -6,10 +6,10 @@ import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { exportDatabase, exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
 import { openBackend } from "#node/storage/open-backend.ts";
-import { bboltOf, fill, snapFolder, writeBbolt } from "./support/files.ts";
+import { buildBboltFile, createSnapFolder, fill, writeBbolt } from "./support/files.ts";
 
 async function folderWith(filling: (backend: Backend) => void): Promise<string> {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
   filling(backend);
   await backend.close();
@@ -19,7 +19,7 @@ async function folderWith(filling: (backend: Backend) => void): Promise<string> 
 test("exportForEtcd writes the equivalent bbolt file, and does not overwrite a newer one", async () => {
   const folder = await folderWith(fill(3000, 3100));
   const path = join(folder, "db");
-  const expected = await bboltOf(fill(3000, 3100));
+  const expected = await buildBboltFile(fill(3000, 3100));
   const exported = { path, revision: 3000, consistentIndex: 3100, bytes: expected.length };
   expect(await exportForEtcd(folder)).toEqual(exported);
   expect(readFileSync(path)).toEqual(expected);
@@ -39,7 +39,7 @@ test("an exported snapshot ends with the SHA-256 of its contents, and overwrites
 });
 
 test("an export from a missing or damaged database fails and writes nothing", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   await expect(exportForEtcd(folder)).rejects.toThrow("there is no quorate v3 database");
   writeFileSync(join(folder, "v3-0000000000000001.sqlite"), "damaged");
   await expect(exportForEtcd(folder)).rejects.toThrow("it is not an SQLite database");
@@ -47,7 +47,7 @@ test("an export from a missing or damaged database fails and writes nothing", as
 });
 
 test("an export is rejected as stale after etcd has written newer data in the directory", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const backend = await openBackend({ folder, logger: silentLogger }, { isNew: true, snapshotIndex: 0 });
   fill(5, 30)(backend);
   await backend.close();

@@ -1,4 +1,4 @@
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { backendContract } from "./support/contract.ts";
+import { describeBackendContract } from "./support/contract.ts";
 
-backendContract("memory", () => Promise.resolve({ backend: new MemoryBackend() }));
+describeBackendContract("memory", () => Promise.resolve({ backend: new MemoryBackend() }));

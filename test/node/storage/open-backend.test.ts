@@ -15,7 +15,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { readConsistentIndex } from "#node/storage/consistent-index.ts";
 import { installReceived, openBackend, prepareReceived } from "#node/storage/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
-import { fill, snapFolder, writeBbolt } from "./support/files.ts";
+import { createSnapFolder, fill, writeBbolt } from "./support/files.ts";
 import { write } from "./support/key-values.ts";
 
 const NONE = { isNew: false, snapshotIndex: 0 };
@@ -46,7 +46,7 @@ const state = (backend: SqliteBackend): [number, number] => [count(backend), bac
 
 describe("a member's own database", () => {
   test("is created, and reopened with its data at the next start", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, { isNew: true, snapshotIndex: 0 }, fill(9, 12));
     expect(files(folder)).toEqual([FIRST]);
     const backend = await open(folder, { isNew: false, snapshotIndex: 12 });
@@ -58,7 +58,7 @@ describe("a member's own database", () => {
   });
 
   test("opens at its newest generation, and older generations are deleted", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     copyFileSync(join(folder, FIRST), join(folder, "v3-00000000000000ff.sqlite"));
     await visit(folder, NONE, (backend) => {
@@ -69,7 +69,7 @@ describe("a member's own database", () => {
   });
 
   test("is rejected if it is behind the WAL's snapshot", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: false, snapshotIndex: 13 })).rejects.toThrow(
       /database file \(.*v3-0000000000000001.sqlite index 12\) does not match with snapshot \(index 13\)/,
@@ -77,7 +77,7 @@ describe("a member's own database", () => {
   });
 
   test("is reported as missing if the WAL alone cannot rebuild it", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     rmSync(join(folder, FIRST));
     await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow(
@@ -87,13 +87,13 @@ describe("a member's own database", () => {
   });
 
   test("starts at the snapshot index if the member never had a v3 database", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     expect(await visit(folder, { isNew: false, snapshotIndex: 40 }, state)).toEqual([0, 40]);
     expect(await visit(folder, { isNew: false, snapshotIndex: 40 }, state)).toEqual([0, 40]);
   });
 
   test("is rejected if the member's WAL is new", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     await expect(open(folder, { isNew: true, snapshotIndex: 0 })).rejects.toThrow("its log is missing");
   });
@@ -107,7 +107,7 @@ describe("a member's own database", () => {
     ["not quorate's", (path) => writeFileSync(path, ""), "it is not a quorate database"],
     ["truncated", (path) => truncateSync(path, 8192), "it is damaged"],
   ])("is rejected with its name and the remedy if it is %s", async (_, damage, message) => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(2000, 2001));
     damage(join(folder, FIRST));
     const work = visit(folder, NONE, count);
@@ -120,7 +120,7 @@ describe("a member's own database", () => {
 
 describe("an etcd database", () => {
   test("is imported once, and kept under another name", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
     expect(await visit(folder, { isNew: false, snapshotIndex: 20 }, state)).toEqual([4, 30]);
     expect(files(folder)).toEqual(["db.imported-by-quorate", FIRST]);
@@ -128,7 +128,7 @@ describe("an etcd database", () => {
   });
 
   test("is imported again if etcd continued after quorate stopped", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
     await visit(folder, NONE, count);
     await writeBbolt(join(folder, "db"), fill(8, 44));
@@ -137,7 +137,7 @@ describe("an etcd database", () => {
   });
 
   test("with nothing new is set aside, as after a crash that followed its import", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 30));
     await writeBbolt(join(folder, "db"), fill(5, 30));
     expect(await visit(folder, NONE, state)).toEqual([8, 30]);
@@ -145,7 +145,7 @@ describe("an etcd database", () => {
   });
 
   test("that is empty is set aside if quorate's database exists", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 30));
     writeFileSync(join(folder, "db"), "");
     expect(await visit(folder, NONE, state)).toEqual([8, 30]);
@@ -153,7 +153,7 @@ describe("an etcd database", () => {
   });
 
   test("that is empty is ignored, unless the WAL has a snapshot", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     writeFileSync(join(folder, "db"), "");
     await expect(open(folder, { isNew: false, snapshotIndex: 12 })).rejects.toThrow("no valid meta page");
     expect(await visit(folder, { isNew: true, snapshotIndex: 0 }, state)).toEqual([0, 0]);
@@ -161,25 +161,25 @@ describe("an etcd database", () => {
   });
 
   test("that is behind the snapshot is rejected, unless it holds no data", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await writeBbolt(join(folder, "db"), fill(5, 30));
     await expect(open(folder, { isNew: false, snapshotIndex: 31 })).rejects.toThrow(
       "does not match with snapshot",
     );
-    const other = snapFolder();
+    const other = createSnapFolder();
     await writeBbolt(join(other, "db"), (backend) => backend.setConsistentIndex(30, 2));
     expect(await visit(other, { isNew: false, snapshotIndex: 31 }, state)).toEqual([0, 31]);
   });
 
   test("that is damaged is rejected and left in place", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     writeFileSync(join(folder, "db"), "no database ".repeat(2000));
     await expect(open(folder)).rejects.toThrow(/cannot use the database .*snap\/db: .*no valid meta/);
     expect(files(folder)).toEqual(["db"]);
   });
 
   test("with a duplicate revision is rejected", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await writeBbolt(join(folder, "db"), (backend) => {
       write(backend, 2, 0);
       backend.setConsistentIndex(9, 1);
@@ -206,7 +206,7 @@ describe("a database received with a snapshot", () => {
     join(folder, `${index.toString(16).padStart(16, "0")}.snap.db`);
 
   test("replaces the current one, which stays readable until it is closed", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     const old = await open(folder);
     fill(9, 12)(old);
     await writeBbolt(received(folder, 300), fill(200, 300));
@@ -223,10 +223,10 @@ describe("a database received with a snapshot", () => {
   });
 
   test("replaces the current one despite defragmentation before, during or after the swap", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     const old = await open(folder);
     fill(9, 12)(old);
-    const other = snapFolder();
+    const other = createSnapFolder();
     await visit(other, NONE, fill(200, 300));
     const before = old.defragment();
     const succession = old.replaceWith(join(other, FIRST));
@@ -241,7 +241,7 @@ describe("a database received with a snapshot", () => {
   });
 
   test("is installed at the next start if a crash came first", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     await writeBbolt(received(folder, 300), fill(200, 300));
     expect(await visit(folder, { isNew: false, snapshotIndex: 300 }, state)).toEqual([199, 300]);
@@ -249,14 +249,14 @@ describe("a database received with a snapshot", () => {
   });
 
   test("becomes the first database of a joining member", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await writeBbolt(received(folder, 300), fill(200, 300));
     expect(await visit(folder, { isNew: false, snapshotIndex: 300 }, state)).toEqual([199, 300]);
     expect(files(folder)).toEqual([FIRST]);
   });
 
   test("is not installed if the WAL does not record its snapshot", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     await writeBbolt(received(folder, 300), fill(200, 300));
     await prepareReceived(options(folder), 300);
@@ -265,7 +265,7 @@ describe("a database received with a snapshot", () => {
   });
 
   test("is kept for a later start if it came in our format, until the log has passed its snapshot", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     await visit(folder, NONE, fill(9, 12));
     for (const index of [200, 300]) {
       await writeBbolt(received(folder, index), fill(200, index));
@@ -278,7 +278,7 @@ describe("a database received with a snapshot", () => {
   });
 
   test("is rejected with an error for the sender if it is damaged or too old", async () => {
-    const folder = snapFolder();
+    const folder = createSnapFolder();
     writeFileSync(received(folder, 300), "no database ".repeat(2000));
     await expect(prepareReceived(options(folder), 300)).rejects.toThrow(RefusedError);
     await writeBbolt(received(folder, 301), fill(200, 300));
@@ -290,7 +290,7 @@ describe("a database received with a snapshot", () => {
 });
 
 test("database files have mode 600, also after defragmentation", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const backend = await open(folder);
   const modes = (): string[] =>
     files(folder).map((name) => (statSync(join(folder, name)).mode & 0o777).toString(8));
@@ -302,7 +302,7 @@ test("database files have mode 600, also after defragmentation", async () => {
 });
 
 test("the v3-database marker file is created next to the snap folder", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   await visit(folder, NONE, count);
   expect(readdirSync(dirname(folder)).toSorted()).toEqual(["snap", "v3-database"]);
 });

@@ -1,9 +1,13 @@
 import { expect, test } from "vitest";
 import { BboltDatabase, type BboltSource } from "#etcd/bbolt/database.ts";
 import { layOutFile } from "#etcd/bbolt/writer.ts";
-import { bboltStatus } from "#node/storage/bbolt-status.ts";
-import { latestRevision, type RestoreOptions, restoredBuckets } from "#node/storage/restored-database.ts";
-import { bboltOf, fill } from "./support/files.ts";
+import { computeBboltStatus } from "#node/storage/bbolt-status.ts";
+import {
+  buildRestoredBuckets,
+  type RestoreOptions,
+  readLatestRevision,
+} from "#node/storage/restored-database.ts";
+import { buildBboltFile, fill } from "./support/files.ts";
 
 const RESTORING: RestoreOptions = {
   index: 3,
@@ -17,7 +21,7 @@ const RESTORING: RestoreOptions = {
 };
 
 async function database(): Promise<BboltDatabase> {
-  const bytes = await bboltOf((backend) => {
+  const bytes = await buildBboltFile((backend) => {
     fill(500, 900)(backend);
     backend.put("members", "old", Buffer.from("{}"));
     backend.put("members_removed", "older", Buffer.from("removed"));
@@ -26,21 +30,21 @@ async function database(): Promise<BboltDatabase> {
   return new BboltDatabase(bboltBytes("saved", bytes));
 }
 
-function restored(from: BboltDatabase, restoring: RestoreOptions): BboltDatabase {
+function restoreDatabase(from: BboltDatabase, restoring: RestoreOptions): BboltDatabase {
   return new BboltDatabase(
-    bboltBytes("restored", Buffer.concat([...layOutFile(restoredBuckets(from, restoring), 1).chunks()])),
+    bboltBytes("restored", Buffer.concat([...layOutFile(buildRestoredBuckets(from, restoring), 1).chunks()])),
   );
 }
 
-function items(of: BboltDatabase, bucket: string): string[] {
-  return [...of.items(bucket)].map(
+function items(source: BboltDatabase, bucket: string): string[] {
+  return [...source.items(bucket)].map(
     ({ key, value }) => `${Buffer.from(key).toString("latin1")} ${Buffer.from(value).toString("latin1")}`,
   );
 }
 
 test("a restore replaces the members and the consistent index, and keeps the other data", async () => {
   const from = await database();
-  const to = restored(from, RESTORING);
+  const to = restoreDatabase(from, RESTORING);
   expect(items(to, "members")).toEqual(["a {a}", "b {b}"]);
   expect(items(to, "members_removed")).toEqual([]);
   expect(items(to, "meta")).toEqual([
@@ -50,12 +54,12 @@ test("a restore replaces the members and the consistent index, and keeps the oth
     "term \u0000\u0000\u0000\u0000\u0000\u0000\u0000\u0001",
   ]);
   for (const bucket of ["key", "lease", "auth"]) expect(items(to, bucket)).toEqual(items(from, bucket));
-  expect(latestRevision(to)).toBe(500);
+  expect(readLatestRevision(to)).toBe(500);
 });
 
 test("a restore makes a bumped revision the latest one and marks it compacted", async () => {
-  const to = restored(await database(), { ...RESTORING, bumpTo: 1500 });
-  expect(latestRevision(to)).toBe(1500);
+  const to = restoreDatabase(await database(), { ...RESTORING, bumpTo: 1500 });
+  expect(readLatestRevision(to)).toBe(1500);
   expect([...to.items("key")].at(-1)?.value).toHaveLength(0);
   expect(items(to, "meta")).toContain(
     `scheduledCompactRev ${Buffer.from("00000000000005dc5f0000000000000000", "hex").toString("latin1")}`,
@@ -63,9 +67,9 @@ test("a restore makes a bumped revision the latest one and marks it compacted", 
 });
 
 test("an empty database reports revision 0", async () => {
-  const empty = new BboltDatabase(bboltBytes("empty", await bboltOf(() => {})));
-  expect(latestRevision(empty)).toBe(0);
-  expect(bboltStatus(empty)).toMatchObject({ revision: 0, totalKey: 0 });
+  const empty = new BboltDatabase(bboltBytes("empty", await buildBboltFile(() => {})));
+  expect(readLatestRevision(empty)).toBe(0);
+  expect(computeBboltStatus(empty)).toMatchObject({ revision: 0, totalKey: 0 });
 });
 
 /** A file in memory. */

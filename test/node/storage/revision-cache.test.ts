@@ -11,12 +11,12 @@ test("the revision cache keeps all unwritten revisions, and evicts written ones 
   const recent = new RevisionCache(10_000);
   for (let main = 1; main <= 100; main += 1) recent.add(main, 0, false, bytes(1000));
   expect(ids(recent, 0, 0)).toHaveLength(100);
-  recent.written(50);
+  recent.markWritten(50);
   for (let main = 101; main <= 200; main += 1) recent.add(main, 0, false, bytes(1000));
   // The last revision of the older half has not been written to the file yet.
-  recent.written(100);
+  recent.markWritten(100);
   expect(recent.get(1, 0)).toBeDefined();
-  recent.written(101);
+  recent.markWritten(101);
   expect(recent.get(100, 0)).toBeUndefined();
   expect(recent.get(101, 0)).toBeDefined();
   expect(ids(recent, 0, 0)).toHaveLength(100);
@@ -27,7 +27,7 @@ test("cached revisions are found by main and sub, and listed in order across bot
   const values = [bytes(600), bytes(1), bytes(2), bytes(3)] as const;
   recent.add(5, 0, false, values[0]);
   recent.add(5, 1, true, values[1]);
-  recent.written(6);
+  recent.markWritten(6);
   recent.add(5, 2, false, values[2]);
   recent.add(2 ** 40, 7, true, values[3]);
   expect(recent.get(5, 0)).toEqual(values[0]);

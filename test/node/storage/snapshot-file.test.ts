@@ -2,18 +2,18 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { checkSnapshotHash, withHash } from "#node/storage/snapshot-file.ts";
-import { snapFolder } from "./support/files.ts";
+import { createSnapFolder } from "./support/files.ts";
 
 /** Writes the chunks and their hash to a file, after applying `change` to the bytes. */
-function saved(change: (bytes: Buffer) => Buffer = (bytes) => bytes): string {
-  const path = join(snapFolder(), "saved");
+function writeSnapshotFile(change: (bytes: Buffer) => Buffer = (bytes) => bytes): string {
+  const path = join(createSnapFolder(), "saved");
   const chunks = [Buffer.alloc(4096, 1), Buffer.alloc(8192, 2)];
   writeFileSync(path, change(Buffer.concat([...withHash(chunks)])));
   return path;
 }
 
 test("a snapshot file passes the hash check when it is intact", async () => {
-  await expect(checkSnapshotHash(saved())).resolves.toBeUndefined();
+  await expect(checkSnapshotHash(writeSnapshotFile())).resolves.toBeUndefined();
 });
 
 test.each<[string, (bytes: Buffer) => Buffer, string]>([
@@ -23,5 +23,5 @@ test.each<[string, (bytes: Buffer) => Buffer, string]>([
   ["no hash", (bytes) => bytes.subarray(0, -32), "snapshot missing hash but --skip-hash-check=false"],
   ["no bytes", () => Buffer.alloc(0), "snapshot missing hash"],
 ])("a snapshot file with %s fails the hash check", async (_, change, message) => {
-  await expect(checkSnapshotHash(saved(change))).rejects.toThrow(message);
+  await expect(checkSnapshotHash(writeSnapshotFile(change))).rejects.toThrow(message);
 });

@@ -3,21 +3,21 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { generationPath } from "#node/storage/generations.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile } from "#node/storage/sqlite-file.ts";
-import { backendContract } from "./support/contract.ts";
+import { describeBackendContract } from "./support/contract.ts";
 
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-backend-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
-  createFile(generationPath(folder, 1));
+  createFile(getGenerationPath(folder, 1));
   return folder;
 }
 
 const open = (folder: string): SqliteBackend => new SqliteBackend({ folder, generation: 1 });
 
-backendContract("SQLite", () => Promise.resolve({ backend: open(newFolder()) }));
+describeBackendContract("SQLite", () => Promise.resolve({ backend: open(newFolder()) }));
 
 /** Returns a function that counts the threads started since this call. */
 function countThreads(): () => Promise<number> {

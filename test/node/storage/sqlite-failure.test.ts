@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import { sqliteFailure } from "#node/storage/sqlite-failure.ts";
+import { wrapSqliteError } from "#node/storage/sqlite-failure.ts";
 
 const failed = (code: string): Error => Object.assign(new Error("failed"), { code });
 
 test("a disk-full error gives different advice for a stopped member and a rejected request", () => {
   const full = failed("ENOSPC");
-  expect(sqliteFailure("x.sqlite", full)).toMatchObject({
+  expect(wrapSqliteError("x.sqlite", full)).toMatchObject({
     code: "disk_full",
     message:
       "v3 database x.sqlite: the disk is full; free space and start again: the missing data is recovered from the log (ENOSPC)",
   });
-  expect(sqliteFailure("x.sqlite", full, "request")).toMatchObject({
+  expect(wrapSqliteError("x.sqlite", full, "request")).toMatchObject({
     code: "disk_full",
     message: "v3 database x.sqlite: the disk is full; free space and try again: nothing has changed (ENOSPC)",
   });
@@ -18,5 +18,5 @@ test("a disk-full error gives different advice for a stopped member and a reject
 
 test("an error that the environment did not cause is passed through unchanged", () => {
   const bug = failed("SQLITE_MISUSE");
-  expect(sqliteFailure("x.sqlite", bug)).toBe(bug);
+  expect(wrapSqliteError("x.sqlite", bug)).toBe(bug);
 });

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
-import { generationPath } from "#node/storage/generations.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
 import { importBbolt } from "#node/storage/import-bbolt.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile } from "#node/storage/sqlite-file.ts";
-import { backendContract } from "./support/contract.ts";
+import { describeBackendContract } from "./support/contract.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
 beforeEach(() => {
@@ -27,11 +27,11 @@ function newFolder(): string {
 
 function newBackend(): SqliteBackend {
   const folder = newFolder();
-  createFile(generationPath(folder, 1));
+  createFile(getGenerationPath(folder, 1));
   return new SqliteBackend({ folder, generation: 1 });
 }
 
-backendContract("SQLite after an upgrade", () => Promise.resolve({ backend: newBackend() }));
+describeBackendContract("SQLite after an upgrade", () => Promise.resolve({ backend: newBackend() }));
 
 test("after an upgrade, a snapshot has the writes that were still on their way to the writer's thread", async () => {
   vi.mocked(isUpgraded).mockReturnValue(false);
@@ -44,10 +44,10 @@ test("after an upgrade, a snapshot has the writes that were still on their way t
   backend.putRevision(101, 0, false, new Uint8Array(1));
   await backend.makeDurable();
   const folder = newFolder();
-  await writeFile(join(folder, "db"), (await view.bboltFile()).chunks);
+  await writeFile(join(folder, "db"), (await view.streamBboltFile()).chunks);
   await backend.close();
 
-  await importBbolt(join(folder, "db"), generationPath(folder, 1));
+  await importBbolt(join(folder, "db"), getGenerationPath(folder, 1));
   const imported = new SqliteBackend({ folder, generation: 1 });
   expect([...imported.revisions(0)]).toHaveLength(100);
   await imported.close();

@@ -1,13 +1,13 @@
 /** The pacing of a compaction's hash, with the reader on this thread and a clock that runs far ahead of the CPU time. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { generationPath } from "#node/storage/generations.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile } from "#node/storage/sqlite-file.ts";
 import type { ThreadReply } from "#node/storage/thread-calls.ts";
 import { ViewReader } from "#node/storage/view-reader.ts";
 import { BARRIER, BARRIER_STATE, createBarrier, markReady } from "#node/storage/writer-protocol.ts";
-import { snapFolder } from "./support/files.ts";
-import { keyValue } from "./support/key-values.ts";
+import { createSnapFolder } from "./support/files.ts";
+import { encodeTestKeyValue } from "./support/key-values.ts";
 
 interface Scan {
   readonly isCompaction: boolean;
@@ -17,10 +17,10 @@ interface Scan {
 }
 
 async function hash(scan: Scan): Promise<{ reply: ThreadReply<number>; rests: number }> {
-  const folder = snapFolder();
-  createFile(generationPath(folder, 1));
+  const folder = createSnapFolder();
+  createFile(getGenerationPath(folder, 1));
   const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
-  backend.putRevision(2, 0, false, keyValue("a", "1"));
+  backend.putRevision(2, 0, false, encodeTestKeyValue("a", "1"));
   await backend.close();
   const barrier = createBarrier();
   markReady(new Int32Array(barrier), 1);

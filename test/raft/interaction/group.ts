@@ -1,7 +1,7 @@
 /** The members of a Raft group, with their storage and the messages between them. Scripts advance them step by step. */
 import { must } from "#lib/assert.ts";
 import type { ConfState } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import {
   EMPTY_HARD_STATE,
@@ -60,7 +60,7 @@ export interface Member {
 }
 
 /** The error text for each way in which the core can reject a message. */
-export const REFUSALS: Readonly<Record<DeliveryResult, string | undefined>> = {
+export const REJECTIONS: Readonly<Record<DeliveryResult, string | undefined>> = {
   accepted: undefined,
   dropped: "raft proposal dropped",
   local: "raft: cannot step raft local message",
@@ -139,8 +139,8 @@ export class Group {
     for (const m of meant) {
       this.output.line(`${drop ? "dropped: " : ""}${describeMessage(m)}`);
       if (drop) continue;
-      const refusal = REFUSALS[this.member(to).node.step(m)];
-      if (refusal !== undefined) this.output.line(refusal);
+      const rejection = REJECTIONS[this.member(to).node.step(m)];
+      if (rejection !== undefined) this.output.line(rejection);
     }
     return meant.length;
   }
@@ -217,7 +217,7 @@ function store(
 
 function apply({ node, storage }: Member, entries: readonly Entry[]): void {
   for (const entry of entries) {
-    const change = confChangeIn(entry);
+    const change = decodeConfChangeEntry(entry);
     if (change === undefined) storage.apply(entry, entry.data, undefined);
     else storage.apply(entry, change.context, node.applyConfChange(change));
   }

@@ -1,12 +1,12 @@
 import { RefusedError } from "#lib/errors.ts";
 import { type ConfChangeSingle, EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { type ConfChangeResult, enterJoint, leaveJoint, simple } from "#raft/confchange.ts";
+import { applySimpleChange, type ConfChangeResult, enterJoint, leaveJoint } from "#raft/confchange.ts";
 import { Tracker } from "#raft/tracker.ts";
-import { type Directive, type Environment, valueOf } from "./datadriven.ts";
+import { type Directive, type Environment, getArgValue } from "./datadriven.ts";
 import { parseChanges } from "./script-text.ts";
 
 /**
- * Runs changes on a configuration that starts empty: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with
+ * Runs changes on a configuration that starts empty: `applySimpleChange`, `enter-joint [autoleave=true]` and `leave-joint`, with
  * the changes as input. The log's last index counts the commands, so that a member's `next` shows when it was added.
  */
 export const confchangeEnvironment: Environment = {
@@ -37,9 +37,9 @@ function change(
 ): ConfChangeResult {
   switch (directive.command) {
     case "simple":
-      return simple(tracker.config, changes);
+      return applySimpleChange(tracker.config, changes);
     case "enter-joint":
-      return enterJoint(tracker.config, valueOf(directive, "autoleave") === "true", changes);
+      return enterJoint(tracker.config, getArgValue(directive, "autoleave") === "true", changes);
     case "leave-joint":
       if (changes.length > 0) throw new Error("leave-joint takes no changes");
       return leaveJoint(tracker.config);

@@ -103,13 +103,13 @@ export function parseScript(name: string, text: string): Script {
 
 /** Reads the output that begins at line `from`. Returns it with the number of the line after it. */
 function readOutput(lines: readonly string[], from: number, position: string): [output: string, end: number] {
-  const is = (at: number): boolean => lines[at]?.replace(/\n$/, "") === SEPARATOR;
+  const isSeparator = (at: number): boolean => lines[at]?.replace(/\n$/, "") === SEPARATOR;
   let end = from;
-  if (!is(from)) {
+  if (!isSeparator(from)) {
     while (end < lines.length && lines[end]?.trim() !== "") end++;
     return [lines.slice(from, end).join(""), end];
   }
-  while (!(is(end + 1) && is(end + 2))) {
+  while (!(isSeparator(end + 1) && isSeparator(end + 2))) {
     if (end >= lines.length)
       throw new Error(`${position}: output is not closed by two lines of ${SEPARATOR}`);
     end++;
@@ -159,7 +159,7 @@ function splitList(text: string, position: string): string[] {
 }
 
 /** Returns the single value of an argument, or undefined if the argument is absent. */
-export function valueOf(directive: Directive, key: string): string | undefined {
+export function getArgValue(directive: Directive, key: string): string | undefined {
   const arg = directive.args.find((each) => each.key === key);
   if (arg === undefined) return undefined;
   if (arg.values.length !== 1) throw new Error(`${directive.position}: ${key} takes one value`);
@@ -180,14 +180,14 @@ export function runScript(name: string, text: string, environments: readonly Env
   const differences: Difference[] = [];
   let ran = "";
   for (const { head, directive, expected } of script.steps) {
-    const actual = closed(executed(execute, directive));
+    const actual = withFinalNewline(executeDirective(execute, directive));
     if (actual !== expected) differences.push({ directive, expected, actual });
-    ran += head + rendered(actual);
+    ran += head + renderOutput(actual);
   }
   return { text: ran + script.tail, differences };
 }
 
-function executed(execute: Execute, directive: Directive): string {
+function executeDirective(execute: Execute, directive: Directive): string {
   try {
     return execute(directive);
   } catch (error) {
@@ -196,9 +196,10 @@ function executed(execute: Execute, directive: Directive): string {
   }
 }
 
-const closed = (output: string): string => (output === "" || output.endsWith("\n") ? output : `${output}\n`);
+const withFinalNewline = (output: string): string =>
+  output === "" || output.endsWith("\n") ? output : `${output}\n`;
 
-function rendered(output: string): string {
+function renderOutput(output: string): string {
   const hasBlankLine = /^\s*$/m.test(output.slice(0, -1)) && output !== "";
   if (!hasBlankLine) return output;
   return `${SEPARATOR}\n${output}${SEPARATOR}\n${SEPARATOR}\n`;

@@ -1,7 +1,7 @@
 /** Raft members for tests, created from stored state, and groups of them whose messages are delivered instantly. */
 import { must } from "#lib/assert.ts";
 import { type ConfChange, EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import {
   type Entry,
@@ -10,9 +10,9 @@ import {
   type Message,
   type MessageFields,
   MessageType,
-  message,
   NO_BYTES,
   type NodeId,
+  raftMessage,
 } from "#raft/message.ts";
 import type { ReadState } from "#raft/raft.ts";
 import type { RaftConfig } from "#raft/raft-config.ts";
@@ -24,7 +24,7 @@ export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text
 export const text = (data: Uint8Array): string => new TextDecoder().decode(data);
 
 /** Builds entries with these terms, from index 1 on. */
-export function entriesOf(...terms: readonly number[]): Entry[] {
+export function buildEntries(...terms: readonly number[]): Entry[] {
   return terms.map((term, at) => ({ type: EntryType.normal, term, index: at + 1, data: NO_BYTES }));
 }
 
@@ -39,11 +39,16 @@ export interface Stored {
 export const THREE: readonly bigint[] = [1n, 2n, 3n];
 export const FIVE: readonly bigint[] = [1n, 2n, 3n, 4n, 5n];
 
-export function storageOf({ voters = THREE, learners = [], terms = [], hardState }: Stored): MemoryStorage {
+export function buildStorage({
+  voters = THREE,
+  learners = [],
+  terms = [],
+  hardState,
+}: Stored): MemoryStorage {
   const storage = new MemoryStorage();
   const confState = { ...EMPTY_CONF_STATE, voters, learners };
   storage.applySnapshot({ index: 0, term: 0, confState, data: NO_BYTES });
-  storage.append(entriesOf(...terms));
+  storage.append(buildEntries(...terms));
   if (hardState !== undefined) storage.setHardState(hardState);
   return storage;
 }
@@ -51,7 +56,7 @@ export function storageOf({ voters = THREE, learners = [], terms = [], hardState
 /**
  * Builds a configuration with an election timeout of ten ticks, a heartbeat at every tick, no randomness and no limits.
  */
-export function configOf(
+export function buildConfig(
   id: NodeId,
   storage: MemoryStorage,
   overrides: Partial<RaftConfig> = {},
@@ -90,8 +95,8 @@ export class Member {
   readonly changes: ConfChange[] = [];
 
   constructor(id: NodeId, stored: Stored = {}, overrides: Partial<RaftConfig> = {}) {
-    this.storage = storageOf(stored);
-    this.node = new RawNode(configOf(id, this.storage, overrides));
+    this.storage = buildStorage(stored);
+    this.node = new RawNode(buildConfig(id, this.storage, overrides));
   }
 
   /** Delivers a message of another member. */
@@ -101,7 +106,7 @@ export class Member {
     term: number,
     fields?: MessageFields,
   ): ReturnType<RawNode["step"]> {
-    return this.node.step(message(type, from, this.node.raft.id, term, fields));
+    return this.node.step(raftMessage(type, from, this.node.raft.id, term, fields));
   }
 
   /** Handles all pending work, and returns the messages to send. */
@@ -144,7 +149,7 @@ export class Member {
     this.reads.push(...ready.readStates);
     for (const entry of ready.committed) {
       this.applied.push(entry);
-      const change = confChangeIn(entry);
+      const change = decodeConfChangeEntry(entry);
       if (change === undefined) continue;
       this.changes.push(change);
       this.node.applyConfChange(change);

@@ -2,14 +2,14 @@ import { jointCommitted, jointVote, majorityCommitted, majorityVote, type VoteRe
 import type { Directive, Environment } from "./datadriven.ts";
 
 /**
- * Runs the quorum commands `committed` and `vote`. `cfg` lists the voters, and `cfgj` the other half of a joint
+ * Runs the quorum commands `runCommitted` and `runVote`. `cfg` lists the voters, and `cfgj` the other half of a joint
  * configuration (`zero` for an empty half). `idx` and `votes` have one value per voter, in the order in which the
  * voters are first named, with `_` for a voter that has not responded.
  */
 export const quorumEnvironment: Environment = {
   name: "quorum",
   commands: ["committed", "vote"],
-  start: () => (directive) => (directive.command === "vote" ? vote(directive) : committed(directive)),
+  start: () => (directive) => (directive.command === "vote" ? runVote(directive) : runCommitted(directive)),
 };
 
 const RESULTS: Readonly<Record<VoteResult, string>> = {
@@ -18,21 +18,25 @@ const RESULTS: Readonly<Record<VoteResult, string>> = {
   pending: "VotePending",
 };
 
-function committed(directive: Directive): string {
-  const { incoming, outgoing, voters } = votersOf(directive);
-  const indexes = new Map(given(directive, "idx", voters).map(([voter, index]) => [voter, Number(index)]));
+function runCommitted(directive: Directive): string {
+  const { incoming, outgoing, voters } = parseVoters(directive);
+  const indexes = new Map(
+    parseVoterValues(directive, "idx", voters).map(([voter, index]) => [voter, Number(index)]),
+  );
   const acked = (voter: bigint): number | undefined => indexes.get(voter);
   const index =
     outgoing === undefined ? majorityCommitted(incoming, acked) : jointCommitted(incoming, outgoing, acked);
   return `${describe(voters, acked)}${index === Infinity ? "∞" : index}`;
 }
 
-function vote(directive: Directive): string {
-  const { incoming, outgoing, voters } = votersOf(directive);
-  const votes = new Map(given(directive, "votes", voters).map(([voter, answer]) => [voter, answer === "y"]));
-  const voteOf = (voter: bigint): boolean | undefined => votes.get(voter);
+function runVote(directive: Directive): string {
+  const { incoming, outgoing, voters } = parseVoters(directive);
+  const votes = new Map(
+    parseVoterValues(directive, "votes", voters).map(([voter, answer]) => [voter, answer === "y"]),
+  );
+  const getVote = (voter: bigint): boolean | undefined => votes.get(voter);
   return RESULTS[
-    outgoing === undefined ? majorityVote(incoming, voteOf) : jointVote(incoming, outgoing, voteOf)
+    outgoing === undefined ? majorityVote(incoming, getVote) : jointVote(incoming, outgoing, getVote)
   ];
 }
 
@@ -43,7 +47,7 @@ interface Voters {
   readonly voters: readonly bigint[];
 }
 
-function votersOf(directive: Directive): Voters {
+function parseVoters(directive: Directive): Voters {
   const listed = (key: string): readonly string[] | undefined =>
     directive.args.find((arg) => arg.key === key)?.values;
   const incoming = (listed("cfg") ?? []).map(BigInt);
@@ -54,7 +58,7 @@ function votersOf(directive: Directive): Voters {
 }
 
 /** Returns each voter's value for `key`, omitting voters without one. */
-function given(
+function parseVoterValues(
   directive: Directive,
   key: string,
   voters: readonly bigint[],
@@ -72,13 +76,13 @@ function given(
 /** A line for each voter with its index, and a bar as long as the number of voters that are behind it. */
 function describe(voters: readonly bigint[], acked: (voter: bigint) => number | undefined): string {
   if (voters.length === 0) return "<empty majority quorum>";
-  const indexOf = (voter: bigint): number => acked(voter) ?? 0;
+  const getIndex = (voter: bigint): number => acked(voter) ?? 0;
   const lines = voters
     .toSorted((a, b) => Number(a - b))
     .map((voter) => {
-      const behind = voters.filter((other) => indexOf(other) < indexOf(voter)).length;
+      const behind = voters.filter((other) => getIndex(other) < getIndex(voter)).length;
       const bar = acked(voter) === undefined ? "?" : `${"x".repeat(behind)}>`;
-      const index = String(indexOf(voter)).padStart(5);
+      const index = String(getIndex(voter)).padStart(5);
       return `${bar.padEnd(voters.length + 1)} ${index}    (id=${voter.toString(16)})\n`;
     });
   return `${" ".repeat(voters.length)}    idx\n${lines.join("")}`;

@@ -18,7 +18,7 @@ export const REFERENCE_ABSENT =
 export const hasReference = existsSync(REFERENCE_SCRIPTS);
 
 /** All scripts in a folder and below, in order. */
-export function scriptsIn(folder: string): string[] {
+export function findScripts(folder: string): string[] {
   return globSync("**/*.txt", { cwd: folder })
     .toSorted()
     .map((file) => join(folder, file));

@@ -1,24 +1,24 @@
 import { basename, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Environment } from "./datadriven.ts";
-import { hasReference, OWN_SCRIPTS, REFERENCE_SCRIPTS, runFile, scriptsIn } from "./script-files.ts";
+import { findScripts, hasReference, OWN_SCRIPTS, REFERENCE_SCRIPTS, runFile } from "./script-files.ts";
 
 /** Declares a test for each script of this environment, both our own and those of etcd-io/raft. */
 export function testScripts(environment: Environment): void {
   const scripts = (folder: string): { name: string; file: string }[] =>
-    scriptsIn(join(folder, environment.name)).map((file) => ({ name: basename(file), file }));
+    findScripts(join(folder, environment.name)).map((file) => ({ name: basename(file), file }));
 
   /** The commands whose output differs, each with its position. The lists are empty if none does. */
-  const outputsOf = (file: string): { printed: object[]; expected: object[] } => {
+  const collectDifferences = (file: string): { printed: object[]; expected: object[] } => {
     const { differences } = runFile(file, [environment]);
-    const lines = (of: "actual" | "expected"): object[] =>
-      differences.map((each) => ({ at: each.directive.position, output: each[of].split("\n") }));
+    const lines = (side: "actual" | "expected"): object[] =>
+      differences.map((each) => ({ at: each.directive.position, output: each[side].split("\n") }));
     return { printed: lines("actual"), expected: lines("expected") };
   };
 
   describe(`our ${environment.name} scripts`, () => {
     test.each(scripts(OWN_SCRIPTS))("$name", ({ file }) => {
-      const { printed, expected } = outputsOf(file);
+      const { printed, expected } = collectDifferences(file);
       expect(printed).toEqual(expected);
     });
   });
@@ -28,7 +28,7 @@ export function testScripts(environment: Environment): void {
       expect(scripts(REFERENCE_SCRIPTS)).not.toEqual([]),
     );
     test.each(scripts(REFERENCE_SCRIPTS))("$name", ({ file }) => {
-      const { printed, expected } = outputsOf(file);
+      const { printed, expected } = collectDifferences(file);
       expect(printed).toEqual(expected);
     });
   });

@@ -1,8 +1,8 @@
 /** The text formats of etcd-io/raft's test scripts. */
 import { RefusedError } from "#lib/errors.ts";
 import { asV2, type ConfChangeSingle, type ConfChangeType, type ConfState } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
-import { hex, messageTypeName, roleName } from "#raft/describe.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
+import { formatMessageType, formatRole, hex } from "#raft/describe.ts";
 import {
   APPEND_THREAD,
   APPLY_THREAD,
@@ -47,7 +47,7 @@ export function describeEntries(entries: readonly Entry[]): string {
 /** `1->2 MsgApp Term:1 Log:1/10 Commit:10 Entries:[1/11 EntryNormal ""]`; several lines where it has parts. */
 export function describeMessage(m: Message, indent = ""): string {
   let text =
-    `${indent}${targetName(m.from)}->${targetName(m.to)} ${messageTypeName(m.type)} Term:${m.term} ` +
+    `${indent}${targetName(m.from)}->${targetName(m.to)} ${formatMessageType(m.type)} Term:${m.term} ` +
     `Log:${m.logTerm}/${m.index}`;
   if (m.reject) text += ` Rejected (Hint: ${m.rejectHint})`;
   if (m.commit !== 0) text += ` Commit:${m.commit}`;
@@ -80,7 +80,7 @@ function targetName(id: NodeId): string {
 
 function changesText(entry: Entry): string {
   try {
-    const change = confChangeIn(entry);
+    const change = decodeConfChangeEntry(entry);
     return change === undefined ? "" : describeChanges(asV2(change).changes);
   } catch (error) {
     if (error instanceof RefusedError) return error.message;
@@ -157,7 +157,7 @@ export function describeConfState(config: ConfState): string {
 export function describeReady(ready: Ready): string {
   const { softState, hardState, readStates, entries, snapshot, committed } = ready;
   let text = "";
-  if (softState !== undefined) text += `Lead:${softState.leader} State:${roleName(softState.role)}\n`;
+  if (softState !== undefined) text += `Lead:${softState.leader} State:${formatRole(softState.role)}\n`;
   if (hardState !== undefined) text += `HardState ${describeHardState(hardState)}\n`;
   if (readStates.length > 0) {
     const states = readStates.map(({ index, context }) => `{${index} [${context.join(" ")}]}`);

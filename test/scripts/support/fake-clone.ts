@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
-import { type Outcome, ROOT, run } from "#test/cli/support/command.ts";
+import { type CommandResult, ROOT, run } from "#test/cli/support/command.ts";
 
 /**
  * A fake npm, which records its command in npm.log. It runs the code in `ON_CI` or `ON_PACK` when half of its work is
@@ -133,17 +133,17 @@ export class FakeClone {
   }
 
   /** Runs bin/quorate, without the variables that npm would set. */
-  launch(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<Outcome> {
+  launch(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<CommandResult> {
     const env = { PATH: join(this.folder, "path"), npm_execpath: "", ...options.env };
     return run(join(this.folder, "bin/quorate"), args, { ...options, env });
   }
 
   /** Runs src/main.ts as `npm start` would. */
-  start(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<Outcome> {
+  start(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<CommandResult> {
     return this.#run("scripts/with-node.cjs", ["src/main.ts", ...args], options);
   }
 
-  prepare(options: Parameters<typeof run>[2] = {}): Promise<Outcome> {
+  prepare(options: Parameters<typeof run>[2] = {}): Promise<CommandResult> {
     return this.#run("scripts/setup/prepare.cjs", [], options);
   }
 
@@ -151,7 +151,7 @@ export class FakeClone {
     return this.has(file) ? readFileSync(join(this.folder, file), "utf8").trim().split("\n") : [];
   }
 
-  #run(script: string, args: readonly string[], options: Parameters<typeof run>[2]): Promise<Outcome> {
+  #run(script: string, args: readonly string[], options: Parameters<typeof run>[2]): Promise<CommandResult> {
     const env = {
       PATH: join(this.folder, "path"),
       npm_execpath: join(this.folder, "npm/npm-cli.js"),

@@ -5,7 +5,7 @@
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { Operator } from "./operator.ts";
-import { story } from "./script.ts";
+import { scenario } from "./script.ts";
 
 const LATEST = { time: "latest" } as const;
 
@@ -16,7 +16,7 @@ function readPlannedTime(output: string): string {
 describe("the advice to repeat a restore names its backup", () => {
   test(
     "on frozen machines, if the chosen one is lost after it has backed up the present state",
-    story(async ({ world, m1, m2, fail, succeed, keepsWrites }, first) => {
+    scenario(async ({ world, m1, m2, fail, succeed, keepsWrites }, first) => {
       const failing = fail(LATEST);
       await world.waitFor(() => world.bucket.length === 2, 30_000);
       m1.destroy();
@@ -29,7 +29,7 @@ describe("the advice to repeat a restore names its backup", () => {
 
   test(
     "if the time is in the future, and the new member does not start",
-    story(async ({ world, m1, onFreeze, fail, succeed }) => {
+    scenario(async ({ world, m1, onFreeze, fail, succeed }) => {
       onFreeze(m1, () => m1.conditions.add("crashLoop"));
       const { output, message } = await fail({ time: world.date + 3_600_000 });
       const time = readPlannedTime(output);
@@ -41,7 +41,7 @@ describe("the advice to repeat a restore names its backup", () => {
 
   test(
     "to a repeated command that has only watched the attempt abort",
-    story(async ({ operator, m1, wait, onFreeze, fail, succeed }) => {
+    scenario(async ({ operator, m1, wait, onFreeze, fail, succeed }) => {
       m1.conditions.add("buildFails");
       onFreeze(m1, () => operator.interrupt());
       const time = readPlannedTime((await fail(LATEST)).output);
@@ -57,7 +57,7 @@ describe("the advice to repeat a restore names its backup", () => {
 
 test(
   "backups continue after an aborted restore has backed up writes that were never committed",
-  story(
+  scenario(
     async ({ world, m1, wait, getLeader, fail }, first) => {
       const beforeYes = (): void => {
         world.network.block((from, to, port) => port === "member" && (from === m1 || to === m1));
@@ -80,7 +80,7 @@ test(
 describe("the advice leads to a healthy cluster", () => {
   test(
     "if no machine runs",
-    story(async ({ world, moveAll, fail, succeed }) => {
+    scenario(async ({ world, moveAll, fail, succeed }) => {
       for (const host of world.hosts) host.powerOff();
       expect((await fail()).message).toContain("no agent has answered; start `quorate join`");
       await moveAll();
@@ -90,7 +90,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if another command is under way",
-    story(async ({ world, operator, m1, onFreeze, fail, becomeHealthy }, first) => {
+    scenario(async ({ world, operator, m1, onFreeze, fail, becomeHealthy }, first) => {
       onFreeze(m1, () => operator.interrupt());
       await fail(LATEST);
       const { error } = await new Operator(world, "bob").recover();
@@ -102,7 +102,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if the disk of the log has too little space",
-    story(
+    scenario(
       async ({ m1, fail, succeed }) => {
         m1.conditions.add("littleWalSpace");
         expect((await fail(LATEST)).message).toMatch(/needs 128 MB .* the disk of its --wal-dir/);
@@ -116,7 +116,7 @@ describe("the advice leads to a healthy cluster", () => {
   test.for(["littleSpace", "diskFull"] as const)(
     "if the chosen machine's disk fills up while the operator reads the plan: %s",
     (condition) =>
-      story(async ({ m1, fail, succeed }) => {
+      scenario(async ({ m1, fail, succeed }) => {
         const { message } = await fail({ ...LATEST, beforeYes: () => m1.conditions.add(condition) });
         expect(message).toMatch(/m1 .*space.*run the command again/);
         m1.conditions.clear();
@@ -126,7 +126,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if the member's program does not run on the chosen machine",
-    story(async ({ m1, wait, fail, succeed }) => {
+    scenario(async ({ m1, wait, fail, succeed }) => {
       m1.conditions.add("brokenProgram");
       expect((await fail(LATEST)).message).toMatch(/no data was changed: cannot run etcd; repair that/);
       m1.conditions.clear();
@@ -137,7 +137,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if the backup cannot be fetched",
-    story(async ({ world, m1, fail, succeed }) => {
+    scenario(async ({ world, m1, fail, succeed }) => {
       const { message } = await fail({ ...LATEST, beforeYes: () => (m1.backups = []) });
       expect(message).toMatch(/cannot fetch.*repair that, and run the command again/);
       m1.backups = world.bucket;
@@ -147,7 +147,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if the plan's generation rests on an answer that no machine repeats",
-    story(async ({ moveAll, fail, succeed }) => {
+    scenario(async ({ moveAll, fail, succeed }) => {
       await moveAll();
       const { message } = await fail({ beforeYes: (plan) => Object.assign(plan, { generation: 9 }) });
       expect(message).toContain("no machine repeats; run the command again");
@@ -157,7 +157,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if the revision turns out to be higher than the plan knew",
-    story(async ({ wait, getLeader, fail, succeed }) => {
+    scenario(async ({ wait, getLeader, fail, succeed }) => {
       const beforeYes = (): Promise<void> => {
         getLeader().propose({ revision: 2e12 });
         return wait(3);
@@ -170,7 +170,7 @@ describe("the advice leads to a healthy cluster", () => {
 
   test(
     "if the chosen data turns out to be damaged",
-    story(async ({ m1, moveAll, fail, succeed }) => {
+    scenario(async ({ m1, moveAll, fail, succeed }) => {
       await moveAll();
       const beforeYes = (): void => {
         must(m1.volume.data, () => "m1 has no data").damage = "deep";

@@ -1,12 +1,12 @@
 /** Backups that stop, backups on request, retention during a restore, and a rehearsal with production's secret. */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { judgeHealth } from "#wire/signed/judge-health.ts";
+import { assessClusterHealth } from "#wire/signed/assess-health.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Host } from "./host.ts";
 import { Operator } from "./operator.ts";
 import { Process } from "./process.ts";
-import { type Script, story } from "./script.ts";
+import { type Script, scenario } from "./script.ts";
 
 const OFTEN = { backupIntervalMs: 20_000 };
 const LATEST = { time: "latest" } as const;
@@ -21,7 +21,7 @@ async function watchVerdicts({ world, operator, wait }: Script): Promise<readonl
     await wait(7);
     const { findings } = await operator.status();
     const report = must(world.service.report, () => "there is no report");
-    const { problems } = judgeHealth(report, world.date, world.date);
+    const { problems } = assessClusterHealth(report, world.date, world.date);
     const errors = findings.filter(({ severity }) => severity === "error");
     const codes = errors.map(({ code, machine = "all" }) => `${machine} ${code}`);
     seen.add([...codes, ...problems.map(({ text }) => text)].join("; ") || "healthy");
@@ -41,7 +41,7 @@ async function restartEach(
 describe("backups that have stopped make the cluster degraded", () => {
   test(
     "if two of three directories are full, until a backup on request succeeds",
-    story(
+    scenario(
       async (script) => {
         const { m2, m3, operator, wait } = script;
         for (const host of [m2, m3]) host.conditions.add("bucketReadOnly");
@@ -60,7 +60,7 @@ describe("backups that have stopped make the cluster degraded", () => {
 
   test(
     "if a backup hangs, even after a restart and with a wrong clock",
-    story(
+    scenario(
       async (script) => {
         const { m1, wait } = script;
         m1.conditions.add("bucketHangs");
@@ -78,7 +78,7 @@ describe("backups that have stopped make the cluster degraded", () => {
 
   test(
     "if they are switched off, until the machines say that this is intended",
-    story(
+    scenario(
       async (script) => {
         const { world, m1, operator } = script;
         await restartEach(script, (host) => (host.backups = undefined));
@@ -97,7 +97,7 @@ describe("backups that have stopped make the cluster degraded", () => {
 
   test(
     "if the only machine with a destination is replaced",
-    story(
+    scenario(
       async (script) => {
         const { world, m3, wait } = script;
         m3.powerOff().powerOn().backups = world.bucket;
@@ -114,7 +114,7 @@ describe("backups that have stopped make the cluster degraded", () => {
 
 test(
   "a clock that jumps forward causes a backup instead of an alarm",
-  story(
+  scenario(
     async ({ world, m1, operator, wait }) => {
       m1.clockAheadMs = 3 * 3_600_000;
       await wait(35);
@@ -128,7 +128,7 @@ test(
 
 test(
   "a bucket that denies deletions keeps getting backups, and the failure shows all the time",
-  story(
+  scenario(
     async (script) => {
       const { world, m1, wait } = script;
       m1.conditions.add("bucketKeepsAll");
@@ -143,7 +143,7 @@ test(
 
 test(
   "a client that holds the backup lock forever only delays the backups",
-  story(async (script, cluster) => {
+  scenario(async (script, cluster) => {
     const { world, operator, wait } = script;
     await world.waitFor(() => cluster.backupTurn === undefined, 10_000);
     cluster.backupTurn = new Process(world, operator);
@@ -155,7 +155,7 @@ test(
 
 test(
   "members that share a bucket take one backup on request",
-  story(async ({ world, operator }) => {
+  scenario(async ({ world, operator }) => {
     const { backups } = await operator.backUpNow();
     expect(backups).toMatchObject([{ machines: ["m1", "m2", "m3"] }]);
     expect(world.bucket).toHaveLength(2);
@@ -164,7 +164,7 @@ test(
 
 test(
   "an aborted restore's backups stay until a restore succeeds, and then age out",
-  story(
+  scenario(
     async ({ world, m1, fail, succeed, wait, becomeHealthy }, first) => {
       const { time } = must(world.bucket.at(-1), () => "there is no backup").listed;
       m1.conditions.add("buildFails");
@@ -208,7 +208,7 @@ describe("after a rehearsal on an isolated machine with production's secret and 
 
   test(
     "production is healthy, and a restore uses its own backup",
-    story(async (script, production) => {
+    scenario(async (script, production) => {
       await rehearse(script, production);
       expect(await watchVerdicts(script)).toEqual(["healthy"]);
       const beforeYes = ({ source }: { source: { clusterId: string } }) =>
@@ -218,7 +218,7 @@ describe("after a rehearsal on an isolated machine with production's secret and 
   );
 
   test.for([{}, LATEST])("the operator must choose a backup if production is lost (%j)", (command) =>
-    story(async (script, production) => {
+    scenario(async (script, production) => {
       const { world, m1, lose, fail, succeed, wait } = script;
       await rehearse(script, production);
       await lose(m1);

@@ -1,6 +1,6 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule and retention that keep them. */
 import { BackupError } from "#agent/backup/backup-error.ts";
-import { type BackupInfo, newestFirst } from "#agent/backup/backup-info.ts";
+import { type BackupInfo, compareNewestFirst } from "#agent/backup/backup-info.ts";
 import { type BackupPort, selectRelevant } from "#agent/backup/backup-schedule.ts";
 import { selectExpired } from "#agent/backup/select-expired.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
@@ -36,7 +36,7 @@ export function storeBackup(
   { generation, revision, time }: Pick<BackupInfo, "generation" | "revision" | "time">,
 ): ListedBackup {
   const { world } = host;
-  if (host.has("bucketReadOnly") || world.strikes("failedUpload", 250))
+  if (host.has("bucketReadOnly") || world.shouldInject("failedUpload", 250))
     throw new BackupError("store a backup", "s3://private denies it");
   const { term, index } = last;
   const listed = {
@@ -68,7 +68,7 @@ export async function keepBackingUp(
   const { cluster } = member.data;
   const { sleep } = process.clock(signal);
   const listAll = (): ListedBackup[] =>
-    (listVisible(host) ?? []).map(({ listed }) => listed).toSorted(newestFirst);
+    (listVisible(host) ?? []).map(({ listed }) => listed).toSorted(compareNewestFirst);
   const port: BackupPort = {
     list: () => Promise.resolve(selectRelevant(listAll(), cluster.id)),
     async inTurn(work, isLate) {

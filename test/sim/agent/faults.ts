@@ -7,7 +7,7 @@ import type { World } from "./world.ts";
 
 const HOSTS_MAX = 7;
 
-interface Scene {
+interface FaultContext {
   readonly world: World;
   readonly host: Host;
   /** A random subset of the machines, which includes `host`. */
@@ -21,7 +21,7 @@ interface Scene {
  * Returns a fault that gives some machines this condition for a while.
  * @param spreads Whether the fault may hit all machines at once.
  */
-function suffer(condition: Condition, spreads = false): (scene: Scene) => void {
+function causeCondition(condition: Condition, spreads = false): (context: FaultContext) => void {
   return ({ world, host, some, later }) => {
     const few = world.random.chance(300) ? some : [host];
     for (const each of spreads && world.random.chance(500) ? world.hosts : few) {
@@ -32,7 +32,7 @@ function suffer(condition: Condition, spreads = false): (scene: Scene) => void {
   };
 }
 
-function reboot(change: (host: Host) => Host): (scene: Scene) => void {
+function reboot(change: (host: Host) => Host): (context: FaultContext) => void {
   return ({ world, host, some }) => {
     for (const each of world.random.chance(300) ? some : [host]) change(each).powerOn();
   };
@@ -50,7 +50,7 @@ function addUnfitHost(world: World, spoil: (host: Host) => () => unknown): void 
   host.powerOn();
 }
 
-const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknown>> = {
+const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) => unknown>> = {
   powerCut({ some, later }) {
     for (const each of some) {
       each.powerOff();
@@ -71,11 +71,11 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
   memberKilled: ({ host }) => host.member?.exit(137),
   stopped: ({ host }) => host.agent?.stop.abort(),
   paused: ({ world, host }) => (host.pausedUntilMs = world.time.now + world.random.between(1000, 20_000)),
-  lagging: suffer("lagging"),
+  lagging: causeCondition("lagging"),
   // Certificates that were issued together expire together.
-  unreadable: suffer("unreadable", true),
-  crashLoop: suffer("crashLoop"),
-  diskFull: suffer("diskFull"),
+  unreadable: causeCondition("unreadable", true),
+  crashLoop: causeCondition("crashLoop"),
+  diskFull: causeCondition("diskFull"),
   fragmented({ world, some }) {
     const bytes = 0.8 * (world.settings.quotaBytes ?? 0);
     for (const { volume } of some)
@@ -85,7 +85,7 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
     if (host.member !== undefined)
       host.member.data.cluster.burstBytes += world.random.between(20_000, 120_000);
   },
-  backupsHidden: suffer("backupsHidden"),
+  backupsHidden: causeCondition("backupsHidden"),
   backupNow: ({ world }) => new Operator(world, "carol").backUpNow(),
   lightDamage: reboot((host) => host.damage("light")),
   deepDamage: reboot((host) => host.damage("deep")),
@@ -161,7 +161,7 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (scene: Scene) => unknow
   peerPortClosed({ world }) {
     addUnfitHost(world, (host) => world.network.closePeerPortOnceAdded(host));
   },
-  proxied: suffer("proxied"),
+  proxied: causeCondition("proxied"),
   leave({ world, host, some }) {
     const { random } = world;
     const flags = { force: random.chance(400), machine: random.chance(300) ? host : undefined };
@@ -196,19 +196,19 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
   const { random, time } = world;
   const untilMs = time.now + forMs;
   const fail = (error: unknown): void => world.fail(error);
-  const later: Scene["later"] = (repair) =>
+  const later: FaultContext["later"] = (repair) =>
     void time.after(
       Math.min(untilMs - time.now, random.between(500, random.pick([5000, 30_000, 90_000]))),
       repair,
     );
   world.enabled = new Set(enabled);
-  const operators = (world.strikes("secondOperator", 1000) ? ["alice", "bob"] : ["alice"]).map(
+  const operators = (world.shouldInject("secondOperator", 1000) ? ["alice", "bob"] : ["alice"]).map(
     (name) => new Operator(world, name),
   );
   for (const operator of operators) operate(world, operator, untilMs).catch(fail);
 
   const events = EVENTS.filter((event) => enabled.includes(event));
-  const strike = (event: (typeof EVENTS)[number], host = random.pick(world.hosts)): void => {
+  const inject = (event: (typeof EVENTS)[number], host = random.pick(world.hosts)): void => {
     if (time.now >= untilMs || !world.hosts.includes(host)) return;
     const some = world.hosts.filter((each) => each === host || random.chance(400));
     world.faults.add(event);
@@ -216,21 +216,21 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
     Promise.resolve(ACTIONS[event]({ world, host, some, operators, later })).catch(fail);
   };
   if (time.now === 0 && events.includes("serviceLies"))
-    for (const event of ["serviceLies", "spare", "spare"] as const) strike(event);
+    for (const event of ["serviceLies", "spare", "spare"] as const) inject(event);
   const first = events.find((event) => event === enabled[0]);
-  if (first !== undefined) time.after(random.below(forMs / 2), () => strike(first));
+  if (first !== undefined) time.after(random.below(forMs / 2), () => inject(first));
   if (events.length > 0) {
     // Only clusters with a quota exercise the agents' handling of space, so they always get a fault that uses up space.
     if (world.settings.quotaBytes !== undefined)
-      time.after(random.below(forMs / 2), () => strike(random.pick(["burst", "burst", "fragmented"])));
+      time.after(random.below(forMs / 2), () => inject(random.pick(["burst", "burst", "fragmented"])));
     for (let count = random.between(0, 8); count > 0; count--)
-      time.after(random.below(random.pick([3000, forMs, forMs])), () => strike(random.pick(events)));
+      time.after(random.below(random.pick([3000, forMs, forMs])), () => inject(random.pick(events)));
     // A recovery attempt is short, so faults at random times would seldom hit it. Trigger some from its state writes
     // instead.
     for (const host of world.hosts) {
       host.onStateWritten = ({ attempts, founding }) => {
         if ((attempts.length > 0 || founding !== undefined) && random.chance(150))
-          time.after(random.below(random.pick([10, 2000])), () => strike(random.pick(events), host));
+          time.after(random.below(random.pick([10, 2000])), () => inject(random.pick(events), host));
       };
     }
   }
@@ -252,8 +252,8 @@ async function operate(world: World, operator: Operator, untilMs: number): Promi
     const seemsHealthy = world.leaders.length > 0 && world.network.firewalls.size === 0;
     if (seemsHealthy && command.time === undefined && command.from === undefined && random.chance(850))
       continue;
-    const isCareless = world.strikes("carelessGone", 700);
-    if (world.strikes("interrupted", 300)) time.after(random.below(10_000), () => operator.interrupt());
+    const isCareless = world.shouldInject("carelessGone", 700);
+    if (world.shouldInject("interrupted", 300)) time.after(random.below(10_000), () => operator.interrupt());
     const result = await operator.recover({
       ...command,
       confirmGone: (member) => isCareless || isTrulyGone(world, member),
@@ -266,9 +266,9 @@ async function operate(world: World, operator: Operator, untilMs: number): Promi
 function chooseCommand(world: World): Command {
   const { random, hosts, date } = world;
   const machines = random.chance(400) ? [random.pick(hosts)] : [];
-  if (world.strikes("restore", 300))
+  if (world.shouldInject("restore", 300))
     return { machines, time: random.pick(["latest", date - random.below(30_000)]) };
-  if (!world.strikes("from", 300)) return { machines };
+  if (!world.shouldInject("from", 300)) return { machines };
   const { name, volume } = random.pick(hosts);
   return { machines, from: volume.aside.length > 0 ? `${name}/aside-0` : name };
 }

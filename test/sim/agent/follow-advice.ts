@@ -74,7 +74,7 @@ export async function repairCluster(world: World, operator: Operator, leader: Et
     (each) => each !== cluster && !cluster.recovery?.order.replaces.includes(each.id),
   );
   if (
-    (attacker.hasStruck || !service.isFaithful || hasRival) &&
+    (attacker.hasStruck || !service.isHonest || hasRival) &&
     known.some((report) => report?.clusterId !== cluster.id)
   )
     await operator.adopt(cluster);

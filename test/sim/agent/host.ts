@@ -4,14 +4,14 @@ import type { AgentState } from "#agent/rules/agent-state.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import type { Supervisor } from "#agent/supervisor.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { Backup } from "./backups.ts";
 import { createSupervisor } from "./create-supervisor.ts";
 import type { Cluster, Data } from "./etcd/cluster.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
-import { type Place, Process } from "./process.ts";
+import { type Computer, Process } from "./process.ts";
 import { Volume } from "./volume.ts";
 import type { World } from "./world.ts";
 
@@ -40,7 +40,7 @@ export type Condition =
   | "proxied"
   | "noReporter";
 
-export class Host implements Place {
+export class Host implements Computer {
   readonly world: World;
   readonly name: string;
   readonly agentPort: number;
@@ -161,9 +161,9 @@ export class Host implements Place {
   writeDurably(process: Process, change: () => unknown): void {
     const { attempts, founding } = this.volume.state;
     const permille = attempts.length > 0 || founding !== undefined ? 50 : 15;
-    if (process.isAlive && this.world.strikes("crashBefore", permille)) process.kill();
+    if (process.isAlive && this.world.shouldInject("crashBefore", permille)) process.kill();
     if (process.isAlive) change();
-    if (process.isAlive && this.world.strikes("crashAfter", permille)) process.kill();
+    if (process.isAlive && this.world.shouldInject("crashAfter", permille)) process.kill();
   }
 
   #startAgent(): void {
@@ -192,7 +192,7 @@ export class Host implements Place {
       if (type === "full") world.states.add("cluster full");
     } catch (error) {
       if (!process.isAlive) return;
-      if (!isExpected(error)) return world.fail(error);
+      if (!isExpectedError(error)) return world.fail(error);
       this.note(`exits: ${error.message}`);
       this.rejection = error.code;
       if (error.code === "less_protection") world.states.add("weaker machine rejected");

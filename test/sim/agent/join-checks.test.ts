@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Host } from "./host.ts";
-import { foundingStory, story } from "./script.ts";
+import { foundingScenario, scenario } from "./script.ts";
 import type { World } from "./world.ts";
 
 const STRONG = { peer: "derived", client: "derived" } as const;
@@ -22,7 +22,7 @@ function listFounders({ clusters }: World): readonly string[] {
 describe("a newcomer", () => {
   test(
     "with less protection is rejected although the flag has let in another one, and no agent answers",
-    story(async ({ world, m2, m3, lose, wait, becomeHealthy }, first) => {
+    scenario(async ({ world, m2, m3, lose, wait, becomeHealthy }, first) => {
       await lose(m3);
       restartWith(world.addHost(), { ...WEAK, allowsLess: true });
       await becomeHealthy();
@@ -40,7 +40,7 @@ describe("a newcomer", () => {
 
   test(
     "that no peer reaches removes nobody, and joins once the firewall is open",
-    story(async ({ world, m3, lose, wait }, first) => {
+    scenario(async ({ world, m3, lose, wait }, first) => {
       await lose(m3);
       const { members } = first.committed;
       const host = world.addHost().powerOn();
@@ -54,7 +54,7 @@ describe("a newcomer", () => {
 
   test(
     "replaces a dead member although no agent can call it back",
-    story(async ({ world, m3, lose, becomeHealthy }, first) => {
+    scenario(async ({ world, m3, lose, becomeHealthy }, first) => {
       await lose(m3);
       world.network.block((_from, _to, port) => port === "agent");
       expect(await becomeHealthy()).toBe(first);
@@ -64,7 +64,7 @@ describe("a newcomer", () => {
 
 test(
   "a weaker member starts with its data, but does not join a recovered cluster until it is corrected",
-  story(async ({ world, operator, m3, wait, moveAll }) => {
+  scenario(async ({ world, operator, m3, wait, moveAll }) => {
     restartWith(m3, WEAK);
     await wait(10);
     expect(m3.member?.leader).toBeDefined();
@@ -80,7 +80,7 @@ test(
 
 test(
   "a backup is not restored on a new machine that is weaker than the others",
-  story(async ({ m1, m2, m3, wait, fail, succeed }) => {
+  scenario(async ({ m1, m2, m3, wait, fail, succeed }) => {
     m1.protection = WEAK;
     for (const host of [m1, m2, m3]) host.wipe().powerOn();
     await wait(10);
@@ -94,7 +94,7 @@ test(
 describe("a founder", () => {
   test(
     "keeps its slot at a new address",
-    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+    foundingScenario(async ({ world, m1, m2, m3, wait }) => {
       m3.powerOff();
       await wait(5);
       m1.moveTo().powerOn();
@@ -107,7 +107,7 @@ describe("a founder", () => {
 
   test(
     "and a copy of its disk each end up with a slot",
-    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+    foundingScenario(async ({ world, m1, m2, m3, wait }) => {
       m2.powerOff();
       m3.powerOff();
       await wait(5);
@@ -123,7 +123,7 @@ describe("a founder", () => {
 
   test(
     "that the others cannot reach leaves its slot to another machine",
-    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+    foundingScenario(async ({ world, m1, m2, m3, wait }) => {
       m3.powerOff();
       await wait(5);
       world.network.block((_, to) => to === m3);
@@ -137,7 +137,7 @@ describe("a founder", () => {
 
   test(
     "with less protection that came first holds the others back until it is corrected",
-    foundingStory(async ({ world, m1, m2, m3, wait }) => {
+    foundingScenario(async ({ world, m1, m2, m3, wait }) => {
       m1.protection = WEAK;
       for (const host of [m2, m3]) host.powerOff();
       await wait(5);

@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { checkHealing } from "./checkers/cluster-heals.ts";
 import { changeMember } from "./etcd/log.ts";
-import { foundingStory, story } from "./script.ts";
+import { foundingScenario, scenario } from "./script.ts";
 
 test(
   "a machine that has left offers its data if the recovered cluster is lost before it serves",
-  story(
+  scenario(
     async ({ m1, m2, m3, operator, wait, lose, fail, succeed }) => {
       await operator.leave("m2");
       await wait(10);
@@ -25,7 +25,7 @@ test(
 
 test(
   "an emptied machine joins although its copy of a disk has left its name on the original member",
-  story(async ({ world, m2, m3, getLeader, lose }) => {
+  scenario(async ({ world, m2, m3, getLeader, lose }) => {
     await lose(m3);
     const leader = getLeader();
     leader.data.cluster.hasRunCopy = true;
@@ -36,7 +36,7 @@ test(
 
 test(
   "a chosen machine that stops at its commit, and is declared gone, joins the next cluster when it returns",
-  story(async ({ world, m1, getLeader, moveAll, wait, fail, succeed }) => {
+  scenario(async ({ world, m1, getLeader, moveAll, wait, fail, succeed }) => {
     await moveAll();
     m1.onStateWritten = ({ founding }) => {
       if (founding === "install") m1.powerOff();
@@ -56,7 +56,7 @@ test(
 
 test(
   "two members that have swapped addresses get their URLs back while the quorum needs both",
-  story(
+  scenario(
     async ({ world, m2, m3, lose }, first) => {
       first.hasRunCopy = true;
       m2.moveTo("m3").powerOn();
@@ -70,7 +70,7 @@ test(
 
 test(
   "the last machine stays within a recovery's reach although its own log says that it was removed",
-  story(
+  scenario(
     async ({ m1, m2, m3, getLeader, lose, wait, succeed }) => {
       const leader = getLeader();
       const { id, data } = must(m3.member, () => "m3 does not run");
@@ -88,7 +88,7 @@ test(
 
 test(
   "a founder that moves before it has heard from the leader keeps its slot",
-  foundingStory(async ({ world, m3, becomeHealthy }) => {
+  foundingScenario(async ({ world, m3, becomeHealthy }) => {
     m3.conditions.add("lagging");
     await world.waitFor(() => m3.member !== undefined && world.leaders.length > 0, 60_000);
     const { id } = must(m3.member, () => "m3 does not run");

@@ -2,20 +2,20 @@
 import { type AgentApi, type BackupRequest, NoAnswerError } from "#agent/ports/agent-api.ts";
 import type { AgentNetwork, MemberNetwork } from "#agent/ports/network.ts";
 import type { ConnectionFailure } from "#agent/rules/machine-survey.ts";
-import { isExpected } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { ATTACKER_ADDRESS, ATTACKER_URL } from "./attacker.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
 import { parseId, toMember } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
-import type { Place, Process } from "./process.ts";
+import type { Computer, Process } from "./process.ts";
 import { TRAP_HOST } from "./service.ts";
 import type { World } from "./world.ts";
 
 type Port = "agent" | "member";
 /** Returns true for the connections that cannot be opened. */
-export type Firewall = (from: Place, to: Place, port: Port) => boolean;
+export type Firewall = (from: Computer, to: Computer, port: Port) => boolean;
 
 const DIAL_TIMEOUT_MS = 1000;
 const TIMED_OUT: ConnectionFailure = { type: "timeout", text: "timed out" };
@@ -38,7 +38,7 @@ export class Network {
   }
 
   /** Separates these machines from all others, and returns a function that ends the partition. */
-  partition(...side: readonly Place[]): () => void {
+  partition(...side: readonly Computer[]): () => void {
     return this.block((from, to) => side.includes(from) !== side.includes(to));
   }
 
@@ -54,19 +54,19 @@ export class Network {
     });
   }
 
-  hasRoute(from: Place, to: Place, port: Port): boolean {
+  hasRoute(from: Computer, to: Computer, port: Port): boolean {
     if (from === to) return true;
     for (const blocks of this.firewalls) if (blocks(from, to, port)) return false;
     return true;
   }
 
   /** The member that accepts a connection at a peer URL, even if it is paused. */
-  findListener(from: Place, url: string | undefined): EtcdMember | undefined {
+  findListener(from: Computer, url: string | undefined): EtcdMember | undefined {
     const host = this.#world.hosts.find((each) => each.url === url);
     return host !== undefined && this.hasRoute(from, host, "member") ? host.member : undefined;
   }
 
-  findMember(from: Place, url: string | undefined): EtcdMember | undefined {
+  findMember(from: Computer, url: string | undefined): EtcdMember | undefined {
     const member = this.findListener(from, url);
     return member?.isActive ? member : undefined;
   }
@@ -97,7 +97,7 @@ export class Network {
   openMembers(process: Process, signal: AbortSignal): MemberNetwork {
     const { attacker } = this.#world;
     return {
-      views: async (urls) => {
+      readViews: async (urls) => {
         await this.#dial(process, urls);
         const views = urls.flatMap(
           (url) =>
@@ -134,7 +134,7 @@ export class Network {
     }
   }
 
-  #isHeld(from: Place, url: string): boolean {
+  #isHeld(from: Computer, url: string): boolean {
     return this.#world.hosts.some(
       (host) => host.url === url && host.portHolder?.isAlive && this.hasRoute(from, host, "member"),
     );
@@ -169,27 +169,27 @@ export class Network {
       if (address === ATTACKER_ADDRESS && attacker.cluster !== undefined)
         return client.after(5, () => void invoke(attacker).then(resolve, reject));
       const host = world.hosts.find((each) => each.agentAddress === address);
-      if (!host?.isOn || !this.hasRoute(client.place, host, "agent") || world.strikes("lostCall", 15))
+      if (!host?.isOn || !this.hasRoute(client.place, host, "agent") || world.shouldInject("lostCall", 15))
         return fail(TIMED_OUT);
       if (host.agent === undefined) return fail(REFUSED);
       if (host.has("expired")) return fail(REJECTED);
       const { process: server, api } = host.agent;
-      const delayMs = random.between(1, world.strikes("delayedCall", 25) ? 15_000 : 30);
+      const delayMs = random.between(1, world.shouldInject("delayedCall", 25) ? 15_000 : 30);
       if (delayMs > settings.timeoutMs || server.isPaused) fail(TIMED_OUT);
       const reset = (): void => fail(REFUSED);
       server.onExit.add(reset);
       const respond = (deliver: () => void): void => {
         if (!server.isAlive) return;
         server.onExit.delete(reset);
-        if (!this.hasRoute(client.place, host, "agent") || world.strikes("lostResponse", 15))
+        if (!this.hasRoute(client.place, host, "agent") || world.shouldInject("lostResponse", 15))
           return fail(TIMED_OUT);
-        client.after(random.between(1, world.strikes("delayedCall", 15) ? 4000 : 30), deliver);
+        client.after(random.between(1, world.shouldInject("delayedCall", 15) ? 4000 : 30), deliver);
       };
       server.after(delayMs, () => {
         invoke(api).then(
           (result) => respond(() => resolve(result)),
           (error: unknown) =>
-            isExpected(error) || !server.isAlive ? respond(() => reject(error)) : world.fail(error),
+            isExpectedError(error) || !server.isAlive ? respond(() => reject(error)) : world.fail(error),
         );
       });
     });

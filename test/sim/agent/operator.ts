@@ -4,26 +4,26 @@ import { backUpNow } from "#agent/operator/back-up-now.ts";
 import type { CollectedBackups } from "#agent/operator/collect-backups.ts";
 import { confirmSize } from "#agent/operator/confirm-size.ts";
 import type { AgentNetwork } from "#agent/ports/network.ts";
-import { findMachines, type Hints, readHints } from "#agent/recovery/find-machines.ts";
+import { findMachines, type MachineHints, readHints } from "#agent/recovery/find-machines.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
+import { assessCluster, type ClusterVerdict } from "#agent/rules/assess-cluster.ts";
 import type { FullPlan } from "#agent/rules/confirm-plan.ts";
-import { type ClusterVerdict, judgeCluster } from "#agent/rules/judge-cluster.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
 import type { RecoveryDecision } from "#agent/rules/plan-recovery.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
 import type { SilentMember } from "#agent/rules/silent-members.ts";
-import { viewCluster } from "#agent/rules/status/cluster-view.ts";
+import { buildClusterStatusView } from "#agent/rules/status/cluster-status-view.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
-import { EnvironmentError, isExpected, type RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { watchRequest } from "./checkers/backups-are-regular.ts";
 import { watchDeparture } from "./checkers/departures-are-safe.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import { parseId } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
-import { type Place, Process } from "./process.ts";
+import { type Computer, Process } from "./process.ts";
 import type { World } from "./world.ts";
 
 const DEPARTURE_MS = 20_000;
@@ -52,7 +52,7 @@ export interface CommandResult {
   readonly decision: RecoveryDecision | undefined;
 }
 
-export class Operator implements Place {
+export class Operator implements Computer {
   readonly name: string;
   pausedUntilMs = 0;
   clockAheadMs = 0;
@@ -136,7 +136,7 @@ export class Operator implements Place {
     const process = new Process(this.#world, this);
     const { survey, hints } = await this.#survey(process, machines);
     process.kill();
-    return judgeCluster(survey, hints);
+    return assessCluster(survey, hints);
   }
 
   /** `quorate backup --now`. A failure leaves the result empty. */
@@ -147,7 +147,11 @@ export class Operator implements Place {
     await this.#run("backup --now", async (process) => {
       const { survey, hints } = await this.#survey(process, []);
       const { signal } = new AbortController();
-      result = await backUpNow(world.network.openAgents(process), viewCluster(survey, hints), signal);
+      result = await backUpNow(
+        world.network.openAgents(process),
+        buildClusterStatusView(survey, hints),
+        signal,
+      );
     });
     for (const backup of result.backups) check(backup);
     return result;
@@ -191,7 +195,7 @@ export class Operator implements Place {
   async #survey(
     process: Process,
     machines: readonly Host[],
-  ): Promise<{ survey: MachineSurvey; hints: Hints }> {
+  ): Promise<{ survey: MachineSurvey; hints: MachineHints }> {
     const { service, network } = this.#world;
     const hints = machines.length === 0 ? await readHints(service.connect(process)) : { contacts: [] };
     const survey = await findMachines({
@@ -229,11 +233,11 @@ export class Operator implements Place {
     });
     client.checkRemoval = watchDeparture(check, time.now + DEPARTURE_MS / 2);
     const events = {
-      waits: ({ problem }: EnvironmentError) => {
+      onWait: ({ problem }: EnvironmentError) => {
         if (problem.includes("would have the data")) states.add("leave held");
       },
-      elected: () => states.add("leader moved"),
-      removed: () => states.add("left"),
+      onLeaderMoved: () => states.add("leader moved"),
+      onRemoved: () => states.add("left"),
     };
     process.after(DEPARTURE_MS, () => process.kill());
     await work(new Departure(client, process.clock(), events, DEPARTURE_MS));
@@ -251,7 +255,7 @@ export class Operator implements Place {
       await Promise.race([work(process), killed]);
       return undefined;
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       if (error.code === "removal_refused") world.states.add("leave rejected");
       world.note(`${this.name}: ${error.message}`);
       return error;

@@ -3,7 +3,7 @@ import type { Clock } from "#agent/ports/machine.ts";
 import type { World } from "./world.ts";
 
 /** A machine, or the operator's laptop. */
-export interface Place {
+export interface Computer {
   readonly name: string;
   pausedUntilMs: number;
   clockAheadMs: number;
@@ -14,11 +14,11 @@ const waits = new WeakMap<AbortSignal, Set<(reason: unknown) => void>>();
 
 export class Process {
   readonly world: World;
-  readonly place: Place;
+  readonly place: Computer;
   isAlive = true;
   readonly onExit = new Set<() => void>();
 
-  constructor(world: World, place: Place) {
+  constructor(world: World, place: Computer) {
     this.world = world;
     this.place = place;
   }

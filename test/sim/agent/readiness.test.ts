@@ -1,16 +1,16 @@
 /** Scenarios for the check of whether it is safe to stop one more machine. */
 import { expect, test } from "vitest";
-import { askToStop } from "./checkers/stop-is-safe.ts";
+import { checkSafeToStop } from "./checkers/stop-is-safe.ts";
 import type { Host } from "./host.ts";
-import { story } from "./script.ts";
+import { scenario } from "./script.ts";
 
 async function isSafe(host: Host): Promise<boolean> {
-  return (await askToStop(host))?.isReady ?? false;
+  return (await checkSafeToStop(host))?.isReady ?? false;
 }
 
 test(
   "a rolling restart that waits for each machine to report a safe stop keeps a quorum, while the service is down",
-  story(async ({ world, wait }) => {
+  scenario(async ({ world, wait }) => {
     world.service.isDown = true;
     for (const host of world.hosts) {
       host.agent?.stop.abort();
@@ -24,10 +24,10 @@ test(
 
 test(
   "a follower that hears the leader but stores nothing forbids a stop",
-  story(async ({ m2, m3, wait }) => {
+  scenario(async ({ m2, m3, wait }) => {
     m3.conditions.add("lagging");
     await wait(1);
-    expect(await askToStop(m2)).toMatchObject({ isReady: false, reason: "m3 has not caught up" });
+    expect(await checkSafeToStop(m2)).toMatchObject({ isReady: false, reason: "m3 has not caught up" });
     m3.conditions.clear();
     await wait(2);
     expect(await isSafe(m2)).toBe(true);
@@ -36,7 +36,7 @@ test(
 
 test(
   "a spare answers for its cluster, and says no from a voter's death until it has replaced that voter",
-  story(async ({ world, m3, wait, getLeader }) => {
+  scenario(async ({ world, m3, wait, getLeader }) => {
     const spare = world.addHost().powerOn();
     await wait(10);
     expect(await isSafe(spare)).toBe(true);

@@ -34,7 +34,7 @@ export interface Recovery {
  * Returns the frozen disks as the chosen machine could see them. If another recovery has since thawed a disk and given
  * it other data, its earlier state is used.
  */
-export function listWitnesses({ order, frozen }: Recovery): readonly FrozenDisk[] {
+export function listFrozenDisks({ order, frozen }: Recovery): readonly FrozenDisk[] {
   return [...frozen].map(([{ state, data, allData }, before]) => {
     const isFrozen = state.attempts.some(({ id }) => id === order.id);
     return isFrozen ? { ...before, data, allData } : before;

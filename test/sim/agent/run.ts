@@ -1,8 +1,8 @@
 /** Runs one seed: founds a cluster, injects the faults that the seed draws, and checks that the cluster heals. */
 import { Random } from "../random.ts";
-import { type Failure, failureOf, type Outcome } from "../run.ts";
-import { checkHealing, findIllness } from "./checkers/cluster-heals.ts";
-import { keepAskingToStop } from "./checkers/stop-is-safe.ts";
+import { type SimFailure, type SimResult, toFailure } from "../run.ts";
+import { checkHealing, findHealthProblem } from "./checkers/cluster-heals.ts";
+import { keepCheckingSafeToStop } from "./checkers/stop-is-safe.ts";
 import { ACCIDENTS, type AgentState, EVENTS, type Fault } from "./coverage.ts";
 import { injectFaults } from "./faults.ts";
 import { type Settings, World } from "./world.ts";
@@ -14,7 +14,7 @@ const STORM: readonly Fault[] = ["partition", "secondOperator", "carelessGone", 
  * Runs the simulation for one seed.
  * @param keptLines How many of the last events to keep as text.
  */
-export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome<AgentState>> {
+export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResult<AgentState>> {
   const random = new Random(seed);
   const hasSignatures = seed % 300 === 100;
   const isStormy = seed % 10 === 7;
@@ -24,17 +24,17 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome
   const enabled = [...(isStormy ? STORM : []), ...drawFaults(random)];
   if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
   const { stackTraceLimit } = Error;
-  let failure: Failure | undefined;
+  let failure: SimFailure | undefined;
   let restTicks = 0;
   // Most calls to a dead machine end in an error. Skip their stack traces, which only a replay needs.
   if (keptLines === 0) Error.stackTraceLimit = 0;
   try {
     world.note(JSON.stringify(world.settings));
     await world.run(async () => {
-      keepAskingToStop(world);
+      keepCheckingSafeToStop(world);
       if (!disturbsFounding)
         world.check(
-          await world.waitFor(() => findIllness(world) === undefined, 60_000),
+          await world.waitFor(() => findHealthProblem(world) === undefined, 60_000),
           "cluster-heals",
           "the founding fails without a fault",
         );
@@ -44,7 +44,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<Outcome
       restTicks = Math.round((time.now - sinceMs) / 1000);
     });
   } catch (error) {
-    failure = failureOf(error);
+    failure = toFailure(error);
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
   }

@@ -2,14 +2,14 @@ import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { followAdvice } from "./follow-advice.ts";
 import { Operator } from "./operator.ts";
-import { story } from "./script.ts";
+import { scenario } from "./script.ts";
 
 const OTHERS = { gone: ["m2", "m3"] };
 const NO_LOSS = "no acknowledged write will be lost";
 
 describe("a recovery", () => {
   test.for(["light", "deep", "log"] as const)("uses a backup if all databases have %s damage", (kind) =>
-    story(async ({ world, wait, succeed }) => {
+    scenario(async ({ world, wait, succeed }) => {
       for (const host of world.hosts) host.damage(kind).powerOn();
       await wait(5);
       expect(await succeed()).toContain("from the backup of");
@@ -18,7 +18,7 @@ describe("a recovery", () => {
 
   test(
     "rescues a single member whose added voter never starts",
-    story(
+    scenario(
       async ({ getLeader, wait, succeed, keepsWrites }, first) => {
         const added = {
           id: "a",
@@ -38,7 +38,7 @@ describe("a recovery", () => {
 
   test(
     "rescues a single member whose partner dies before any report lists it",
-    story(
+    scenario(
       async ({ world, operator, lose, succeed }, first) => {
         await operator.resize(2);
         const second = world.addHost().powerOn();
@@ -55,7 +55,7 @@ describe("a recovery", () => {
 
   test(
     "prefers a survivor with a slow clock to a backup, and names the clock",
-    story(async ({ m1, m2, m3, lose, succeed, keepsWrites }, first) => {
+    scenario(async ({ m1, m2, m3, lose, succeed, keepsWrites }, first) => {
       m1.clockAheadMs = -900_000;
       await lose(m2, m3);
       expect(await succeed(OTHERS)).toContain("The clock of m1 is 15 minutes behind");
@@ -65,7 +65,7 @@ describe("a recovery", () => {
 
   test(
     "loses nothing if all machines return at new addresses, and one of them lags",
-    story(async ({ m1, m2, wait, moveAll, succeed, keepsWrites }, first) => {
+    scenario(async ({ m1, m2, wait, moveAll, succeed, keepsWrites }, first) => {
       m2.member?.campaign(true);
       m1.conditions.add("lagging");
       await wait(5);
@@ -78,7 +78,7 @@ describe("a recovery", () => {
 
   test(
     "prefers a survivor to the backups that a restore has abandoned",
-    story(async ({ world, m2, m3, moveAll, lose, succeed, becomeHealthy, keepsWrites }) => {
+    scenario(async ({ world, m2, m3, moveAll, lose, succeed, becomeHealthy, keepsWrites }) => {
       const time = world.date;
       for (let count = 0; count < 2; count++) {
         await moveAll();
@@ -97,7 +97,7 @@ describe("a recovery", () => {
   test.for(["kept", "lost"])(
     "shows the age of a replaced machine's data and who is missing, if the registry is %s",
     (registry) =>
-      story(
+      scenario(
         async ({ world, m1, m2, m3, wait, lose, fail, succeed }) => {
           m1.powerOff();
           const m4 = world.addHost().powerOn();
@@ -119,7 +119,7 @@ describe("a recovery", () => {
 
   test(
     "leaves out the machines that a shrink has removed",
-    story(
+    scenario(
       async ({ world, operator, m2, m3, lose, wait, succeed, becomeHealthy }) => {
         expect(await operator.resize(3)).toBeUndefined();
         await lose(m2, m3);
@@ -136,7 +136,7 @@ describe("a recovery", () => {
 
   test(
     "goes on after Ctrl-C, and repeating the command succeeds",
-    story(async ({ world, operator, m1, m2, m3, lose, onFreeze, fail, succeed }) => {
+    scenario(async ({ world, operator, m1, m2, m3, lose, onFreeze, fail, succeed }) => {
       m2.wipe().powerOn();
       await lose(m3);
       onFreeze(m1, () => operator.interrupt());
@@ -149,7 +149,7 @@ describe("a recovery", () => {
 
   test(
     "stops a majority that was wrongly declared gone once there is a route, and keeps its data",
-    story(async ({ world, operator, m1, m2, wait, succeed, becomeHealthy }, first) => {
+    scenario(async ({ world, operator, m1, m2, wait, succeed, becomeHealthy }, first) => {
       const heal = world.network.partition(m1, operator);
       await wait(3);
       await succeed(OTHERS);
@@ -164,7 +164,7 @@ describe("a recovery", () => {
 describe("a healthy cluster", () => {
   test(
     "goes back to a backup with one command, and backs up its present state first",
-    story(async ({ world, succeed, keepsWrites }, first) => {
+    scenario(async ({ world, succeed, keepsWrites }, first) => {
       await succeed({ time: world.date });
       expect(keepsWrites(first)).toBe(false);
       expect(world.bucket[1]?.last.write).toBeGreaterThanOrEqual(first.committed.write);
@@ -173,7 +173,7 @@ describe("a healthy cluster", () => {
 
   test(
     "keeps serving if the service shows the report of a recovery that it had held back",
-    story(async ({ world, operator, m1, m2, wait, succeed }, first) => {
+    scenario(async ({ world, operator, m1, m2, wait, succeed }, first) => {
       world.network.partition(m1, operator);
       world.service.isDown = true;
       await wait(3);
@@ -192,7 +192,7 @@ describe("a healthy cluster", () => {
   test.for(["replaced", "removed"] as const)(
     "keeps serving, also after a restart, if a forged report says that it was %s",
     (claim) =>
-      story(async ({ world, operator, wait, getLeader }, first) => {
+      scenario(async ({ world, operator, wait, getLeader }, first) => {
         const members = world.hosts.map(({ member }) => member);
         world.attacker.strike(claim);
         await wait(40);
@@ -208,7 +208,7 @@ describe("a healthy cluster", () => {
 
   test(
     "is not recovered on the word of an impostor who has the secret but cannot call the machines",
-    story(async ({ world, operator, m1, m2, m3, lose, wait, fail, succeed, getLeader }) => {
+    scenario(async ({ world, operator, m1, m2, m3, lose, wait, fail, succeed, getLeader }) => {
       world.attacker.poseAs(m2.volume.data);
       await lose(m2, m3);
       world.attacker.strike("removed");
@@ -223,7 +223,7 @@ describe("a healthy cluster", () => {
 
   test(
     "gets its token back with `quorate adopt` if the service has called it deleted and then lost it",
-    story(async ({ world, operator, wait }, first) => {
+    scenario(async ({ world, operator, wait }, first) => {
       for (const { volume } of world.hosts) volume.memory.keep("deleted");
       world.service.reset();
       await wait(60);
@@ -235,7 +235,7 @@ describe("a healthy cluster", () => {
   test.for(["machine is copied", "machine is off"])(
     "starts only one of two disks of a member whose %s",
     (state) =>
-      story(async ({ world, m3, wait }) => {
+      scenario(async ({ world, m3, wait }) => {
         if (state === "machine is off") m3.powerOff();
         const copies = [world.addHost(), world.addHost()];
         for (const copy of copies) copy.powerOn().volume = m3.volume.copy();
@@ -246,7 +246,7 @@ describe("a healthy cluster", () => {
 
   test(
     "takes back a member at a new address that has slept while all its peers moved",
-    story(async ({ m1, m2, m3, wait, becomeHealthy }, first) => {
+    scenario(async ({ m1, m2, m3, wait, becomeHealthy }, first) => {
       m3.moveTo();
       for (const host of [m1, m2]) {
         host.moveTo().powerOn();
@@ -260,7 +260,7 @@ describe("a healthy cluster", () => {
 
   test(
     "does not give a running member's slot to a copy of its disk from before all members moved",
-    story(async ({ world, m3, wait }, first) => {
+    scenario(async ({ world, m3, wait }, first) => {
       const volume = m3.volume.copy();
       for (const host of world.hosts) {
         host.moveTo().powerOn();
@@ -274,7 +274,7 @@ describe("a healthy cluster", () => {
 
   test(
     "does not replace a member that is only paused",
-    story(async ({ world, m3, wait }, first) => {
+    scenario(async ({ world, m3, wait }, first) => {
       m3.pausedUntilMs = world.time.now + 60_000;
       world.addHost().powerOn();
       await wait(60);
@@ -284,7 +284,7 @@ describe("a healthy cluster", () => {
 
   test(
     "fills a vacancy although another new machine fails at every start",
-    story(async ({ world, m3, wait, lose }) => {
+    scenario(async ({ world, m3, wait, lose }) => {
       world.addHost().powerOn().conditions.add("crashLoop");
       await lose(m3);
       await wait(30);
@@ -297,7 +297,7 @@ describe("a healthy cluster", () => {
 describe("the plan's advice leads to a healthy cluster", () => {
   test(
     "if no agent answers",
-    story(async ({ world, moveAll, fail, succeed }) => {
+    scenario(async ({ world, moveAll, fail, succeed }) => {
       world.service.reset();
       await moveAll();
       expect((await fail()).message).toContain("--machine");
@@ -307,7 +307,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if a silent majority has not been declared gone",
-    story(async ({ m2, m3, lose, fail, succeed }) => {
+    scenario(async ({ m2, m3, lose, fail, succeed }) => {
       await lose(m2, m3);
       expect((await fail()).message).toContain("add --gone m2,m3");
       await succeed(OTHERS);
@@ -316,7 +316,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if a majority runs whose agents do not answer",
-    story(async ({ world, operator, m1, wait, fail, succeed }) => {
+    scenario(async ({ world, operator, m1, wait, fail, succeed }) => {
       const heal = world.network.block((from, to) => from !== operator && (from === m1 || to === m1));
       const openPorts = world.network.block((_, to, port) => to !== m1 && port === "agent");
       await wait(5);
@@ -329,7 +329,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if the certificates of a serving cluster have expired",
-    story(async ({ world, fail, succeed }) => {
+    scenario(async ({ world, fail, succeed }) => {
       for (const host of world.hosts) host.conditions.add("expired");
       expect((await fail()).message).toContain("renew any that has expired");
       for (const host of world.hosts) host.conditions.clear();
@@ -339,7 +339,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if the agents cannot ask their members",
-    story(async ({ world, m1, onFreeze, fail, succeed }) => {
+    scenario(async ({ world, m1, onFreeze, fail, succeed }) => {
       for (const host of world.hosts) host.conditions.add("unreadable");
       expect((await fail()).message).toContain("renew it; to recover anyway, choose the data with --from");
       m1.powerOff().powerOn();
@@ -352,7 +352,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if the survivor has too little space",
-    story(async ({ world, m1, m2, m3, lose, fail, succeed }) => {
+    scenario(async ({ world, m1, m2, m3, lose, fail, succeed }) => {
       m1.conditions.add("littleSpace");
       await lose(m2, m3);
       expect((await fail(OTHERS)).message).toContain("free that space");
@@ -364,7 +364,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if --from names no data",
-    story(async ({ moveAll, fail, succeed }) => {
+    scenario(async ({ moveAll, fail, succeed }) => {
       await moveAll();
       expect((await fail({ from: "m9" })).message).toContain("choose one of m1, m2, m3");
       await succeed({ from: "m2" });
@@ -373,7 +373,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if --from names damaged data, and there is no other",
-    story(
+    scenario(
       async ({ m1, wait, fail, succeed }) => {
         m1.damage("light").powerOn();
         await wait(3);
@@ -386,7 +386,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if no machine has data or knows the backups",
-    story(
+    scenario(
       async ({ world, m1, wait, fail, succeed }) => {
         m1.wipe().powerOn().backups = undefined;
         await wait(3);
@@ -400,7 +400,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if a restore finds no backups",
-    story(
+    scenario(
       async ({ m1, fail, succeed }) => {
         m1.backups = [];
         expect((await fail({ time: "latest" })).message).toContain("--backup-from");
@@ -412,7 +412,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if a restore asks for a time before the first backup",
-    story(async ({ world, fail, succeed }) => {
+    scenario(async ({ world, fail, succeed }) => {
       const result = await fail({ time: 0 });
       expect(result.message).toContain("the oldest one is --time");
       await succeed(followAdvice(world, {}, result));
@@ -420,7 +420,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
   );
 
   test.for(["m1", "m2"])("if two clusters serve, and the operator keeps that of %s", (from) =>
-    story(async ({ world, operator, m1, wait, fail, succeed }) => {
+    scenario(async ({ world, operator, m1, wait, fail, succeed }) => {
       const heal = world.network.partition(m1, operator);
       await wait(3);
       await succeed(OTHERS);
@@ -436,7 +436,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if two clusters have taken writes since they parted",
-    story(async ({ world, operator, m1, wait, moveAll, fail, succeed, becomeHealthy }) => {
+    scenario(async ({ world, operator, m1, wait, moveAll, fail, succeed, becomeHealthy }) => {
       const heal = world.network.partition(m1, operator);
       await wait(3);
       await succeed(OTHERS);
@@ -450,7 +450,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
   test(
     "if the newest data is that of a removed member",
-    story(
+    scenario(
       async ({ world, operator, m1, m2, m3, wait, lose, fail, succeed }) => {
         m2.conditions.add("lagging");
         await wait(3);
@@ -472,7 +472,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
 
 describe("the advice of an attempt that has ended leads to a healthy cluster", () => {
   test.for(["m1", "m2"])("if %s restarts while the operator reads the plan", (name) =>
-    story(async ({ world, wait, moveAll, fail, succeed }) => {
+    scenario(async ({ world, wait, moveAll, fail, succeed }) => {
       await moveAll();
       const beforeYes = (): Promise<void> => {
         world.host(name).powerOff().powerOn();
@@ -485,7 +485,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the quorum returns while the operator reads the plan",
-    story(async ({ m2, m3, wait, fail, succeed }) => {
+    scenario(async ({ m2, m3, wait, fail, succeed }) => {
       for (const host of [m2, m3]) host.powerOff();
       await wait(3);
       const beforeYes = (): Promise<void> => {
@@ -499,7 +499,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the chosen machine cannot reach another agent",
-    story(async ({ world, m1, m2, moveAll, fail, succeed }) => {
+    scenario(async ({ world, m1, m2, moveAll, fail, succeed }) => {
       await moveAll();
       const open = world.network.block((from, to) => from === m1 && to === m2);
       expect((await fail()).message).toContain("or stop `quorate join` on m2");
@@ -512,7 +512,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if a machine with better data is out of the operator's reach",
-    story(async ({ world, operator, m1, m2, m3, wait, moveAll, fail, succeed, keepsWrites }, first) => {
+    scenario(async ({ world, operator, m1, m2, m3, wait, moveAll, fail, succeed, keepsWrites }, first) => {
       m2.conditions.add("lagging");
       await wait(3);
       m3.destroy();
@@ -528,7 +528,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if a disk of the majority turns out to be damaged",
-    story(async ({ m2, m3, moveAll, fail, succeed }) => {
+    scenario(async ({ m2, m3, moveAll, fail, succeed }) => {
       m3.destroy();
       await moveAll();
       const beforeYes = (): void => {
@@ -545,7 +545,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
   ])(
     "if another attempt loses its chosen machine while the operator reads the plan: $reason",
     ({ gone, reason }) =>
-      story(async ({ world, m1, m2, m3, moveAll, onFreeze, fail, succeed }) => {
+      scenario(async ({ world, m1, m2, m3, moveAll, onFreeze, fail, succeed }) => {
         await moveAll();
         m3.powerOff();
         const beforeYes = async (): Promise<void> => {
@@ -564,7 +564,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the backup turns out to be damaged",
-    story(
+    scenario(
       async ({ world, wait, fail, succeed }) => {
         await wait(60);
         must(world.bucket[1], () => "there is no second backup").isDamaged = true;
@@ -577,7 +577,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the present state cannot be backed up",
-    story(async ({ m1, fail, succeed }) => {
+    scenario(async ({ m1, fail, succeed }) => {
       m1.conditions.add("bucketReadOnly");
       expect((await fail({ time: "latest" })).message).toContain("add --skip-backup");
       await succeed({ time: "latest", skipsBackup: true });
@@ -586,7 +586,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if a restore fails after its own backup has become the latest",
-    story(async ({ m1, wait, onFreeze, fail, succeed }) => {
+    scenario(async ({ m1, wait, onFreeze, fail, succeed }) => {
       onFreeze(m1, () => m1.conditions.add("buildFails"));
       const { output, message } = await fail({ time: "latest" });
       const [, time = ""] = /from the backup of (\S+Z)/.exec(output) ?? [];
@@ -599,7 +599,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if a machine cannot record the attempt",
-    story(async ({ m2, moveAll, fail, succeed }) => {
+    scenario(async ({ m2, moveAll, fail, succeed }) => {
       await moveAll();
       m2.conditions.add("diskFull");
       expect((await fail()).message).toMatch(/cannot freeze m2.*stop `quorate join` there/);
@@ -610,7 +610,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if a frozen machine loses its disk",
-    story(async ({ world, m1, m2, moveAll, onFreeze, fail, succeed }) => {
+    scenario(async ({ world, m1, m2, moveAll, onFreeze, fail, succeed }) => {
       await moveAll();
       onFreeze(m2, () => {
         m1.pausedUntilMs = world.time.now + 3000;
@@ -625,7 +625,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the build fails",
-    story(async ({ world, m1, wait, moveAll, onFreeze, fail, succeed }) => {
+    scenario(async ({ world, m1, wait, moveAll, onFreeze, fail, succeed }) => {
       await moveAll();
       onFreeze(m1, () => m1.conditions.add("buildFails"));
       expect((await fail()).message).toContain("choose other data with `quorate recover --from`");
@@ -637,7 +637,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
   );
 
   test.for(["stopped", "restarted"])("if the chosen machine is %s", (how) =>
-    story(async ({ m1, m2, wait, moveAll, onFreeze, fail, succeed }) => {
+    scenario(async ({ m1, m2, wait, moveAll, onFreeze, fail, succeed }) => {
       await moveAll();
       onFreeze(m2, () => (how === "stopped" ? m1.agent?.stop.abort() : m1.powerOff().powerOn()));
       expect((await fail()).message).toMatch(new RegExp(`m1 was ${how}.*run the command again`));
@@ -648,7 +648,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the chosen machine moves before it has rejected an impostor's generation",
-    story(async ({ world, operator, m1, m2, wait, moveAll, onFreeze, fail, succeed, getLeader }) => {
+    scenario(async ({ world, operator, m1, m2, wait, moveAll, onFreeze, fail, succeed, getLeader }) => {
       await moveAll();
       world.attacker.poseAs(m2.volume.data);
       world.attacker.strike("removed");
@@ -663,7 +663,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the chosen machine is lost",
-    story(async ({ m1, m2, moveAll, onFreeze, fail, succeed }) => {
+    scenario(async ({ m1, m2, moveAll, onFreeze, fail, succeed }) => {
       await moveAll();
       onFreeze(m2, () => m1.destroy());
       expect((await fail()).message).toContain("if that machine is lost, add --gone m1");
@@ -673,7 +673,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if the order is lost on its way",
-    story(async ({ world, operator, moveAll, fail, succeed }) => {
+    scenario(async ({ world, operator, moveAll, fail, succeed }) => {
       await moveAll();
       const beforeYes = (): unknown => world.time.after(1000, world.network.partition(operator));
       expect((await fail({ beforeYes })).message).toContain(
@@ -685,7 +685,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if another operator's attempt supersedes it",
-    story(async ({ world, operator, moveAll }) => {
+    scenario(async ({ world, operator, moveAll }) => {
       await moveAll();
       const results = await Promise.all([
         operator.recover({ from: "m1" }),
@@ -699,7 +699,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
   );
 
   test.for(["repairs it", "gives it up"])("if the new member does not start, and the operator %s", (choice) =>
-    story(async ({ m1, moveAll, fail, succeed }) => {
+    scenario(async ({ m1, moveAll, fail, succeed }) => {
       await moveAll();
       m1.conditions.add("crashLoop");
       expect((await fail()).message).toMatch(/cannot open the log.*--gone m1/s);
@@ -711,7 +711,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
 
   test(
     "if a machine cannot join the new cluster",
-    story(async ({ world, m3, moveAll, fail }) => {
+    scenario(async ({ world, m3, moveAll, fail }) => {
       await moveAll();
       const open = world.network.block((from, _, port) => from === m3 && port === "member");
       expect((await fail()).message).toMatch(/these are missing: m3.*they keep trying/);

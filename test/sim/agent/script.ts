@@ -3,7 +3,7 @@
  */
 import { must } from "#lib/assert.ts";
 import { Random } from "../random.ts";
-import { findIllness } from "./checkers/cluster-heals.ts";
+import { findHealthProblem } from "./checkers/cluster-heals.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
 import { hasWrite } from "./etcd/log.ts";
@@ -94,28 +94,28 @@ export class Script {
   readonly becomeHealthy = async (): Promise<Cluster> => {
     const { world } = this;
     addMachines(world, undefined);
-    if (!(await world.waitFor(() => findIllness(world) === undefined, 300_000)))
-      throw new Error(findIllness(world));
+    if (!(await world.waitFor(() => findHealthProblem(world) === undefined, 300_000)))
+      throw new Error(findHealthProblem(world));
     return this.getLeader().data.cluster;
   };
 }
 
 /** Returns a test that begins and must end with a healthy cluster. The machines are m1, m2 and so on, and m1 leads. */
-export function story(
-  tell: (script: Script, first: Cluster) => Promise<void>,
+export function scenario(
+  run: (script: Script, first: Cluster) => Promise<void>,
   settings: Partial<Settings> = {},
 ): () => Promise<void> {
-  return foundingStory(async (script) => {
+  return foundingScenario(async (script) => {
     const first = await script.becomeHealthy();
     script.m1.member?.campaign(true);
     await script.wait(5);
-    await tell(script, first);
+    await run(script, first);
   }, settings);
 }
 
 /** Like `scenario`, but it begins before any founder's agent has started. */
-export function foundingStory(
-  tell: (script: Script) => Promise<void>,
+export function foundingScenario(
+  run: (script: Script) => Promise<void>,
   settings: Partial<Settings> = { foundingWindowMs: 600_000 },
 ): () => Promise<void> {
   return async () => {
@@ -123,7 +123,7 @@ export function foundingStory(
     const script = new Script(world);
     try {
       await world.run(async () => {
-        await tell(script);
+        await run(script);
         await script.becomeHealthy();
       });
     } catch (error) {

@@ -2,22 +2,27 @@
 import type { TokenPort } from "#agent/token/token-reader.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
-import type { Rules, TokenState } from "#discovery/rules/cluster-rules.ts";
+import type { Rules, StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { acceptMessage, isReportDue, isSignedCluster } from "#discovery/rules/signed/accept-message.ts";
-import { healthOf } from "#discovery/rules/signed/current-members.ts";
-import { anyMessageIn, reportOf } from "#discovery/rules/signed/stored-messages.ts";
+import { assessTokenHealth } from "#discovery/rules/signed/current-members.ts";
+import { getStoredReport, readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { HostileService, LIES, type Lie, type ServiceAnswer } from "#test/support/hostile/hostile-service.ts";
+import {
+  HostileService,
+  LIES,
+  type Lie,
+  type ServiceResponse,
+} from "#test/support/hostile/hostile-service.ts";
 import type { HttpClient } from "#wire/client/http-client.ts";
-import type { HealthVerdict } from "#wire/signed/judge-health.ts";
+import type { HealthVerdict } from "#wire/signed/assess-health.ts";
 import {
   type Envelope,
   isLive,
-  type Message,
-  type MessageOf,
+  type MessageByPurpose,
   type Purpose,
   type Report,
+  type SignedMessage,
   type SignedState,
 } from "#wire/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
@@ -31,7 +36,7 @@ const RULES: Rules = { maxSize: 9, tokenTtlMs: 86_400_000, allowedDomains: [] };
 const CODES = new Map<number, ErrorCode>([
   [404, "token_unknown"],
   [409, "report_stale"],
-  [410, "token_retired"],
+  [410, "token_deleted"],
 ]);
 /** These lies need no forged message, so they also work in runs without real signatures. */
 const AUTHENTIC_LIES: readonly Lie[] = [
@@ -50,23 +55,23 @@ const AUTHENTIC_LIES: readonly Lie[] = [
 
 export class Service {
   /** The whole registry. */
-  state: TokenState;
+  state: StoredTokenState;
   isDown = false;
   /** Each response picks one of these at random. Undefined stands for an honest response. */
   lies: readonly (Lie | undefined)[] = [undefined];
   /** Whether the service has neither lied nor lost anything so far. */
-  isFaithful = true;
+  isHonest = true;
   readonly possibleLies: readonly Lie[];
-  readonly history: TokenState[] = [];
+  readonly history: StoredTokenState[] = [];
   reportCount = 0;
   readonly key: TokenPort["key"];
   readonly #world: World;
   readonly #hostile: HostileService;
-  readonly #opened = new Map<string, Verified<Message>>();
+  readonly #opened = new Map<string, Verified<SignedMessage>>();
   /**
    * The messages that the hostile front end has not seen yet. It is slow, so it only processes them just before a lie.
    */
-  readonly #unheard: { readonly client: string; readonly envelope: Envelope }[] = [];
+  readonly #unseen: { readonly client: string; readonly envelope: Envelope }[] = [];
   #count = 0;
 
   constructor(world: World) {
@@ -83,39 +88,39 @@ export class Service {
   }
 
   get report(): Report | undefined {
-    return isSignedCluster(this.state) ? reportOf(this.state) : undefined;
+    return isSignedCluster(this.state) ? getStoredReport(this.state) : undefined;
   }
 
   /** The health that the token's page shows. */
   get verdict(): HealthVerdict | undefined {
-    return isSignedCluster(this.state) ? healthOf(this.state, this.#world.date) : undefined;
+    return isSignedCluster(this.state) ? assessTokenHealth(this.state, this.#world.date) : undefined;
   }
 
   /** Loses the registry, or goes back to an earlier one. */
-  reset(state?: TokenState): void {
+  reset(state?: StoredTokenState): void {
     this.state = state;
-    this.isFaithful = false;
+    this.isHonest = false;
   }
 
   /** Posts a message without faults, and ignores a rejection. */
   publish(message: Unsigned): void {
     const envelope = this.key.sign(message);
-    this.#unheard.push({ client: "", envelope });
-    this.#answerHonestly(JSON.stringify(envelope));
+    this.#unseen.push({ client: "", envelope });
+    this.#respondHonestly(JSON.stringify(envelope));
   }
 
   connect(process: Process): TokenPort {
     if (this.#world.settings.hasSignatures) return this.#connectRealClient(process);
     const request = async (envelope?: Envelope): Promise<VerifiedState> => {
       const client = process.place.name;
-      await this.#travel(process);
+      await this.#simulateLatency(process);
       const lie = this.#chooseLie();
-      if (lie === undefined && envelope !== undefined) this.#unheard.push({ client, envelope });
+      if (lie === undefined && envelope !== undefined) this.#unseen.push({ client, envelope });
       const state =
         lie === undefined
           ? this.#accept(envelope)
-          : parseAnswer(await this.#answer(lie, client, JSON.stringify(envelope)));
-      if (envelope !== undefined) await this.#travel(process);
+          : parseResponse(await this.#respond(lie, client, JSON.stringify(envelope)));
+      if (envelope !== undefined) await this.#simulateLatency(process);
       return this.#openState(state);
     };
     const stamp = (message: Unsigned): Unsigned =>
@@ -140,38 +145,38 @@ export class Service {
         "secret-stays",
         `${name} sends the secret to the service`,
       );
-      await this.#travel(process);
-      const answer = await this.#answer(this.#chooseLie(), name, content.body?.toString());
-      await this.#travel(process);
+      await this.#simulateLatency(process);
+      const answer = await this.#respond(this.#chooseLie(), name, content.body?.toString());
+      await this.#simulateLatency(process);
       return { ...answer, bytes: new Uint8Array() };
     };
     return new SignedToken({ url: new URL(`http://discovery.example/${KEY.token}`), http: { request } }, KEY);
   }
 
-  async #travel(process: Process): Promise<void> {
+  async #simulateLatency(process: Process): Promise<void> {
     const world = this.#world;
-    await process.sleep(world.random.between(1, world.strikes("delayedCall", 15) ? 10_000 : 60));
-    if (this.isDown || world.strikes("lostCall", 15))
+    await process.sleep(world.random.between(1, world.shouldInject("delayedCall", 15) ? 10_000 : 60));
+    if (this.isDown || world.shouldInject("lostCall", 15))
       throw new EnvironmentError("service_unavailable", "the service does not answer");
   }
 
   #chooseLie(): Lie | undefined {
     const lie = this.lies[this.#world.random.below(this.lies.length)];
     if (lie === undefined) return undefined;
-    this.isFaithful = false;
+    this.isHonest = false;
     this.#world.faults.add(lie);
     return lie;
   }
 
-  async #answer(lie: Lie | undefined, client: string, body: string | undefined): Promise<ServiceAnswer> {
-    for (const each of this.#unheard.splice(0))
-      await this.#hostile.answer(undefined, each.client, JSON.stringify(each.envelope), () =>
+  async #respond(lie: Lie | undefined, client: string, body: string | undefined): Promise<ServiceResponse> {
+    for (const each of this.#unseen.splice(0))
+      await this.#hostile.respond(undefined, each.client, JSON.stringify(each.envelope), () =>
         Promise.resolve({ status: 503, headers: {}, body: "" }),
       );
-    return this.#hostile.answer(lie, client, body, (sent) => Promise.resolve(this.#answerHonestly(sent)));
+    return this.#hostile.respond(lie, client, body, (sent) => Promise.resolve(this.#respondHonestly(sent)));
   }
 
-  #answerHonestly(body: string | undefined): ServiceAnswer {
+  #respondHonestly(body: string | undefined): ServiceResponse {
     const headers = { date: new Date(this.#world.date).toUTCString() };
     try {
       return {
@@ -191,7 +196,7 @@ export class Service {
     if (envelope !== undefined) {
       const { report, state } = this;
       const from = "10.0.0.1";
-      const message = anyMessageIn(envelope);
+      const message = readAnyMessage(envelope);
       const moment = { now, systemNow: now, nextIndex: 10 * ++this.#count };
       this.state = acceptMessage(
         RULES,
@@ -230,14 +235,14 @@ export class Service {
     };
   }
 
-  #open<P extends Purpose>(envelope: Envelope): Verified<MessageOf<P>> {
-    const message = this.#opened.get(envelope.signature) ?? { ...anyMessageIn(envelope), envelope };
+  #open<P extends Purpose>(envelope: Envelope): Verified<MessageByPurpose<P>> {
+    const message = this.#opened.get(envelope.signature) ?? { ...readAnyMessage(envelope), envelope };
     this.#opened.set(envelope.signature, message);
-    return message as Verified<MessageOf<P>>;
+    return message as Verified<MessageByPurpose<P>>;
   }
 }
 
-function parseAnswer({ status, body }: ServiceAnswer): SignedState {
+function parseResponse({ status, body }: ServiceResponse): SignedState {
   if (status === 200) return JSON.parse(body) as SignedState;
   if (status >= 429) throw new EnvironmentError("service_unavailable", `the service answered ${status}`);
   throw new RefusedError(CODES.get(status) ?? "refused_by_service", `the service answered ${status}`);

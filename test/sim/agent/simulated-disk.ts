@@ -1,5 +1,5 @@
 /** One process's access to its machine's volume and backups. It may crash before and after every durable step. */
-import { newestFirst } from "#agent/backup/backup-info.ts";
+import { compareNewestFirst } from "#agent/backup/backup-info.ts";
 import type { BuildOptions, Disk } from "#agent/ports/disk.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
@@ -56,7 +56,7 @@ export class SimulatedDisk implements Disk {
       this.#volume.state = state;
       this.#host.onStateWritten?.(state);
     });
-    if (this.#host.world.strikes("failedSync", 20))
+    if (this.#host.world.shouldInject("failedSync", 20))
       throw new EnvironmentError("disk_error", "cannot sync the folder");
     if (!this.#process.isAlive) return;
     this.#host.syncedState = state;
@@ -84,11 +84,11 @@ export class SimulatedDisk implements Disk {
     world.clusters.push(cluster);
   }
 
-  freeBytes(): number {
+  getFreeBytes(): number {
     return this.#host.has("diskFull") || this.#host.has("littleSpace") ? 38e6 : 1e10;
   }
 
-  freeWalBytes(): number | undefined {
+  getFreeWalBytes(): number | undefined {
     return this.#host.has("littleWalSpace") ? 38e6 : undefined;
   }
 
@@ -130,7 +130,7 @@ export class SimulatedDisk implements Disk {
     await this.#work(signal, 300);
     return this.#findBackups(origin)
       ?.map(({ listed }) => listed)
-      .toSorted(newestFirst);
+      .toSorted(compareNewestFirst);
   }
 
   async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {

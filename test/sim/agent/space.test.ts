@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { story } from "./script.ts";
+import { scenario } from "./script.ts";
 
 const QUOTA = { quotaBytes: 100_000 };
 
 test(
   "steady writes never fill the database, although they exceed the quota many times",
-  story(async ({ world, wait }, cluster) => {
+  scenario(async ({ world, wait }, cluster) => {
     await wait(200);
     expect(cluster.committed.writtenBytes).toBeGreaterThan(4 * QUOTA.quotaBytes);
     expect(world.states.counts["database full"]).toBe(0);
@@ -14,7 +14,7 @@ test(
 
 test(
   "no member is defragmented while one is down, and all are once it is back",
-  story(async ({ world, m3, wait }, cluster) => {
+  scenario(async ({ world, m3, wait }, cluster) => {
     m3.powerOff();
     await wait(5);
     for (const { volume } of world.hosts) if (volume.data !== undefined) volume.data.dbBytes = 85_000;
@@ -29,7 +29,7 @@ test(
 
 test(
   "a full database does not keep a dead member from being replaced",
-  story(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
+  scenario(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
     await lose(m3);
     cluster.burstBytes = QUOTA.quotaBytes;
     await wait(3);
@@ -41,7 +41,7 @@ test(
 
 test(
   "a learner that fills up while it replays the log is promoted and defragmented",
-  story(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
+  scenario(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
     await wait(60);
     await lose(m3);
     expect(world.states.counts["database full"]).toBe(0);
@@ -56,7 +56,7 @@ test(
 
 test(
   "a member without room for a copy says so, and the alarm stays until it has room",
-  story(async ({ m2, wait }, cluster) => {
+  scenario(async ({ m2, wait }, cluster) => {
     m2.conditions.add("littleSpace");
     cluster.burstBytes = QUOTA.quotaBytes;
     await wait(90);
@@ -68,7 +68,7 @@ test(
 
 test(
   "a learner that is full and has no room for a copy is removed, so that the cluster takes writes",
-  story(async ({ world, m3, lose, wait }, cluster) => {
+  scenario(async ({ world, m3, lose, wait }, cluster) => {
     await wait(60);
     await lose(m3);
     const host = world.addHost().powerOn();
@@ -82,7 +82,7 @@ test(
 
 test(
   "a cluster that turns out to be corrupt during the compaction keeps its NOSPACE alarm",
-  story(async ({ world, getLeader, wait }, cluster) => {
+  scenario(async ({ world, getLeader, wait }, cluster) => {
     await wait(20);
     const { id } = getLeader();
     const { compacted } = world.states.counts;
@@ -97,7 +97,7 @@ test(
 
 test(
   "the agents leave a corrupt cluster alone",
-  story(async ({ world, getLeader, wait }, cluster) => {
+  scenario(async ({ world, getLeader, wait }, cluster) => {
     const alarms = ["CORRUPT", "NOSPACE"].map((type) => ({ member: getLeader().id, type }));
     cluster.alarms = alarms;
     await wait(60);

@@ -3,13 +3,13 @@ import type { Cluster } from "./etcd/cluster.ts";
 import { listVoters } from "./etcd/log.ts";
 import { Operator } from "./operator.ts";
 import { Process } from "./process.ts";
-import { foundingStory, story } from "./script.ts";
+import { foundingScenario, scenario } from "./script.ts";
 import type { World } from "./world.ts";
 
 describe("quorate leave", () => {
   test(
     "waits while an earlier slot is vacant, and continues once it is filled",
-    story(async ({ world, operator, wait }, first) => {
+    scenario(async ({ world, operator, wait }, first) => {
       expect(await operator.leave("m3")).toBeUndefined();
       expect(await operator.leave("m1")).toMatchObject({ code: "timeout" });
       expect(listVoters(first.committed)).toHaveLength(2);
@@ -23,7 +23,7 @@ describe("quorate leave", () => {
 
   test(
     "removes only one of two members that leave at the same time",
-    story(async ({ world }, first) => {
+    scenario(async ({ world }, first) => {
       const errors = await Promise.all(["m2", "m3"].map((name) => new Operator(world, name).leave(name)));
       expect(errors.filter((error) => error === undefined)).toHaveLength(1);
       expect(listVoters(first.committed)).toHaveLength(2);
@@ -32,7 +32,7 @@ describe("quorate leave", () => {
 
   test(
     "removes dead members although slots are vacant, and a live one only if it is forced",
-    story(
+    scenario(
       async ({ world, operator, m2, m3, lose }) => {
         await lose(m2, m3);
         expect(await operator.leave("m4")).toMatchObject({ code: "timeout" });
@@ -48,7 +48,7 @@ describe("quorate leave", () => {
 
   test(
     "does not treat a member as dead if only the operator cannot reach it",
-    story(async ({ world, operator, m2 }) => {
+    scenario(async ({ world, operator, m2 }) => {
       await operator.leave("m3");
       world.network.block((from, to) => from === operator && to === m2);
       expect(await operator.leave("m2")).toMatchObject({ code: "timeout" });
@@ -57,7 +57,7 @@ describe("quorate leave", () => {
 
   test(
     "knows the size without the service",
-    story(async ({ world, operator, m1 }) => {
+    scenario(async ({ world, operator, m1 }) => {
       world.service.isDown = true;
       expect(await operator.leave("m3", { machine: m1 })).toBeUndefined();
       expect(await operator.leave("m2", { machine: m1 })).toMatchObject({ code: "timeout" });
@@ -67,7 +67,7 @@ describe("quorate leave", () => {
 
   test(
     "can be repeated by name and by ID, but rejects a mistyped name",
-    story(async ({ operator, m3 }) => {
+    scenario(async ({ operator, m3 }) => {
       const id = m3.member?.id ?? "";
       for (const name of ["m3", "m3", id]) expect(await operator.leave(name)).toBeUndefined();
       expect(await operator.leave("n3")).toMatchObject({ code: "member_unknown" });
@@ -77,7 +77,7 @@ describe("quorate leave", () => {
 
 describe("a machine with another version of etcd", () => {
   test.for(["3.4.23", "3.7.1"])("removes no dead member with %s, and joins once it is corrected", (version) =>
-    story(async ({ world, m3, lose, wait }, first) => {
+    scenario(async ({ world, m3, lose, wait }, first) => {
       await lose(m3);
       const { members } = first.committed;
       const host = Object.assign(world.addHost(), { version }).powerOn();
@@ -90,7 +90,7 @@ describe("a machine with another version of etcd", () => {
 
   test(
     "is rejected as a spare, also if the cluster is upgraded while it waits",
-    story(async ({ world, m1, m2, m3, wait }) => {
+    scenario(async ({ world, m1, m2, m3, wait }) => {
       const spare = world.addHost().powerOn();
       for (const host of [m1, m2, m3]) {
         await wait(15);
@@ -104,7 +104,7 @@ describe("a machine with another version of etcd", () => {
 
   test(
     "is rejected if its etcd has been replaced while it waited",
-    story(async ({ world, m3, lose, wait }) => {
+    scenario(async ({ world, m3, lose, wait }) => {
       const spare = world.addHost().powerOn();
       await wait(60);
       spare.version = "3.7.1";
@@ -117,7 +117,7 @@ describe("a machine with another version of etcd", () => {
 
   test(
     "says so after a recovery, and stays for the next one",
-    story(async ({ operator, m3, wait, moveAll }) => {
+    scenario(async ({ operator, m3, wait, moveAll }) => {
       await moveAll();
       m3.version = "3.7.1";
       const recovery = operator.recover({ from: "m1" });
@@ -130,7 +130,7 @@ describe("a machine with another version of etcd", () => {
 
   test(
     "takes no founder's slot",
-    foundingStory(async ({ world, m3, wait }) => {
+    foundingScenario(async ({ world, m3, wait }) => {
       m3.powerOff().version = "3.7.1";
       await wait(5);
       m3.powerOn();
@@ -153,7 +153,7 @@ describe("a learner", () => {
   test.for(["after its checks", "while no agent answers", "after the voters have reached it"])(
     "whose peer port is closed %s is removed without a vote, and joins by itself once the port is open",
     (when) =>
-      story(async ({ world, operator, wait }, first) => {
+      scenario(async ({ world, operator, wait }, first) => {
         const { network } = world;
         await operator.leave("m3");
         if (when === "while no agent answers") network.block((_from, _to, port) => port === "agent");
@@ -177,7 +177,7 @@ describe("a learner", () => {
   test.for(["crashesLater", "crashLoop", "needsSnapshot"] as const)(
     "that is stuck (%s) gives way to a good machine, and so does a second one",
     (condition) =>
-      story(async ({ world, operator, wait }, first) => {
+      scenario(async ({ world, operator, wait }, first) => {
         await operator.leave("m3");
         for (const host of [world.addHost(), world.addHost()]) {
           host.powerOn().conditions.add(condition);
@@ -193,7 +193,7 @@ describe("a learner", () => {
   test.for([false, true])(
     "that slowly receives a snapshot keeps its slot (closed agent's port: %s)",
     (isClosed) =>
-      story(async ({ world, operator, wait }, first) => {
+      scenario(async ({ world, operator, wait }, first) => {
         await operator.leave("m3");
         const host = world.addHost().powerOn();
         host.conditions.add("needsSnapshot");
@@ -209,7 +209,7 @@ describe("a learner", () => {
 
   test(
     "that has its log, and crashes too often to count as silent, gives way to a good machine",
-    story(async ({ world, operator, wait }, first) => {
+    scenario(async ({ world, operator, wait }, first) => {
       await operator.leave("m3");
       const host = world.addHost().powerOn();
       const open = world.network.closePeerPortOnceAdded(host);
@@ -226,7 +226,7 @@ describe("a learner", () => {
 
   test(
     "that an operator has added is left alone",
-    story(async ({ world, getLeader, wait }, first) => {
+    scenario(async ({ world, getLeader, wait }, first) => {
       const learner = {
         id: world.createId(),
         name: "",
@@ -244,7 +244,7 @@ describe("a learner", () => {
 
 test(
   "leave keeps the copies although the service shows it a report from before the cluster has grown",
-  story(async ({ world, operator, wait, becomeHealthy }) => {
+  scenario(async ({ world, operator, wait, becomeHealthy }) => {
     const { service } = world;
     const { report } = await service.connect(new Process(world, operator)).read();
     await operator.resize(5);

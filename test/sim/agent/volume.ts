@@ -1,6 +1,6 @@
 /** Everything on a machine that outlasts a crash. */
 import { type AgentState, EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { type ReportMemory, reportMemory } from "#agent/token/report-memory.ts";
+import { openReportMemory, type ReportMemory } from "#agent/token/report-memory.ts";
 import type { Data } from "./etcd/cluster.ts";
 
 export class Volume {
@@ -9,7 +9,7 @@ export class Volume {
   aside: readonly Data[] = [];
   staged: Data | undefined;
   nonce: string | undefined;
-  readonly memory: ReportMemory = reportMemory("");
+  readonly memory: ReportMemory = openReportMemory("");
   /** Whether this volume is a copy, or has been copied. */
   hasTwin = false;
 

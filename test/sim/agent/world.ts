@@ -156,7 +156,7 @@ export class World {
     return (this.#ids++).toString(16);
   }
 
-  strikes(fault: Fault, permille: number): boolean {
+  shouldInject(fault: Fault, permille: number): boolean {
     if (!this.enabled.has(fault) || !this.random.chance(permille)) return false;
     this.faults.add(fault);
     this.note(`fault: ${fault}`);

@@ -1,7 +1,7 @@
 /** An acknowledged proposal is already on a majority of disks, and ends up in every state machine. */
 
 import type { Member } from "../member.ts";
-import { proposalIn } from "../payload.ts";
+import { readProposalNumber } from "../payload.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";
 
 export class AckedIsDurable implements Checker {
@@ -13,9 +13,9 @@ export class AckedIsDurable implements Checker {
     this.#view = view;
   }
 
-  acknowledged(proposal: number, index: number): void {
+  onAcknowledged(proposal: number, index: number): void {
     const entry = this.#view.history.entryAt(index);
-    if (entry === undefined || proposalIn(entry) !== proposal) {
+    if (entry === undefined || readProposalNumber(entry) !== proposal) {
       throw new Violation(
         this.name,
         `proposal ${proposal} was acknowledged at ${index}, and is not committed there`,
@@ -24,7 +24,7 @@ export class AckedIsDurable implements Checker {
     this.#acked.set(proposal, index);
   }
 
-  elected(leader: Member): void {
+  onElected(leader: Member): void {
     const last = leader.raft.log.lastIndex();
     for (const [proposal, index] of this.#acked) {
       // Late votes can elect a leader for a term that is already over.
@@ -39,13 +39,13 @@ export class AckedIsDurable implements Checker {
     }
   }
 
-  settled(group: readonly Member[]): void {
+  onSettled(group: readonly Member[]): void {
     const { history } = this.#view;
     for (const [proposal, index] of this.#acked) {
       const entry = history.entryAt(index);
       for (const { id, machine } of group) {
         const has = machine.applied >= index && machine.state === history.stateAt(machine.applied);
-        if (has && entry !== undefined && proposalIn(entry) === proposal) continue;
+        if (has && entry !== undefined && readProposalNumber(entry) === proposal) continue;
         throw new Violation(
           this.name,
           `proposal ${proposal}, acknowledged at ${index}, is not in the state of ${id}`,

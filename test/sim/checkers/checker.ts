@@ -14,26 +14,26 @@ export interface GroupView {
 export interface Checker {
   readonly name: string;
   /** A running member handled an event. */
-  stepped?(member: Member): void;
-  elected?(member: Member): void;
+  onStep?(member: Member): void;
+  onElected?(member: Member): void;
   /** The member's commit index advanced from `from`. */
-  committed?(member: Member, from: number): void;
+  onCommit?(member: Member, from: number): void;
   /** The member added these entries to its log and requested their write. */
-  wrote?(member: Member, entries: readonly Entry[]): void;
+  onWrite?(member: Member, entries: readonly Entry[]): void;
   /** A hard state became durable. */
-  kept?(member: Member, state: HardState): void;
-  sent?(m: Message): void;
+  onPersisted?(member: Member, state: HardState): void;
+  onSend?(m: Message): void;
   /** Called after the entry has changed the state machine. */
-  applied?(member: Member, entry: Entry): void;
-  restored?(member: Member, snapshot: Snapshot): void;
+  onApply?(member: Member, entry: Entry): void;
+  onRestore?(member: Member, snapshot: Snapshot): void;
   /** The member restarted after a crash. */
-  started?(member: Member): void;
+  onStart?(member: Member): void;
   /** A proposal was acknowledged to its client. */
-  acknowledged?(proposal: number, index: number): void;
-  readAsked?(read: number): void;
-  readAnswered?(member: Member, read: number, state: ReadState): void;
+  onAcknowledged?(proposal: number, index: number): void;
+  onReadRequest?(read: number): void;
+  onReadResponse?(member: Member, read: number, state: ReadState): void;
   /** The group has converged after the faults. `group` is the final configuration. */
-  settled?(group: readonly Member[]): void;
+  onSettled?(group: readonly Member[]): void;
 }
 
 export class Violation extends Error {

@@ -8,19 +8,19 @@ export class CommitNeverBack implements Checker {
   readonly #running = new Map<bigint, number>();
   readonly #stored = new Map<bigint, number>();
 
-  stepped(member: Member): void {
+  onStep(member: Member): void {
     this.#check(member, this.#running.get(member.id) ?? 0, "knew");
     this.#running.set(member.id, member.raft.log.committed);
   }
 
-  kept(member: Member, { commit }: HardState): void {
+  onPersisted(member: Member, { commit }: HardState): void {
     const before = this.#stored.get(member.id) ?? 0;
     if (commit < before)
       throw new Violation(this.name, `${member.id} stored commit ${commit} after ${before}`);
     this.#stored.set(member.id, commit);
   }
 
-  started(member: Member): void {
+  onStart(member: Member): void {
     this.#check(member, this.#stored.get(member.id) ?? 0, "had stored");
     this.#running.set(member.id, member.raft.log.committed);
   }

@@ -6,7 +6,7 @@
 import { describeConfig } from "#raft/conf.ts";
 import { type HardState, type Message, MessageType } from "#raft/message.ts";
 import { COMPACTED } from "#raft/storage.ts";
-import { confStateOf, isMajority } from "../config-model.ts";
+import { isMajority, toConfState } from "../config-model.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";
 
@@ -25,36 +25,36 @@ export class JointMajorities implements Checker {
     this.#view = view;
   }
 
-  kept(member: Member, { term, vote }: HardState): void {
+  onPersisted(member: Member, { term, vote }: HardState): void {
     if (vote !== 0n) this.#votes.set(Number(member.id) * TERM_MAX + term, vote);
   }
 
-  sent(m: Message): void {
+  onSend(m: Message): void {
     if (m.type === MessageType.voteResp && !m.reject)
       this.#granted.set(Number(m.from) * TERM_MAX + m.term, m.to);
   }
 
-  elected(leader: Member): void {
+  onElected(leader: Member): void {
     const { term } = leader.raft;
     const { membership } = leader.machine;
     const supports = (id: bigint): boolean => {
       const key = Number(id) * TERM_MAX + term;
       if (this.#votes.get(key) === leader.id) return true;
       // A voter that has stored a later term cannot vote again in this one.
-      return this.#granted.get(key) === leader.id && this.#storedTerm(id) > term;
+      return this.#granted.get(key) === leader.id && this.#getStoredTerm(id) > term;
     };
     if (isMajority(membership, supports)) return;
     throw new Violation(
       this.name,
-      `${leader.id} leads term ${term} without stored votes of a majority of ${describeConfig(confStateOf(membership))}`,
+      `${leader.id} leads term ${term} without stored votes of a majority of ${describeConfig(toConfState(membership))}`,
     );
   }
 
-  #storedTerm(id: bigint): number {
+  #getStoredTerm(id: bigint): number {
     return this.#view.members[Number(id) - 1]?.disk.durable.initialState().hardState.term ?? 0;
   }
 
-  committed(member: Member): void {
+  onCommit(member: Member): void {
     const { role, log, term } = member.raft;
     if (role !== "leader") return;
     const index = log.committed;
@@ -73,7 +73,7 @@ export class JointMajorities implements Checker {
     throw new Violation(
       this.name,
       `${member.id} leads term ${term} and committed ${index}, which is not stored by a majority of ` +
-        describeConfig(confStateOf(membership)),
+        describeConfig(toConfState(membership)),
     );
   }
 }

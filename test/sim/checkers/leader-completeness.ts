@@ -11,12 +11,12 @@ export class LeaderCompleteness implements Checker {
     this.#view = view;
   }
 
-  elected(leader: Member): void {
+  onElected(leader: Member): void {
     this.#compare(leader, leader.raft.log.firstIndex());
   }
 
   /** Leaders of later terms must have had the newly committed entries when they were elected. */
-  committed(member: Member, from: number): void {
+  onCommit(member: Member, from: number): void {
     for (const other of this.#view.members) {
       if (
         other !== member &&

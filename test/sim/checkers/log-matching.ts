@@ -3,7 +3,7 @@
  * every write of an (index, term) must agree on the data and on the previous entry's term.
  */
 import { type Entry, EntryType } from "#raft/message.ts";
-import { sameEntry } from "../history.ts";
+import { isSameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
 import { type Checker, Violation } from "./checker.ts";
 
@@ -19,7 +19,7 @@ export class LogMatching implements Checker {
   readonly name = "log-matching";
   readonly #known = new Map<number, Known>();
 
-  wrote(member: Member, entries: readonly Entry[]): void {
+  onWrite(member: Member, entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
     let index = first.index;
@@ -47,7 +47,7 @@ export class LogMatching implements Checker {
       this.#known.set(key, { entry, previousTerm });
       return;
     }
-    const isKnown = sameEntry(known.entry, entry);
+    const isKnown = isSameEntry(known.entry, entry);
     if (isKnown && (known.previousTerm === previousTerm || previousTerm === 0)) return;
     const types = [known.entry.type, entry.type].map((type) =>
       type === EntryType.normal ? "data" : "change",

@@ -6,7 +6,7 @@ export class OneLeaderPerTerm implements Checker {
   readonly name = "one-leader-per-term";
   readonly #leaders = new Map<number, bigint>();
 
-  elected(member: Member): void {
+  onElected(member: Member): void {
     const { term } = member.raft;
     const other = this.#leaders.get(term);
     if (other !== undefined && other !== member.id) {

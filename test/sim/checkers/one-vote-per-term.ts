@@ -10,7 +10,7 @@ export class OneVotePerTerm implements Checker {
   readonly name = "one-vote-per-term";
   readonly #states = new Map<bigint, HardState>();
 
-  kept(member: Member, state: HardState): void {
+  onPersisted(member: Member, state: HardState): void {
     const before = this.#states.get(member.id);
     this.#states.set(member.id, state);
     if (before === undefined) return;

@@ -12,11 +12,11 @@ export class ReadsNeverStale implements Checker {
     this.#view = view;
   }
 
-  readAsked(read: number): void {
+  onReadRequest(read: number): void {
     this.#floors.set(read, this.#view.history.commit);
   }
 
-  readAnswered(member: Member, read: number, { index }: ReadState): void {
+  onReadResponse(member: Member, read: number, { index }: ReadState): void {
     const floor = this.#floors.get(read);
     if (floor === undefined)
       throw new Violation(this.name, `${member.id} answered read ${read}, which nobody asked`);

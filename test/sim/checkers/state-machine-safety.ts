@@ -3,8 +3,8 @@
  * snapshots.
  */
 import type { Entry, Snapshot } from "#raft/message.ts";
-import { sameMembership } from "../config-model.ts";
-import { sameEntry } from "../history.ts";
+import { isSameMembership } from "../config-model.ts";
+import { isSameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";
 
@@ -16,7 +16,7 @@ export class StateMachineSafety implements Checker {
     this.#view = view;
   }
 
-  committed(member: Member, from: number): void {
+  onCommit(member: Member, from: number): void {
     const { history } = this.#view;
     const { log } = member.raft;
     const first = Math.max(from + 1, log.firstIndex());
@@ -27,7 +27,7 @@ export class StateMachineSafety implements Checker {
     for (const entry of entries) {
       const known = history.entryAt(entry.index);
       if (known === undefined) history.commitEntry(entry);
-      else if (!sameEntry(known, entry)) {
+      else if (!isSameEntry(known, entry)) {
         throw new Violation(
           this.name,
           `${member.id} commits an entry of term ${entry.term} at ${entry.index}, another one of term ${known.term}`,
@@ -36,7 +36,7 @@ export class StateMachineSafety implements Checker {
     }
   }
 
-  applied(member: Member, entry: Entry): void {
+  onApply(member: Member, entry: Entry): void {
     const { history } = this.#view;
     const { state, membership } = member.machine;
     const known = history.stateAt(entry.index);
@@ -45,19 +45,19 @@ export class StateMachineSafety implements Checker {
       return;
     }
     const changed = history.membershipAt(entry.index);
-    if (known !== state || changed === undefined || !sameMembership(changed, membership)) {
+    if (known !== state || changed === undefined || !isSameMembership(changed, membership)) {
       throw new Violation(this.name, `${member.id} is in another state after ${entry.index} than others`);
     }
   }
 
-  restored(member: Member, snapshot: Snapshot): void {
+  onRestore(member: Member, snapshot: Snapshot): void {
     const { history } = this.#view;
     const { state, membership } = member.machine;
     const known = history.membershipAt(snapshot.index);
     if (
       history.stateAt(snapshot.index) !== state ||
       known === undefined ||
-      !sameMembership(known, membership)
+      !isSameMembership(known, membership)
     ) {
       throw new Violation(
         this.name,

@@ -1,5 +1,5 @@
 /** The auth workload: an administrator enables auth, then grants and revokes a permission that a guest tries to use. */
-import type { Outcome } from "#node/replica/effects.ts";
+import type { RequestOutcome } from "#node/replica/effects.ts";
 import type { Log } from "#test/linearizability/v3/check.ts";
 import {
   administer,
@@ -17,7 +17,7 @@ import type { SimNode } from "./node.ts";
 import { proposeAs } from "./propose-as.ts";
 
 /** The chance per tick, in permille, that a pause ends. */
-const RESTS_END = 50;
+const PAUSE_END_PERMILLE = 50;
 /** Transient errors, after which a client retries. */
 export const RETRYABLE: ReadonlySet<RpcError> = new Set([RPC_ERRORS.authOldRevision, RPC_ERRORS.userEmpty]);
 
@@ -40,11 +40,11 @@ export class AuthClients {
     if (this.#isWaiting) return;
     const step = this.#step;
     if (step.type === "pause") {
-      if (this.#world.random.chance(RESTS_END)) this.#hear({ type: "unknown" });
+      if (this.#world.random.chance(PAUSE_END_PERMILLE)) this.#handleResult({ type: "unknown" });
       return;
     }
     this.#isWaiting = true;
-    const onOutcome = (outcome: Outcome): void => this.#hear(heardOf(outcome, node));
+    const onOutcome = (outcome: RequestOutcome): void => this.#handleResult(toStepResult(outcome, node));
     if (step.type === "readRevision") node.request((replica) => replica.requests.readIndex(), onOutcome);
     else proposeAs(node, ROOT, step.type, step.request, onOutcome);
   }
@@ -53,20 +53,20 @@ export class AuthClients {
    * Checks the recorded grants and denials against the log.
    * @throws Violation
    */
-  judge(log: Log): void {
+  verify(log: Log): void {
     const wrong = checkGrants(log, this.grants, this.denials);
     if (wrong !== undefined) throw new Violation("permissions", wrong);
-    this.#world.reached("rights taken away", this.grants.filter(({ until }) => until < Infinity).length);
-    this.#world.reached("writes without a right", this.denials.length);
+    this.#world.countState("rights taken away", this.grants.filter(({ until }) => until < Infinity).length);
+    this.#world.countState("writes without a right", this.denials.length);
   }
 
-  #hear(heard: StepResult): void {
+  #handleResult(stepResult: StepResult): void {
     this.#isWaiting = false;
-    this.#step = this.#steps.next(heard).value;
+    this.#step = this.#steps.next(stepResult).value;
   }
 }
 
-function heardOf(outcome: Outcome, { replica }: SimNode): StepResult {
+function toStepResult(outcome: RequestOutcome, { replica }: SimNode): StepResult {
   if (outcome.type === "failed") return { type: "unknown" };
   if (outcome.type !== "rejected") return { type: "done", revision: replica.v3.kv.revision };
   return RETRYABLE.has(outcome.error) ? { type: "unknown" } : { type: "refused" };

@@ -1,10 +1,10 @@
 /** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
-import { addedMember } from "#etcd/members/founding.ts";
+import { createAddedMember } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
-import type { Outcome } from "#node/replica/effects.ts";
+import type { RequestOutcome } from "#node/replica/effects.ts";
 import type { Event } from "#node/state/v2store/event.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { NO_BYTES } from "#raft/message.ts";
@@ -46,25 +46,25 @@ export class NodeClients {
   tick(): void {
     const { random, scenario } = this.#world;
     if (random.chance(scenario.requests))
-      this.#with((node) => this.#use(node, random.pick(KEYS), this.#anyCall()));
-    if (random.chance(scenario.noise)) this.#with((node) => this.#noise(node));
-    if (random.chance(scenario.changes)) this.#with((node) => this.#change(node));
+      this.#withNode((node) => this.#sendCall(node, random.pick(KEYS), this.#drawCall()));
+    if (random.chance(scenario.noise)) this.#withNode((node) => this.#writeNoise(node));
+    if (random.chance(scenario.changes)) this.#withNode((node) => this.#change(node));
     if (random.chance(scenario.transfers))
-      this.#with((node) => node.replica.transferLeadership(random.pick(this.#pool.nodes).id));
+      this.#withNode((node) => node.replica.transferLeadership(random.pick(this.#pool.nodes).id));
   }
 
   /** Reads every key through this node. */
   readAll(node: SimNode): void {
-    for (const key of KEYS) this.#use(node, key, () => ({ type: "read" }));
+    for (const key of KEYS) this.#sendCall(node, key, () => ({ type: "read" }));
   }
 
-  #with(act: (node: SimNode) => void): void {
+  #withNode(act: (node: SimNode) => void): void {
     const { random } = this.#world;
     const up = this.#pool.nodes.filter(({ isUp }) => isUp);
     if (up.length > 0) act(random.pick(up));
   }
 
-  #anyCall(): (seen: { value: string; index: number }) => Call {
+  #drawCall(): (seen: { value: string; index: number }) => Call {
     const { random } = this.#world;
     const value = `v${this.#numbers++}`;
     const kind = random.below(20);
@@ -77,11 +77,11 @@ export class NodeClients {
     return kind < 19 ? () => ({ type: "create", value }) : () => ({ type: "delete" });
   }
 
-  #use(node: SimNode, key: string, callFor: (seen: { value: string; index: number }) => Call): void {
+  #sendCall(node: SimNode, key: string, buildCall: (seen: { value: string; index: number }) => Call): void {
     const world = this.#world;
-    const call = callFor(this.#seen.get(key) ?? { value: "nothing", index: 1 });
+    const call = buildCall(this.#seen.get(key) ?? { value: "nothing", index: 1 });
     const called = this.#clock++;
-    const hear = (outcome: Heard): void => {
+    const recordOutcome = (outcome: Heard): void => {
       const returned = outcome.type === "unknown" ? Infinity : this.#clock++;
       this.history.push({ client: node.name, key, call, outcome, called, returned });
       if (outcome.type === "read") this.#seen.set(key, outcome);
@@ -91,26 +91,26 @@ export class NodeClients {
     const byIndex = call.type === "read" && world.random.below(2) === 0;
     node.request(
       (replica) =>
-        byIndex ? replica.requests.readIndex() : replica.requests.proposeV2(requestOf(key, call)),
+        byIndex ? replica.requests.readIndex() : replica.requests.proposeV2(toRequest(key, call)),
       (outcome) => {
         if (outcome.type === "failed") {
-          world.reached("requests that timed out", outcome.reason === "timeout" ? 1 : 0);
-          hear({ type: "unknown" });
+          world.countState("requests that timed out", outcome.reason === "timeout" ? 1 : 0);
+          recordOutcome({ type: "unknown" });
           return;
         }
         const result =
           outcome.type === "readable"
             ? node.replica.store.get(`/1${key}`, false, false, 0n)
-            : resultOf(outcome);
-        if (call.type === "read") world.reached(byIndex ? "reads by index" : "reads from the log");
-        world.reached(result instanceof V2Error ? "requests refused by the tree" : "requests done");
-        hear(heard(call, result));
+            : getResult(outcome);
+        if (call.type === "read") world.countState(byIndex ? "reads by index" : "reads from the log");
+        world.countState(result instanceof V2Error ? "requests refused by the tree" : "requests done");
+        recordOutcome(toOutcome(call, result));
       },
     );
   }
 
   /** Makes a random write, which only the comparison of trees checks. */
-  #noise(node: SimNode): void {
+  #writeNoise(node: SimNode): void {
     const { random, now } = this.#world;
     const path = `/1${random.pick(NOISE)}`;
     const ttlMs = random.below(4) === 0 ? random.between(1, 4000) : 0;
@@ -146,7 +146,7 @@ export class NodeClients {
     if (kind === 0 && this.#pool.nodes.length < NODES_MAX) {
       const number = ++this.#joined;
       const member = {
-        ...addedMember([`http://joiner${number}:2380`], false, number),
+        ...createAddedMember([`http://joiner${number}:2380`], false, number),
         name: `joiner${number}`,
       };
       this.#pool.expect(member);
@@ -174,21 +174,21 @@ export class NodeClients {
     this.#onOutcome(node, "members updated", (replica) =>
       replica.requests.proposeConfChange({ type: "updateNode", nodeId: updated.id, context }),
     );
-    world.reached("members updated", 0);
+    world.countState("members updated", 0);
   }
 
   #onOutcome(
     node: SimNode,
     state: "members added" | "members removed" | "members updated",
-    ask: (replica: SimNode["replica"]) => number,
+    submit: (replica: SimNode["replica"]) => number,
   ): void {
-    node.request(ask, (outcome) => {
-      if (outcome.type === "changed") this.#world.reached(state);
+    node.request(submit, (outcome) => {
+      if (outcome.type === "changed") this.#world.countState(state);
     });
   }
 }
 
-function requestOf(key: string, call: Call): Omit<Request, "id"> {
+function toRequest(key: string, call: Call): Omit<Request, "id"> {
   const path = `/1${key}`;
   switch (call.type) {
     case "read":
@@ -212,13 +212,13 @@ function requestOf(key: string, call: Call): Omit<Request, "id"> {
   }
 }
 
-function resultOf(outcome: Outcome): Event | V2Error {
+function getResult(outcome: RequestOutcome): Event | V2Error {
   if (outcome.type !== "applied" || outcome.result === undefined)
     throw new Violation("answers", `a request was answered with ${outcome.type}`);
   return outcome.result;
 }
 
-function heard(call: Call, result: Event | V2Error): Heard {
+function toOutcome(call: Call, result: Event | V2Error): Heard {
   if (!(result instanceof V2Error)) {
     const { value = "", modifiedIndex: index } = result.node;
     return call.type === "read" ? { type: "read", value, index } : { type: "done", index };

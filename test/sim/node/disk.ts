@@ -9,7 +9,7 @@ import { readContents } from "#etcd/wal/contents.ts";
 import { RecordEncoder } from "#etcd/wal/encoder.ts";
 import type { SnapshotMark, WalWrite } from "#etcd/wal/ports.ts";
 import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
-import { validMarks } from "#etcd/wal/wal.ts";
+import { readValidMarks } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { EMPTY_HARD_STATE, type HardState, isEmptyHardState, type Snapshot } from "#raft/message.ts";
@@ -63,18 +63,18 @@ export class NodeDisk {
   /** Creates the log atomically. */
   found(founding: WalWrite): void {
     this.#begin({ sequence: 0, index: 0 });
-    this.#encoder.mark({ index: 0, term: 0, confState: undefined });
+    this.#encoder.writeMark({ index: 0, term: 0, confState: undefined });
     this.write(founding);
     this.sync();
   }
 
   write({ entries, hardState }: WalWrite): void {
     for (const entry of entries) {
-      this.#encoder.entry(entry);
+      this.#encoder.writeEntry(entry);
       this.#lastIndex = entry.index;
     }
     if (hardState !== undefined && !isEmptyHardState(hardState)) {
-      this.#encoder.state(hardState);
+      this.#encoder.writeState(hardState);
       this.#hardState = hardState;
     }
     this.#flush();
@@ -93,7 +93,7 @@ export class NodeDisk {
   mark(mark: SnapshotMark): void {
     if (mark.index < this.#markedIndex) return;
     this.#markedIndex = mark.index;
-    this.#encoder.mark(mark);
+    this.#encoder.writeMark(mark);
     this.#lastIndex = Math.max(this.#lastIndex, mark.index);
     this.#flush();
   }
@@ -107,7 +107,7 @@ export class NodeDisk {
   }
 
   /** Stores a snapshot atomically. */
-  keepSnapshot(snapshot: Snapshot): void {
+  storeSnapshot(snapshot: Snapshot): void {
     this.#snapshots.set(`${snapshot.index} ${snapshot.term}`, { ...snapshot, data: snapshot.data.slice() });
   }
 
@@ -135,7 +135,7 @@ export class NodeDisk {
     }
     const lossPermille = random.pick([100, 500, 1000]);
     const first = Math.floor(last.synced / SECTOR_BYTES) * SECTOR_BYTES;
-    const durable = grown(last.durable, last.bytes.length);
+    const durable = grow(last.durable, last.bytes.length);
     let hasLost = false;
     for (let at = first; at < last.length; at += SECTOR_BYTES) {
       if (random.chance(lossPermille)) {
@@ -155,7 +155,7 @@ export class NodeDisk {
     mkdirSync(this.#folder, { recursive: true });
     for (const { name, durable } of this.#segments)
       writeFileSync(join(this.#folder, formatSegmentName(name)), durable);
-    const marks = validMarks(this.#folder);
+    const marks = readValidMarks(this.#folder);
     const newest = marks.findLast(({ index, term }) => this.#snapshots.has(`${index} ${term}`));
     const snapshot = newest === undefined ? undefined : this.#snapshots.get(`${newest.index} ${newest.term}`);
     const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
@@ -183,7 +183,7 @@ export class NodeDisk {
   #begin(name: SegmentName): void {
     const bytes = new Uint8Array(ALLOCATED_BYTES);
     this.#segments.push({ name, bytes, durable: bytes.slice(), length: 0, synced: 0 });
-    this.#encoder.head(
+    this.#encoder.writeHead(
       encodeMetadata(this.#metadata),
       isEmptyHardState(this.#hardState) ? undefined : this.#hardState,
     );
@@ -194,14 +194,14 @@ export class NodeDisk {
     const last = this.#last;
     const bytes = this.#encoder.take();
     const end = last.length + bytes.length;
-    if (end > last.bytes.length) last.bytes = grown(last.bytes, end);
+    if (end > last.bytes.length) last.bytes = grow(last.bytes, end);
     last.bytes.set(bytes, last.length);
     last.length = end;
   }
 }
 
 /** Returns a copy of at least `length` bytes. */
-function grown(bytes: Uint8Array, length: number): Uint8Array {
+function grow(bytes: Uint8Array, length: number): Uint8Array {
   const larger = new Uint8Array(Math.max(bytes.length, length));
   larger.set(bytes);
   return larger;

@@ -18,16 +18,16 @@ export interface NodeEnvironment {
   readonly trace: Trace;
   readonly clusterId: bigint;
   /** Returns the folder for a node's recovery files. */
-  folderFor(id: NodeId): string;
+  getFolder(id: NodeId): string;
   send(m: Message): void;
   /** Stores the database for the snapshot at `index`. It is the same on all members. */
-  keepDatabase(index: number, database: MemoryBackend): void;
-  databaseOf(index: number): MemoryBackend;
+  storeDatabase(index: number, database: MemoryBackend): void;
+  getDatabase(index: number): MemoryBackend;
   isConnected(a: NodeId, b: NodeId): boolean;
   /** Called after a node has performed its replica's effects. */
   afterTurn(node: SimNode): void;
   /** Called when a node has loaded its database, at a start or from a snapshot. */
-  opened(node: SimNode, machine: V3Machine): void;
-  elected(node: SimNode, term: number): void;
-  reached(state: NodeState, count?: number): void;
+  onOpened(node: SimNode, machine: V3Machine): void;
+  onElected(node: SimNode, term: number): void;
+  countState(state: NodeState, count?: number): void;
 }

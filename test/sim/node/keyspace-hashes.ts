@@ -1,7 +1,7 @@
 /** Checks that HashKV depends only on the revision and the compact revision: not on the member, a restart, or a compaction's progress. */
 
 import type { V3Machine } from "#node/state/v3-machine.ts";
-import { hashKvOf } from "#node/storage/hashes.ts";
+import { computeKvHash } from "#node/storage/hashes.ts";
 import { Violation } from "../checkers/checker.ts";
 
 export class KeyspaceHashes {
@@ -22,7 +22,7 @@ export class KeyspaceHashes {
     if (this.#progress.get(machine) === progress) return false;
     this.#progress.set(machine, progress);
 
-    const state = `${keyCount} keys and the hash ${hashKvOf(machine.backend, revision, compactRevision)}`;
+    const state = `${keyCount} keys and the hash ${computeKvHash(machine.backend, revision, compactRevision)}`;
     const first = this.#seen.get(revisions);
     if (first === undefined) {
       this.#seen.set(revisions, { state, by: member });

@@ -53,11 +53,11 @@ export class LeaseClients {
   }
 
   /** Call when a lease's expiry has deleted its key. @throws Violation */
-  ended(key: string): void {
+  onExpired(key: string): void {
     const held = this.#heldLeases.get(key);
     if (held === undefined) return;
     this.#heldLeases.delete(key);
-    this.#world.reached("leases that ended");
+    this.#world.countState("leases that ended");
     const early = held.promised - this.#world.now;
     if (early > 0) throw new Violation("leases", `${key} ended ${early} units of time before its lease`);
   }
@@ -99,10 +99,10 @@ export class LeaseClients {
     const { id } = held;
     const renewal = leader.replica.v3.lessor.renew(id, leader.monotonicMs);
     if (renewal.type === "renewed") {
-      this.#world.reached("leases renewed");
+      this.#world.countState("leases renewed");
       held.promised = Math.max(held.promised, requestedAt + (renewal.ttl * 1000) / UNIT_MS);
     } else if (renewal.type === "checkpointed") {
-      this.#world.reached("checkpoints taken back");
+      this.#world.countState("checkpoints taken back");
       leader.request(
         (replica) =>
           replica.requests.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] }),

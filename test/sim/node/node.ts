@@ -3,17 +3,17 @@
  * `src/node/member/write-queue.ts`. Each step takes time, and the node can crash between any two steps.
  */
 
-import { foundingEntries } from "#etcd/members/founding.ts";
+import { buildFoundingEntries } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
-import type { DiskWrite, Effect, Outcome, TicketAnswer } from "#node/replica/effects.ts";
+import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE, type Message, type NodeId, type Snapshot } from "#raft/message.ts";
 import { describeMessage } from "#test/raft/support/script-text.ts";
 import { SILENT } from "#test/raft/support/silent-logger.ts";
-import { copyOf, openV3 } from "#test/support/v3-state.ts";
+import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { Crash, FaultTarget } from "../faults.ts";
 import { TICK } from "../scenario.ts";
@@ -56,7 +56,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   readonly disk: NodeDisk;
   isUp = false;
   /** Whether the node has left the cluster and been switched off. */
-  isRetired = false;
+  isRemoved = false;
   frozenUntil = 0;
   clockPausedUntil = 0;
   diskSlowUntil = 0;
@@ -77,7 +77,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   #saving: Due<Snapshot> | undefined;
   #gathering: { readonly pieces: Iterator<Uint8Array>; readonly made: Uint8Array[] } | undefined;
   readonly #later: Due<() => void>[] = [];
-  readonly #waiting = new Map<number, (outcome: Outcome) => void>();
+  readonly #waiting = new Map<number, (outcome: RequestOutcome) => void>();
   /** The members that this node has connections to, and other senders that it responds to. */
   readonly #peers = new Set<NodeId>();
   readonly #removedPeers = new Set<NodeId>();
@@ -88,7 +88,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     this.id = member.id;
     this.member = member;
     this.#world = world;
-    this.disk = new NodeDisk(world.folderFor(member.id), { nodeId: member.id, clusterId });
+    this.disk = new NodeDisk(world.getFolder(member.id), { nodeId: member.id, clusterId });
     this.#skew = BigInt(world.random.below(world.scenario.skew + 1));
   }
 
@@ -116,7 +116,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
 
   /** Starts for the first time. A founder's log lists all founders, and any other log is empty. */
   begin(founders: readonly Member[], initialMembers: readonly Member[]): void {
-    const entries = foundingEntries(founders);
+    const entries = buildFoundingEntries(founders);
     const last = entries.at(-1);
     const hardState =
       last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };
@@ -133,7 +133,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     } catch (error) {
       throw new Violation("restart", `${this.name} does not start: ${String(error)}`);
     }
-    world.reached("restarts from a snapshot", stored.snapshot === undefined ? 0 : 1);
+    world.countState("restarts from a snapshot", stored.snapshot === undefined ? 0 : 1);
     this.#boot(stored, []);
   }
 
@@ -141,10 +141,10 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   crash(losesPower: boolean, downFor: number): void {
     const world = this.#world;
     // A write in progress may have partly reached the disk's cache.
-    if (this.#underWay !== undefined && this.#diskWorks()) this.#store(this.#underWay.work.slice(0, 1));
+    if (this.#underWay !== undefined && this.#isDiskWritable()) this.#store(this.#underWay.work.slice(0, 1));
     const { lostSectors } = this.disk;
     this.disk.crash(losesPower, world.random);
-    world.reached("torn logs cut", this.disk.lostSectors > lostSectors ? 1 : 0);
+    world.countState("torn logs cut", this.disk.lostSectors > lostSectors ? 1 : 0);
     this.#note(EVENT.crash, losesPower ? 1 : 0, () => `crashes${losesPower ? " without power" : ""}`);
     this.isUp = false;
     this.plannedCrash = undefined;
@@ -161,8 +161,8 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   }
 
   /** Shuts the node down permanently. */
-  retire(): void {
-    this.isRetired = true;
+  shutDown(): void {
+    this.isRemoved = true;
     if (this.isUp) this.crash(false, 0);
   }
 
@@ -170,30 +170,31 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   run(): void {
     const { now } = this.#world;
     if (!this.isUp) {
-      if (now >= this.#restartAt && !this.isRetired) this.start();
+      if (now >= this.#restartAt && !this.isRemoved) this.start();
       return;
     }
-    if (now < this.frozenUntil || this.#meets("now")) return;
+    if (now < this.frozenUntil || this.#crashIfPlanned("now")) return;
     if (now >= this.#stopAt) {
       this.#note(EVENT.stop, 0, () => "stops: it was removed");
-      this.retire();
+      this.shutDown();
       return;
     }
-    this.replica.setTime(this.#time());
+    this.replica.setTime(this.#readClocks());
     if (now >= this.#nextTick) this.#tickClock();
-    if (this.#diskWorks()) this.#commitDatabase();
+    if (this.#isDiskWritable()) this.#commitDatabase();
     for (const due of this.#later.splice(0)) {
       if (due.at <= now) due.work();
       else this.#later.push(due);
     }
     this.#gather();
-    if (this.#underWay !== undefined && now >= this.#underWay.at && this.#diskWorks()) this.#finish();
-    if (this.isUp && this.#saving !== undefined && now >= this.#saving.at && this.#diskWorks()) this.#keep();
-    if (this.isUp) this.#turn();
+    if (this.#underWay !== undefined && now >= this.#underWay.at && this.#isDiskWritable()) this.#finish();
+    if (this.isUp && this.#saving !== undefined && now >= this.#saving.at && this.#isDiskWritable())
+      this.#storeSnapshot();
+    if (this.isUp) this.#runTurn();
   }
 
   receive(m: Message): void {
-    this.#input(() => {
+    this.#feedInput(() => {
       // A sender gets responses even before it is a known member.
       this.#peers.add(m.from);
       this.replica.step(m);
@@ -201,7 +202,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   }
 
   /** Called when another member rejects this node because it has been removed. */
-  refused(): void {
+  onRejectedAsRemoved(): void {
     if (this.isUp && this.#stopAt === Infinity) this.#stopAt = this.#world.now + REMOVAL_UNITS;
   }
 
@@ -213,12 +214,12 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
    * Sends a request to the replica, and calls `onOutcome` with the result.
    * @param submit Submits the request and returns its ticket.
    */
-  request(submit: (replica: Replica) => number, onOutcome: (outcome: Outcome) => void): void {
-    this.#input(() => this.#waiting.set(submit(this.replica), onOutcome));
+  request(submit: (replica: Replica) => number, onOutcome: (outcome: RequestOutcome) => void): void {
+    this.#feedInput(() => this.#waiting.set(submit(this.replica), onOutcome));
   }
 
   /** Reports the result of sending a message. */
-  sent(to: NodeId, result: "unreachable" | "snapshot finished" | "snapshot failed"): void {
+  reportSendResult(to: NodeId, result: "unreachable" | "snapshot finished" | "snapshot failed"): void {
     if (!this.isUp) return;
     this.#after(1, () => {
       if (result === "unreachable") this.replica.reportUnreachable(to);
@@ -246,21 +247,21 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
       stored,
       v3: this.#openDatabase(),
       initialMembers,
-      now: this.#time(),
+      now: this.#readClocks(),
       heartbeatMs: TICK * UNIT_MS,
       electionTicks: scenario.electionTicks,
       requestBytesMax: REQUEST_BYTES_MAX,
       preVote: random.below(100) < scenario.preVotePercent,
       snapshotCount: scenario.snapshotCount,
       snapshotCatchUpEntries: scenario.snapshotCatchUpEntries,
-      connections: this.#connections(),
+      connections: this.#createConnections(),
       logger: SILENT,
       random: (limit) => random.below(limit),
     });
     this.#note(EVENT.start, this.replica.applied, () => `starts at ${this.replica.applied}`);
   }
 
-  #connections(): PeerConnections {
+  #createConnections(): PeerConnections {
     const isConnected = (other: NodeId): boolean => this.#world.isConnected(this.id, other);
     const inFlight = (): number => this.#snapshotsInFlight;
     return {
@@ -271,7 +272,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     };
   }
 
-  #time(): Now {
+  #readClocks(): Now {
     const { now } = this.#world;
     return {
       monotonicMs: this.monotonicMs,
@@ -287,22 +288,22 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     this.replica.tick();
   }
 
-  #input(give: () => void): void {
+  #feedInput(give: () => void): void {
     if (!this.isUp) return;
-    this.replica.setTime(this.#time());
+    this.replica.setTime(this.#readClocks());
     give();
   }
 
-  #turn(): void {
+  #runTurn(): void {
     const { replica } = this;
     const world = this.#world;
     for (const effect of replica.takeEffects()) this.#perform(effect);
     world.afterTurn(this);
-    if (this.#meets("told")) return;
+    if (this.#crashIfPlanned("told")) return;
     if (this.#underWay === undefined && this.#jobs.length > 0) {
       // Several writes may share one sync.
       const work = this.#jobs.splice(0, world.random.between(1, world.scenario.writesPerSync));
-      this.#underWay = { at: world.now + this.#writeTime(), work };
+      this.#underWay = { at: world.now + this.#drawWriteTime(), work };
     }
   }
 
@@ -317,25 +318,25 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
         break;
       case "sendSnapshot":
         this.#snapshotsInFlight++;
-        world.reached("snapshots sent");
+        world.countState("snapshots sent");
         this.#send(effect.message);
         break;
       case "gatherSnapshot":
-        this.#must(this.#gathering === undefined, "two snapshots are gathered at once");
-        if (effect.isForPeers) world.keepDatabase(effect.index, copyOf(this.replica.v3.backend));
+        this.#check(this.#gathering === undefined, "two snapshots are gathered at once");
+        if (effect.isForPeers) world.storeDatabase(effect.index, copyBackend(this.replica.v3.backend));
         this.#gathering = { pieces: effect.pieces[Symbol.iterator](), made: [] };
         break;
       case "saveSnapshot":
-        this.#must(this.#saving === undefined, "two snapshots are saved at once");
-        this.disk.database = copyOf(this.replica.v3.backend);
-        this.#saving = { at: world.now + this.#writeTime(), work: effect.snapshot };
+        this.#check(this.#saving === undefined, "two snapshots are saved at once");
+        this.disk.database = copyBackend(this.replica.v3.backend);
+        this.#saving = { at: world.now + this.#drawWriteTime(), work: effect.snapshot };
         break;
       case "release":
         this.disk.release(effect.index, world.scenario.filesKept);
         break;
       case "addPeer":
       case "updatePeer":
-        this.#must(effect.id !== this.id, "it is its own peer");
+        this.#check(effect.id !== this.id, "it is its own peer");
         this.#peers.add(effect.id);
         break;
       case "removePeer":
@@ -347,10 +348,10 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
         for (const { id } of effect.members) if (id !== this.id) this.#peers.add(id);
         break;
       case "answers":
-        this.#answer(effect.answers);
+        this.#respond(effect.answers);
         break;
       case "leader":
-        if (effect.isSelf) world.elected(this, effect.term);
+        if (effect.isSelf) world.onElected(this, effect.term);
         break;
       case "published":
         break;
@@ -358,12 +359,12 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
         this.#fetchVersions(effect.members);
         break;
       case "clusterVersion":
-        world.reached("cluster versions set");
-        this.#must(CLUSTER_VERSIONS.includes(effect.to), `the cluster's version is ${effect.to}`);
+        world.countState("cluster versions set");
+        this.#check(CLUSTER_VERSIONS.includes(effect.to), `the cluster's version is ${effect.to}`);
         break;
       case "removed":
-        world.reached("members that stopped when removed");
-        this.refused();
+        world.countState("members that stopped when removed");
+        this.onRejectedAsRemoved();
         break;
       case "dropSnapshot":
         break;
@@ -378,10 +379,10 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   }
 
   #send(m: Message): void {
-    if (m.to === this.id || m.to === 0n) this.#must(false, `it sends ${describeMessage(m)}`);
+    if (m.to === this.id || m.to === 0n) this.#check(false, `it sends ${describeMessage(m)}`);
     // etcd's transport drops messages to unknown peers.
     if (this.#peers.has(m.to)) this.#world.send(m);
-    else if (m.snapshot !== undefined) this.sent(m.to, "snapshot failed");
+    else if (m.snapshot !== undefined) this.reportSendResult(m.to, "snapshot failed");
   }
 
   #fetchVersions(members: readonly Member[]): void {
@@ -391,13 +392,13 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     const seen = new Map(
       members.map((other) => [other.id, world.isConnected(id, other.id) ? version : undefined]),
     );
-    this.#after(1 + world.random.below(20), () => this.replica.versionsSeen(seen));
+    this.#after(1 + world.random.below(20), () => this.replica.onVersionsFetched(seen));
   }
 
-  #answer(answers: readonly TicketAnswer[]): void {
+  #respond(answers: readonly TicketOutcome[]): void {
     for (const { ticket, outcome } of answers) {
       const onOutcome = this.#waiting.get(ticket);
-      this.#must(onOutcome !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
+      this.#check(onOutcome !== undefined, `ticket ${ticket} is answered, and nobody waits for it`);
       this.#waiting.delete(ticket);
       this.#note(EVENT.answer, 0, () => `answers ${ticket}: ${outcome.type}`);
       onOutcome?.(outcome);
@@ -416,7 +417,7 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
         continue;
       }
       this.#gathering = undefined;
-      this.replica.snapshotGathered(Buffer.concat(gathering.made));
+      this.replica.onSnapshotGathered(Buffer.concat(gathering.made));
       return;
     }
   }
@@ -425,14 +426,14 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     const work = this.#underWay?.work ?? [];
     this.#underWay = undefined;
     this.#store(work);
-    if (this.#meets("written")) return;
+    if (this.#crashIfPlanned("written")) return;
     this.disk.sync();
     this.#note(EVENT.write, work.length, () => `wrote ${work.length} pieces`);
-    if (this.#meets("synced")) return;
+    if (this.#crashIfPlanned("synced")) return;
     for (const job of work) {
-      if (job.type === "mark") this.replica.snapshotSaved(job.snapshot.index);
-      else if (job.order.mustSync) this.replica.written(job.order, this.#install(job.order));
-      if (this.#meets("reported")) return;
+      if (job.type === "mark") this.replica.onSnapshotSaved(job.snapshot.index);
+      else if (job.order.mustSync) this.replica.onWritten(job.order, this.#install(job.order));
+      if (this.#crashIfPlanned("reported")) return;
     }
   }
 
@@ -444,9 +445,9 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
       }
       const { snapshot } = job.order;
       if (snapshot !== undefined) {
-        this.#world.reached("snapshots installed");
-        this.disk.received.set(snapshot.index, this.#world.databaseOf(snapshot.index));
-        this.disk.keepSnapshot(snapshot);
+        this.#world.countState("snapshots installed");
+        this.disk.received.set(snapshot.index, this.#world.getDatabase(snapshot.index));
+        this.disk.storeSnapshot(snapshot);
         this.disk.mark(snapshot);
         this.disk.sync();
       }
@@ -466,11 +467,11 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
   /** Loads the stored database, and resumes its compaction. */
   #openDatabase(): V3Machine {
     const world = this.#world;
-    const machine = openV3(copyOf(this.disk.database), world.scenario);
+    const machine = openV3(copyBackend(this.disk.database), world.scenario);
     const { compactRevision, finishedCompactRevision } = machine.kv;
     this.#isCompacting = compactRevision > finishedCompactRevision;
-    world.reached("compactions resumed", this.#isCompacting ? 1 : 0);
-    world.opened(this, machine);
+    world.countState("compactions resumed", this.#isCompacting ? 1 : 0);
+    world.onOpened(this, machine);
     return machine;
   }
 
@@ -479,43 +480,43 @@ export class SimNode implements FaultTarget<NodeCrashPoint> {
     const { random, scenario } = this.#world;
     if (this.#isCompacting && random.chance(scenario.slices))
       this.#isCompacting = this.replica.v3.kv.compactSlice(scenario.compactionBatch);
-    if (random.chance(scenario.commits)) this.disk.database = copyOf(this.replica.v3.backend);
+    if (random.chance(scenario.commits)) this.disk.database = copyBackend(this.replica.v3.backend);
   }
 
   /** Stores a local snapshot's file and queues its WAL mark. */
-  #keep(): void {
+  #storeSnapshot(): void {
     const snapshot = this.#saving?.work;
     if (snapshot === undefined) return;
-    this.disk.keepSnapshot(snapshot);
+    this.disk.storeSnapshot(snapshot);
     this.#saving = undefined;
-    this.#world.reached("snapshots kept");
+    this.#world.countState("snapshots kept");
     this.#note(EVENT.save, snapshot.index, () => `kept a snapshot of ${snapshot.index}`);
-    if (this.#meets("kept")) return;
+    if (this.#crashIfPlanned("kept")) return;
     this.#jobs.push({ type: "mark", snapshot });
-    this.#meets("marked");
+    this.#crashIfPlanned("marked");
   }
 
   #after(units: number, work: () => void): void {
     this.#later.push({ at: this.#world.now + units, work });
   }
 
-  #meets(point: NodeCrashPoint): boolean {
+  #crashIfPlanned(point: NodeCrashPoint): boolean {
     const { plannedCrash } = this;
     if (plannedCrash?.at !== point) return false;
     this.crash(plannedCrash.losesPower, plannedCrash.downFor);
     return true;
   }
 
-  #diskWorks(): boolean {
+  #isDiskWritable(): boolean {
     return this.#world.now >= this.diskFullUntil;
   }
 
-  #writeTime(): number {
+  #drawWriteTime(): number {
     const { now, random } = this.#world;
     return now < this.diskSlowUntil ? random.between(2 * TICK, 8 * TICK) : random.below(3);
   }
 
-  #must(condition: boolean, message: string): void {
+  #check(condition: boolean, message: string): void {
     if (!condition) throw new Violation("effects", `${this.name}: ${message}`);
   }
 

@@ -1,9 +1,9 @@
 /** Mirrors the permission checks of `src/node/api/v3/proposer.ts` with the simulator's callbacks. */
 
-import type { Outcome } from "#node/replica/effects.ts";
-import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import type { RequestOutcome } from "#node/replica/effects.ts";
+import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import { checkProposal, isBeyondApplied } from "#node/state/permissions.ts";
+import { checkProposal, needsCurrentAuthState } from "#node/state/permissions.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
 import type { SimNode } from "./node.ts";
@@ -13,21 +13,21 @@ export function proposeAs<K extends V3Kind>(
   user: string,
   kind: K,
   request: V3Requests[K],
-  onOutcome: (outcome: Outcome) => void,
+  onOutcome: (outcome: RequestOutcome) => void,
 ): void {
   // The compiler cannot tell that `kind` and `request` form a member of the union.
   const command = { kind, request } as unknown as V3Command;
-  const callerNow = (): Caller => {
+  const getCurrentCaller = (): AuthCaller => {
     const { auth } = node.replica.v3;
-    return auth.isEnabled ? auth.callerNamed(user) : NOBODY;
+    return auth.isEnabled ? auth.createCaller(user) : NOBODY;
   };
-  const propose = (caller: Caller): void =>
+  const propose = (caller: AuthCaller): void =>
     node.request(
       (replica) => replica.requests.proposeV3(kind, request, caller === NOBODY ? undefined : caller),
       onOutcome,
     );
-  const first = callerNow();
-  if (!isBeyondApplied(command) && refusalOf(node, first, command) === undefined) {
+  const first = getCurrentCaller();
+  if (!needsCurrentAuthState(command) && findRejection(node, first, command) === undefined) {
     propose(first);
     return;
   }
@@ -38,15 +38,15 @@ export function proposeAs<K extends V3Kind>(
         onOutcome(outcome);
         return;
       }
-      const caller = callerNow();
-      const error = refusalOf(node, caller, command);
+      const caller = getCurrentCaller();
+      const error = findRejection(node, caller, command);
       if (error === undefined) propose(caller);
       else onOutcome({ type: "rejected", error });
     },
   );
 }
 
-function refusalOf(node: SimNode, caller: Caller, command: V3Command): RpcError | undefined {
+function findRejection(node: SimNode, caller: AuthCaller, command: V3Command): RpcError | undefined {
   try {
     checkProposal(node.replica.v3, caller, command);
     return undefined;

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { failureOf, type Outcome } from "../run.ts";
+import { type SimResult, toFailure } from "../run.ts";
 import type { NodeState } from "./coverage.ts";
 import { NodeWorld } from "./world.ts";
 
@@ -10,16 +10,16 @@ import { NodeWorld } from "./world.ts";
  * Simulates whole nodes for one seed.
  * @param keptLines How many of the last events to keep as text.
  */
-export function runNodeSeed(seed: number, keptLines = 0): Outcome<NodeState> {
+export function runNodeSeed(seed: number, keptLines = 0): SimResult<NodeState> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-sim-"));
   const world = new NodeWorld(seed, keptLines, folder);
-  let failure: Outcome<NodeState>["failure"];
+  let failure: SimResult<NodeState>["failure"];
   let restTicks = 0;
   try {
     world.runWithFaults();
     restTicks = world.settle();
   } catch (error) {
-    failure = failureOf(error);
+    failure = toFailure(error);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -42,33 +42,33 @@ export interface NodeScenario {
   readonly writesPerSync: number;
 }
 
-export function nodeScenarioOf(random: Random): NodeScenario {
-  const often = (most: number): number => (random.below(2) === 0 ? 0 : random.between(1, most));
+export function drawNodeScenario(random: Random): NodeScenario {
+  const drawFrequency = (most: number): number => (random.below(2) === 0 ? 0 : random.between(1, most));
   const only = random.below(6) === 0 ? random.pick(FAULT_KINDS) : undefined;
   const isCalm = random.below(12) === 0;
-  const rateOf = (kind: FaultKind): number => {
+  const drawRate = (kind: FaultKind): number => {
     // Requests take seconds to time out, so faults are rarer and runs longer than in the core's simulator.
-    const rate = often(FAULTS[kind] >> 1);
+    const rate = drawFrequency(FAULTS[kind] >> 1);
     if (isCalm || (only !== undefined && only !== kind)) return 0;
     return only === kind ? FAULTS[kind] : rate;
   };
-  const rates = FAULT_KINDS.map((kind) => [kind, rateOf(kind)]);
+  const rates = FAULT_KINDS.map((kind) => [kind, drawRate(kind)]);
   return {
     founders: random.pick([1, 3, 3, 3, 4, 5]),
     ticks: random.between(100, 300),
     electionTicks: random.pick([5, 10]),
     faults: Object.fromEntries(rates) as Record<FaultKind, number>,
-    drift: isCalm ? 0 : often(5),
+    drift: isCalm ? 0 : drawFrequency(5),
     travel: random.pick([1, 3, 8]),
-    skew: often(2_000_000_000),
+    skew: drawFrequency(2_000_000_000),
     preVotePercent: random.pick([0, 50, 100]),
     snapshotCount: random.between(5, 60),
     snapshotCatchUpEntries: random.below(20),
     filesKept: random.between(1, 5),
     requests: random.between(100, 900),
-    noise: often(400),
-    changes: often(40),
-    transfers: often(30),
+    noise: drawFrequency(400),
+    changes: drawFrequency(40),
+    transfers: drawFrequency(30),
     hasAuth: random.below(2) === 0,
     checkpointMs: [undefined, 500, 1500][random.below(3)],
     isCheckpointKept: random.below(2) === 0,

@@ -28,11 +28,12 @@ export class Trees {
     // Most turns apply nothing.
     if (!isDue && this.#observedAt.get(replica) === applied) return;
     this.#observedAt.set(replica, applied);
-    if (isDue || applied % COMPARED_EVERY === 0) this.#compare(this.#trees, id, applied, textOf(replica));
+    if (isDue || applied % COMPARED_EVERY === 0)
+      this.#compare(this.#trees, id, applied, serializeReplica(replica));
     // After a restart, the backend may be more recent than the tree.
     const { consistentIndex } = v3.backend;
     if (isDue || consistentIndex % COMPARED_EVERY === 0)
-      this.#compare(this.#machines, id, consistentIndex, leasesAndUsers(v3));
+      this.#compare(this.#machines, id, consistentIndex, serializeLeasesAndUsers(v3));
   }
 
   #compare(seen: Texts, id: bigint, applied: number, text: string): void {
@@ -45,15 +46,15 @@ export class Trees {
     if (known.text === text) return;
     let at = 0;
     while (text[at] === known.text[at]) at++;
-    const near = (whole: string): string => whole.slice(Math.max(0, at - SHOWN), at + SHOWN);
+    const excerpt = (whole: string): string => whole.slice(Math.max(0, at - SHOWN), at + SHOWN);
     throw new Violation(
       "equal-trees",
-      `after ${applied} entries ${id} has\n…${near(text)}…\nand ${known.by} has\n…${near(known.text)}…`,
+      `after ${applied} entries ${id} has\n…${excerpt(text)}…\nand ${known.by} has\n…${excerpt(known.text)}…`,
     );
   }
 }
 
-function textOf({ store, cluster, applied }: Replica): string {
+function serializeReplica({ store, cluster, applied }: Replica): string {
   // The statistics are local to each member.
   const saved = new TextDecoder().decode(store.save()).replace(/"Stats":\{[^}]*\},/, "");
   // TTLs in the event history depend on the member's own clock.
@@ -66,8 +67,8 @@ function textOf({ store, cluster, applied }: Replica): string {
   return `${tree}\n${members}\nremoved ${removed}, version ${cluster.version}`;
 }
 
-function leasesAndUsers({ lessor, backend }: V3Machine): string {
-  const leases = runToEnd(lessor.list()).map((id) => `${id}: ${lessor.keysOf(id)?.toSorted()?.join(" ")}`);
+function serializeLeasesAndUsers({ lessor, backend }: V3Machine): string {
+  const leases = runToEnd(lessor.list()).map((id) => `${id}: ${lessor.listKeys(id)?.toSorted()?.join(" ")}`);
   const buckets = (["lease", "auth", "authUsers", "authRoles"] as const).flatMap((bucket) =>
     [...backend.entries(bucket)].map(
       ([key, value]) => `${bucket} ${Buffer.from(key).toString("hex")} ${Buffer.from(value).toString("hex")}`,

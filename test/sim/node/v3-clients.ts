@@ -4,11 +4,11 @@
  */
 
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { Outcome as NodeOutcome } from "#node/replica/effects.ts";
+import type { RequestOutcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { type Watch, type WatchBatch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
-import { hashKvOf } from "#node/storage/hashes.ts";
-import { anyCall, endOf, FOLDERS, isRead } from "#test/linearizability/v3/calls.ts";
+import { computeKvHash } from "#node/storage/hashes.ts";
+import { drawCall, FOLDERS, getRangeEnd, isRead } from "#test/linearizability/v3/calls.ts";
 import {
   checkOperations,
   checkWatch,
@@ -19,7 +19,7 @@ import {
 } from "#test/linearizability/v3/check.ts";
 import { GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Call, Change } from "#test/linearizability/v3/keyspace.ts";
-import { messageOf, outcomeOf, textOf } from "#test/linearizability/v3/requests.ts";
+import { decodeText, responseToOutcome, toV3Request } from "#test/linearizability/v3/requests.ts";
 import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -69,7 +69,7 @@ export class V3Clients {
     this.#world = world;
     this.#nodes = nodes;
     this.#leaseClients = new LeaseClients(world, nodes, (node, key, lease) =>
-      this.#use(node, put(key, key), WRITER, lease),
+      this.#sendCall(node, put(key, key), WRITER, lease),
     );
     this.#authClients = world.scenario.hasAuth ? new AuthClients(world, () => this.#clock++) : undefined;
   }
@@ -77,25 +77,25 @@ export class V3Clients {
   tick(): void {
     const { random, scenario } = this.#world;
     if (random.chance(scenario.requests))
-      this.#with((node) => this.#use(node, anyCall(random, this.#seen, `v${this.#numbers++}`)));
-    this.#with((node) => this.#leaseClients.tick(node));
-    this.#with((node) => this.#authClients?.tick(node));
+      this.#withNode((node) => this.#sendCall(node, drawCall(random, this.#seen, `v${this.#numbers++}`)));
+    this.#withNode((node) => this.#leaseClients.tick(node));
+    this.#withNode((node) => this.#authClients?.tick(node));
     if ((this.#authClients?.grants.length ?? 0) > 0 && random.chance(GUESTS))
-      this.#with((node) => this.#use(node, put(`${GUARDED}a`, `v${this.#numbers++}`), GUEST));
-    if (random.chance(scenario.compactions)) this.#with((node) => this.#compact(node));
+      this.#withNode((node) => this.#sendCall(node, put(`${GUARDED}a`, `v${this.#numbers++}`), GUEST));
+    if (random.chance(scenario.compactions)) this.#withNode((node) => this.#compact(node));
     for (const watch of this.#watches)
-      if (random.chance(MOVES)) this.#with((node) => this.#place(watch, node));
+      if (random.chance(MOVES)) this.#withNode((node) => this.#attachWatch(watch, node));
   }
 
   /** After the faults, reads every key through this node and reconnects the watchers. */
   readAll(node: SimNode): void {
     for (const folder of FOLDERS)
-      this.#use(node, {
+      this.#sendCall(node, {
         conditions: [],
-        success: [{ type: "range", key: folder, end: endOf(folder) }],
+        success: [{ type: "range", key: folder, end: getRangeEnd(folder) }],
         failure: [],
       });
-    for (const watch of this.#watches) this.#place(watch, node);
+    for (const watch of this.#watches) this.#attachWatch(watch, node);
   }
 
   /** Called after a node has performed its replica's effects. */
@@ -122,12 +122,12 @@ export class V3Clients {
    * Checks the clients' histories at the end of a run.
    * @throws Violation
    */
-  judge(group: readonly SimNode[]): void {
+  verify(group: readonly SimNode[]): void {
     const lastRevision = this.#lastRevision;
     const hashes = new Set(
       group.map(({ replica }) => {
         const { kv, backend } = replica.v3;
-        return `${kv.revision} ${kv.compactRevision} ${hashKvOf(backend, kv.revision, kv.compactRevision)}`;
+        return `${kv.revision} ${kv.compactRevision} ${computeKvHash(backend, kv.revision, kv.compactRevision)}`;
       }),
     );
     if (hashes.size > 1) throw new Violation("equal-keyspaces", [...hashes].join(" and "));
@@ -135,14 +135,14 @@ export class V3Clients {
       changes.every(({ key, value }) => key.startsWith(LEASED) && value === undefined);
     const wrong = checkOperations(this.#history, this.#log, isEndOfLease);
     if (wrong !== undefined) throw new Violation("linearizability", wrong);
-    this.#authClients?.judge(this.#log);
+    this.#authClients?.verify(this.#log);
     for (const { name, prefix, events } of this.#watches) {
       const untold = checkWatch(
         { watcher: name, from: FIRST_REVISION, prefix, events, until: lastRevision },
         this.#log,
       );
       if (untold !== undefined) throw new Violation("watches", untold);
-      this.#world.reached("events told", events.length);
+      this.#world.countState("events told", events.length);
     }
   }
 
@@ -150,7 +150,7 @@ export class V3Clients {
     return this.#log.length + FIRST_REVISION - 1;
   }
 
-  #with(act: (node: SimNode) => void): void {
+  #withNode(act: (node: SimNode) => void): void {
     const { random } = this.#world;
     const up = this.#nodes.filter(({ isUp }) => isUp);
     if (up.length > 0) act(random.pick(up));
@@ -158,35 +158,36 @@ export class V3Clients {
 
   #append(replica: Replica): void {
     const from = this.#lastRevision + 1;
-    for (const { main, key, isTombstone, stored } of replica.v3.kv.changesSince(from)) {
-      const value = isTombstone ? undefined : textOf(decodeKeyValue(stored).value);
+    for (const { main, key, isTombstone, stored } of replica.v3.kv.readChangesSince(from)) {
+      const value = isTombstone ? undefined : decodeText(decodeKeyValue(stored).value);
       const changes = this.#log[main - FIRST_REVISION];
       if (changes === undefined) this.#log.push([{ key, value }]);
       else changes.push({ key, value });
-      if (isTombstone) this.#leaseClients.ended(key);
+      if (isTombstone) this.#leaseClients.onExpired(key);
     }
   }
 
-  #use(node: SimNode, call: Call, user = WRITER, lease = 0n): void {
+  #sendCall(node: SimNode, call: Call, user = WRITER, lease = 0n): void {
     const { random } = this.#world;
     const called = this.#clock++;
     const isReading = isRead(call);
     const isSerializable = isReading && random.below(4) === 0;
-    const message = messageOf(call, isSerializable, lease);
-    const hear = (outcome: Outcome): void => {
+    const message = toV3Request(call, isSerializable, lease);
+    const recordOutcome = (outcome: Outcome): void => {
       if (outcome.type === "unknown" && isReading) return;
       const returned = outcome.type === "unknown" ? Infinity : this.#clock++;
       this.#history.push({ client: node.name, call, isSerializable, outcome, called, returned });
       if (outcome.type === "unknown") return;
-      this.#world.reached(isReading ? "v3 reads" : "v3 writes");
+      this.#world.countState(isReading ? "v3 reads" : "v3 writes");
       for (const result of outcome.results)
         if (result.type === "range")
           for (const [key, { modRevision }] of result.found) this.#seen.set(key, modRevision);
     };
     const read = (): void => {
       const { kv } = node.replica.v3;
-      if (message.kind === "range") hear(outcomeOf("range", kv.range(message.request)));
-      else if (message.kind === "txn") hear(outcomeOf("txn", runToEnd(kv.readTxn(message.request))));
+      if (message.kind === "range") recordOutcome(responseToOutcome("range", kv.range(message.request)));
+      else if (message.kind === "txn")
+        recordOutcome(responseToOutcome("txn", runToEnd(kv.readTxn(message.request))));
     };
     if (isSerializable) {
       read();
@@ -194,8 +195,8 @@ export class V3Clients {
     }
     const onOutcome = (outcome: NodeOutcome): void => {
       if (outcome.type === "readable") read();
-      else if (outcome.type === "responded") hear(outcomeOf(message.kind, outcome.response));
-      else if (outcome.type === "failed") hear({ type: "unknown" });
+      else if (outcome.type === "responded") recordOutcome(responseToOutcome(message.kind, outcome.response));
+      else if (outcome.type === "failed") recordOutcome({ type: "unknown" });
       else if (outcome.type !== "rejected")
         throw new Violation("answers", `a ${message.kind} was answered with ${outcome.type}`);
       else if (outcome.error === RPC_ERRORS.permissionDenied && user === GUEST)
@@ -213,27 +214,27 @@ export class V3Clients {
 
   /** Compacts only revisions that all watchers have received, so that their histories stay complete. */
   #compact(node: SimNode): void {
-    const told = Math.min(...this.#watches.map(({ next }) => next - 1), node.replica.v3.kv.revision);
-    if (told <= node.replica.v3.kv.compactRevision || told < FIRST_REVISION) return;
-    const revision = this.#world.random.between(Math.max(1, node.replica.v3.kv.compactRevision), told);
+    const delivered = Math.min(...this.#watches.map(({ next }) => next - 1), node.replica.v3.kv.revision);
+    if (delivered <= node.replica.v3.kv.compactRevision || delivered < FIRST_REVISION) return;
+    const revision = this.#world.random.between(Math.max(1, node.replica.v3.kv.compactRevision), delivered);
     node.request(
       (replica) => replica.requests.proposeV3("compaction", newCompactionRequest({ revision })),
       (outcome) => {
-        if (outcome.type === "responded") this.#world.reached("compactions");
+        if (outcome.type === "responded") this.#world.countState("compactions");
       },
     );
   }
 
-  #place(watch: SimWatch, node: SimNode): void {
+  #attachWatch(watch: SimWatch, node: SimNode): void {
     const { at } = watch;
     if (at !== undefined && at.node.isUp && at.replica === at.node.replica)
-      this.#hubOf(at.replica).cancel(at.watch);
+      this.#getHub(at.replica).cancel(at.watch);
     const { replica } = node;
-    const hub = this.#hubOf(replica);
+    const hub = this.#getHub(replica);
     const placed = hub.watch(
       {
         key: watch.prefix === "" ? "\0" : watch.prefix,
-        rangeEnd: watch.prefix === "" ? "\0" : endOf(watch.prefix),
+        rangeEnd: watch.prefix === "" ? "\0" : getRangeEnd(watch.prefix),
         startRevision: watch.next,
         noPut: false,
         noDelete: false,
@@ -241,8 +242,8 @@ export class V3Clients {
       },
       {
         isReady: true,
-        events: (_, batch) => this.#told(watch, batch),
-        compacted: (_, compactRevision) => {
+        onEvents: (_, batch) => this.#onBatch(watch, batch),
+        onCompacted: (_, compactRevision) => {
           throw new Violation(
             "watches",
             `${watch.name} at ${watch.next} needs what was compacted at ${compactRevision}`,
@@ -253,16 +254,16 @@ export class V3Clients {
     watch.at = { node, replica, watch: placed };
   }
 
-  #told(watch: SimWatch, batch: WatchBatch): void {
+  #onBatch(watch: SimWatch, batch: WatchBatch): void {
     for (const { kv, type } of decodeWatchResponse(batch.fields).events) {
       if (kv === undefined || "encoded" in kv) throw new Violation("watches", "an event without a key");
-      const value = type === EventType.put ? textOf(kv.value) : undefined;
-      watch.events.push({ key: textOf(kv.key), value, revision: kv.modRevision });
+      const value = type === EventType.put ? decodeText(kv.value) : undefined;
+      watch.events.push({ key: decodeText(kv.key), value, revision: kv.modRevision });
       watch.next = kv.modRevision + 1;
     }
   }
 
-  #hubOf(replica: Replica): WatchHub {
+  #getHub(replica: Replica): WatchHub {
     const { kv } = replica.v3;
     const known = this.#hubs.get(replica);
     if (known?.kv === kv) return known.hub;

@@ -15,7 +15,7 @@ import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { Violation } from "../checkers/checker.ts";
 import { EventCounts } from "../coverage.ts";
 import { Faults } from "../faults.ts";
-import { Network, TRAVEL_MAX } from "../network.ts";
+import { LATENCY_MAX, Network } from "../network.ts";
 import { Random } from "../random.ts";
 import { TICK } from "../scenario.ts";
 import { Trace } from "../trace.ts";
@@ -24,7 +24,7 @@ import { NODE_STATES, type NodeState } from "./coverage.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { KeyspaceHashes } from "./keyspace-hashes.ts";
 import { NODE_CRASH_POINTS, type NodeCrashPoint, SimNode } from "./node.ts";
-import { NODES_MAX, type NodeScenario, nodeScenarioOf } from "./scenario.ts";
+import { drawNodeScenario, NODES_MAX, type NodeScenario } from "./scenario.ts";
 import { Trees } from "./trees.ts";
 import { V3Clients } from "./v3-clients.ts";
 
@@ -60,7 +60,7 @@ export class NodeWorld implements NodeEnvironment {
   constructor(seed: number, keptLines: number, folder: string) {
     this.hasOldMembers = seed % 2 === 0;
     this.random = new Random(seed);
-    this.scenario = nodeScenarioOf(this.random);
+    this.scenario = drawNodeScenario(this.random);
     this.trace = new Trace(keptLines);
     this.#folder = folder;
     const urls = Array.from({ length: this.scenario.founders }, (_, at) => `http://founder${at + 1}:2380`);
@@ -86,7 +86,7 @@ export class NodeWorld implements NodeEnvironment {
   runWithFaults(): void {
     const end = this.scenario.ticks * TICK;
     while (this.now < end) {
-      this.#pass();
+      this.#advance();
       if (this.now % TICK > 0) continue;
       this.faults.tick();
       this.#clients.tick();
@@ -100,29 +100,29 @@ export class NodeWorld implements NodeEnvironment {
    */
   settle(): number {
     this.#isFaulty = false;
-    for (const node of this.nodes) if (node.isRetired) node.plannedCrash = undefined;
+    for (const node of this.nodes) if (node.isRemoved) node.plannedCrash = undefined;
     this.faults.end();
     const start = this.now;
     const end = start + REST_TIMEOUTS_MAX * this.scenario.electionTicks * TICK;
     let asked: number | undefined;
     while (this.now < end) {
-      this.#pass();
+      this.#advance();
       if (this.now % TICK > 0) continue;
-      this.#retireRemoved();
+      this.#shutDownRemoved();
       if (!this.#isAtRest()) continue;
       if (asked === undefined) {
         asked = this.now;
-        for (const node of this.#group()) {
+        for (const node of this.#listActiveNodes()) {
           this.#clients.readAll(node);
           this.#v3Clients.readAll(node);
         }
         continue;
       }
-      this.#judge();
+      this.#verify();
       return (this.now - start) / TICK;
     }
-    const state = this.nodes.map(({ name, isUp, isRetired, replica, unanswered }) =>
-      isRetired
+    const state = this.nodes.map(({ name, isUp, isRemoved, replica, unanswered }) =>
+      isRemoved
         ? `${name} retired`
         : `${name} ${isUp ? "up" : "down"} term ${replica.term} applied ${replica.applied} of ${replica.committed} leader ${replica.leader}, ${unanswered} unanswered`,
     );
@@ -132,38 +132,42 @@ export class NodeWorld implements NodeEnvironment {
     );
   }
 
-  keepDatabase(index: number, database: MemoryBackend): void {
+  storeDatabase(index: number, database: MemoryBackend): void {
     this.#databases.set(index, database);
   }
 
-  databaseOf(index: number): MemoryBackend {
+  getDatabase(index: number): MemoryBackend {
     return must(this.#databases.get(index), () => `nobody has made a database for the snapshot of ${index}`);
   }
 
-  folderFor(id: NodeId): string {
+  getFolder(id: NodeId): string {
     return join(this.#folder, String(id));
   }
 
   send(m: Message): void {
-    if (this.#isFaulty && this.faults.meets("dropped")) {
-      this.#lose(m);
+    if (this.#isFaulty && this.faults.shouldInject("dropped")) {
+      this.#dropMessage(m);
       return;
     }
     const { random, scenario, now } = this;
     const delay =
-      this.#isFaulty && this.faults.meets("delayed") ? random.between(1, TRAVEL_MAX - scenario.travel) : 0;
-    if (!this.#network.send(m, now + delay + random.between(1, scenario.travel))) this.#lose(m);
+      this.#isFaulty && this.faults.shouldInject("delayed")
+        ? random.between(1, LATENCY_MAX - scenario.travel)
+        : 0;
+    if (!this.#network.send(m, now + delay + random.between(1, scenario.travel))) this.#dropMessage(m);
     // The real transport never duplicates snapshots or proposals. etcd relies on this: a duplicated proposal would be
     // applied twice.
     const isOnce = m.snapshot !== undefined || m.type === MessageType.prop;
-    if (!isOnce && this.#isFaulty && this.faults.meets("duplicated"))
-      this.#network.send(m, now + random.between(1, TRAVEL_MAX));
+    if (!isOnce && this.#isFaulty && this.faults.shouldInject("duplicated"))
+      this.#network.send(m, now + random.between(1, LATENCY_MAX));
   }
 
   isConnected(a: NodeId, b: NodeId): boolean {
-    const from = this.#placeOf(a);
-    const to = this.#placeOf(b);
-    return this.#node(b)?.isUp === true && !this.#network.isCut(from, to) && !this.#network.isCut(to, from);
+    const from = this.#getNodeNumber(a);
+    const to = this.#getNodeNumber(b);
+    return (
+      this.#findNode(b)?.isUp === true && !this.#network.isCut(from, to) && !this.#network.isCut(to, from)
+    );
   }
 
   afterTurn(node: SimNode): void {
@@ -173,19 +177,19 @@ export class NodeWorld implements NodeEnvironment {
     this.#startExpected(node);
   }
 
-  opened(node: SimNode, machine: V3Machine): void {
+  onOpened(node: SimNode, machine: V3Machine): void {
     const isCompared = this.#hashes.observe(`${node.name}, after opening its database,`, machine);
-    this.reached("hashes compared after a restart", isCompared && machine.kv.revision > 1 ? 1 : 0);
+    this.countState("hashes compared after a restart", isCompared && machine.kv.revision > 1 ? 1 : 0);
   }
 
-  elected(node: SimNode, term: number): void {
-    this.reached("leaders");
+  onElected(node: SimNode, term: number): void {
+    this.countState("leaders");
     const known = this.#leaders.get(term) ?? node.id;
     if (known !== node.id) throw new Violation("one-leader-per-term", `term ${term} has two leaders`);
     this.#leaders.set(term, node.id);
   }
 
-  reached(state: NodeState, count = 1): void {
+  countState(state: NodeState, count = 1): void {
     this.states.add(state, count);
   }
 
@@ -198,39 +202,43 @@ export class NodeWorld implements NodeEnvironment {
     };
   }
 
-  #pass(): void {
+  #advance(): void {
     this.now++;
-    for (const m of this.#network.arrivals(this.now)) this.#deliver(m);
+    for (const m of this.#network.takeArrivals(this.now)) this.#deliver(m);
     for (const node of this.nodes) node.run();
   }
 
   #deliver(m: Message): void {
     const { now, trace } = this;
-    const from = this.#node(m.from);
-    const to = this.#node(m.to);
-    if (to === undefined || !to.isUp || this.#network.isCut(this.#placeOf(m.from), this.#placeOf(m.to))) {
-      this.#lose(m);
+    const from = this.#findNode(m.from);
+    const to = this.#findNode(m.to);
+    if (
+      to === undefined ||
+      !to.isUp ||
+      this.#network.isCut(this.#getNodeNumber(m.from), this.#getNodeNumber(m.to))
+    ) {
+      this.#dropMessage(m);
       return;
     }
     if (now < to.frozenUntil) {
-      if (!this.#network.send(m, now + this.random.between(1, TICK))) this.#lose(m);
+      if (!this.#network.send(m, now + this.random.between(1, TICK))) this.#dropMessage(m);
       return;
     }
     if (to.hasRemoved(m.from)) {
-      from?.refused();
-      this.#lose(m);
+      from?.onRejectedAsRemoved();
+      this.#dropMessage(m);
       return;
     }
     trace.event(now, EVENT.arrive, m.type, m.index, () => `  ${summarize(m)}`);
     to.receive(m);
-    if (m.snapshot !== undefined) from?.sent(m.to, "snapshot finished");
+    if (m.snapshot !== undefined) from?.reportSendResult(m.to, "snapshot finished");
   }
 
-  #lose(m: Message): void {
+  #dropMessage(m: Message): void {
     this.trace.event(this.now, EVENT.lose, m.type, m.index, () => `  lost: ${summarize(m)}`);
-    const from = this.#node(m.from);
-    if (m.snapshot !== undefined) from?.sent(m.to, "snapshot failed");
-    if (this.random.below(2) === 0) from?.sent(m.to, "unreachable");
+    const from = this.#findNode(m.from);
+    if (m.snapshot !== undefined) from?.reportSendResult(m.to, "snapshot failed");
+    if (this.random.below(2) === 0) from?.reportSendResult(m.to, "unreachable");
   }
 
   /** Starts a proposed member once this node has added it. */
@@ -246,22 +254,22 @@ export class NodeWorld implements NodeEnvironment {
     }
   }
 
-  #retireRemoved(): void {
+  #shutDownRemoved(): void {
     const leader = this.nodes.find(({ isLeading }) => isLeading);
     if (leader === undefined) return;
     for (const node of this.nodes) {
-      if (node.isRetired || !leader.replica.cluster.isRemoved(node.id)) continue;
+      if (node.isRemoved || !leader.replica.cluster.isRemoved(node.id)) continue;
       this.trace.event(this.now, EVENT.retire, 0, 0, () => `${node.name} is switched off`);
-      node.retire();
+      node.shutDown();
     }
   }
 
-  #group(): readonly SimNode[] {
-    return this.nodes.filter(({ isRetired }) => !isRetired);
+  #listActiveNodes(): readonly SimNode[] {
+    return this.nodes.filter(({ isRemoved }) => !isRemoved);
   }
 
   #isAtRest(): boolean {
-    const group = this.#group();
+    const group = this.#listActiveNodes();
     const [first] = group;
     return group.every((node) => {
       const { isUp, replica, unanswered, member } = node;
@@ -278,23 +286,23 @@ export class NodeWorld implements NodeEnvironment {
     });
   }
 
-  #judge(): void {
-    for (const { id, replica } of this.#group()) this.#trees.observe(id, replica, true);
-    this.reached("trees compared", this.#trees.compared);
+  #verify(): void {
+    for (const { id, replica } of this.#listActiveNodes()) this.#trees.observe(id, replica, true);
+    this.countState("trees compared", this.#trees.compared);
     const verdict = checkHistory(this.#clients.history);
     if (verdict.type !== "linearizable") throw new Violation("linearizability", verdict.text);
-    this.#v3Clients.judge(this.#group());
-    for (const { replica } of this.#group()) {
-      const { expireCount } = JSON.parse(replica.store.stats()) as { expireCount: number };
-      this.reached("keys that expired", expireCount);
+    this.#v3Clients.verify(this.#listActiveNodes());
+    for (const { replica } of this.#listActiveNodes()) {
+      const { expireCount } = JSON.parse(replica.store.renderStats()) as { expireCount: number };
+      this.countState("keys that expired", expireCount);
     }
   }
 
-  #node(id: NodeId): SimNode | undefined {
+  #findNode(id: NodeId): SimNode | undefined {
     return this.nodes.find((node) => node.id === id);
   }
 
-  #placeOf(id: NodeId): number {
+  #getNodeNumber(id: NodeId): number {
     return this.nodes.findIndex((node) => node.id === id) + 1;
   }
 }

@@ -1,7 +1,12 @@
 /** Members that behave like etcd's discovery client, and operators. Every request goes to any front end. */
-import { type Member, type MemberId, type Token, votersOf } from "#discovery/rules/cluster.ts";
+import {
+  listRegisteredVoters,
+  type MemberId,
+  type Token,
+  type TokenMember,
+} from "#discovery/rules/cluster.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
-import type { Registration } from "#discovery/service/service.ts";
+import type { StoredRegistration } from "#discovery/service/service.ts";
 import { check } from "./ledger.ts";
 import type { RegistryWorld } from "./world.ts";
 
@@ -22,14 +27,16 @@ export class Clients {
   async formCluster(): Promise<void> {
     const world = this.#world;
     const size = world.random.between(1, 5);
-    const cluster = await world.ask("new", ({ discovery }) => discovery.create({ size, baseUrl: BASE_URL }));
+    const cluster = await world.request("new", ({ discovery }) =>
+      discovery.create({ size, baseUrl: BASE_URL }),
+    );
     if (typeof cluster === "string") return this.formCluster();
     const { token } = cluster;
     const spreadMs = world.random.pick([1, 300, 4000]);
     const members = Array.from({ length: size + world.random.below(3) }, async (_, n) => {
       await world.time.sleep(world.random.below(spreadMs));
-      const seen = namesOf(await this.#join(token, n + 1));
-      const stored = namesOf(votersOf(world.ledger.clusters.get(token) ?? cluster));
+      const seen = joinNames(await this.#join(token, n + 1));
+      const stored = joinNames(listRegisteredVoters(world.ledger.clusters.get(token) ?? cluster));
       check(seen === stored, "same-list", `m${n + 1} starts with ${seen}, but the cluster is ${stored}`);
     });
     await Promise.all([...members, this.#removeMembers(token, size, spreadMs)]);
@@ -40,14 +47,14 @@ export class Clients {
   async competeForDomain(): Promise<void> {
     const world = this.#world;
     while (world.isFaulty) {
-      const owner = await world.ask("claim", ({ discovery }) =>
+      const owner = await world.request("claim", ({ discovery }) =>
         discovery.create({ size: 1, baseUrl: BASE_URL, domain: DOMAIN }),
       );
       if (owner === "domain_taken") world.states.add("domains refused");
       await world.time.sleep(world.random.below(1500));
       if (typeof owner === "string") continue;
-      while (world.ledger.ownersOf(DOMAIN).includes(owner.token))
-        await world.ask("release", ({ discovery }) => discovery.retire(owner.token));
+      while (world.ledger.listOwners(DOMAIN).includes(owner.token))
+        await world.request("release", ({ discovery }) => discovery.deleteToken(owner.token));
     }
   }
 
@@ -56,12 +63,12 @@ export class Clients {
     const world = this.#world;
     const tombstone = { token: CUSTOM, reason: "deleted", at: 0, forgetAt: 0 } as const;
     while (world.isFaulty) {
-      await world.ask("create custom", ({ discovery }) => discovery.createCustom(CUSTOM, 2));
+      await world.request("create custom", ({ discovery }) => discovery.createCustom(CUSTOM, 2));
       await this.#register(CUSTOM, world.random.between(1, 3));
       await this.#read(CUSTOM);
-      await world.ask("delete and forget", async ({ registry }) => {
+      await world.request("delete and forget", async ({ registry }) => {
         await registry.update(CUSTOM, () => ({ result: undefined, states: [tombstone], events: 1 }));
-        await registry.housekeep(async (tokens) =>
+        await registry.runHousekeeping(async (tokens) =>
           world.states.add("tombstones forgotten", await tokens.forget(0, 50)),
         );
         return {};
@@ -70,7 +77,7 @@ export class Clients {
     }
   }
 
-  async #join(token: Token, n: number): Promise<readonly Member[]> {
+  async #join(token: Token, n: number): Promise<readonly TokenMember[]> {
     let isRegistered = false;
     let wasAcknowledged = false;
     for (;;) {
@@ -98,15 +105,15 @@ export class Clients {
   /** Waits for the other members. Returns undefined if the member must read the token again. */
   async #awaitOthers(
     token: Token,
-    members: Member[],
+    members: TokenMember[],
     size: number,
     index: number,
-  ): Promise<Member[] | undefined> {
+  ): Promise<TokenMember[] | undefined> {
     const world = this.#world;
     const poll = { token, id: undefined, waitIndex: index + 1, timeoutMs: POLL_MS };
     while (members.length < size) {
-      const outcome = await world.ask(`wait ${token} ${poll.waitIndex}`, ({ discovery, machine }) =>
-        discovery.wait({ ...poll, signal: machine.life.signal }),
+      const outcome = await world.request(`wait ${token} ${poll.waitIndex}`, ({ discovery, machine }) =>
+        discovery.wait({ ...poll, signal: machine.lifetime.signal }),
       );
       if (typeof outcome === "string" || outcome.type === "quiet") continue;
       check(outcome.type !== "gone", "acked-is-durable", `${token} is gone`);
@@ -123,35 +130,35 @@ export class Clients {
     for (let left = world.random.below(6); left > 0; left--) {
       await world.time.sleep(world.random.below(spreadMs) >> 2);
       const id = String(world.random.between(1, size)) as MemberId;
-      await world.ask(`remove ${token} m${id}`, ({ discovery }) => discovery.remove(token, id));
+      await world.request(`remove ${token} m${id}`, ({ discovery }) => discovery.deleteMember(token, id));
     }
   }
 
-  async #register(token: Token, n: number): Promise<Registration | string> {
+  async #register(token: Token, n: number): Promise<StoredRegistration | string> {
     const world = this.#world;
     const from = `10.1.${++this.#requests >> 8}.${this.#requests & 255}`;
     const request = { token, from, id: String(n) as MemberId, value: `m${n}=http://10.0.0.${n}:2380` };
-    const result = await world.ask(`register ${token} m${n}`, ({ discovery }) =>
+    const result = await world.request(`register ${token} m${n}`, ({ discovery }) =>
       discovery.register({ ...request, protocol: "v2", discoveryUrls: [] }),
     );
     if (typeof result !== "string") {
-      world.ledger.registered(result);
+      world.ledger.onRegistered(result);
       if (!result.created) world.states.add("repeated registrations");
-    } else if (result !== "died" && result !== "registry_uncertain") world.ledger.failed(from);
+    } else if (result !== "died" && result !== "registry_uncertain") world.ledger.onFailed(from);
     return result;
   }
 
   #read(token: Token): Promise<TokenLookup | string> {
     const { ledger } = this.#world;
-    return this.#world.ask(`read ${token}`, async ({ discovery, machine }) => {
-      const floor = ledger.reported(token);
+    return this.#world.request(`read ${token}`, async ({ discovery, machine }) => {
+      const floor = ledger.getReportedIndex(token);
       const found = await discovery.find(token);
-      ledger.read(token, found, floor, machine.failedCalls > 0);
+      ledger.onRead(token, found, floor, machine.failedCalls > 0);
       return found;
     });
   }
 }
 
-function namesOf(members: readonly Member[]): string {
+function joinNames(members: readonly TokenMember[]): string {
   return members.map(({ name }) => name).join();
 }

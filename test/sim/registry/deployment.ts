@@ -59,7 +59,7 @@ export class Deployment {
   /** Clears the real timers. Simulated work never continues. */
   stop(): void {
     for (const { machine, discovery } of this.started) {
-      machine.life.abort();
+      machine.lifetime.abort();
       void discovery.close();
     }
   }

@@ -1,9 +1,9 @@
 /** Checks every commit in the simulated etcd, and every response, against what clients have been told before. */
 
-import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
-import { type Cluster, isSealed, type Token } from "#discovery/rules/cluster.ts";
+import { getRecordCluster, parseRecord } from "#discovery/registry/etcd/token-record.ts";
+import { isSealed, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
-import type { Registration } from "#discovery/service/service.ts";
+import type { StoredRegistration } from "#discovery/service/service.ts";
 import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import { Violation } from "../checkers/checker.ts";
 import { LAYOUT } from "./deployment.ts";
@@ -13,7 +13,7 @@ export function check(holds: boolean, checker: string, message: string): asserts
 }
 
 export class Ledger {
-  readonly clusters: Map<Token, Cluster | undefined> = new Map();
+  readonly clusters: Map<Token, TokenCluster | undefined> = new Map();
   /** The highest index of each token in any response. */
   readonly #reported = new Map<Token, number>();
   /** The index of the member that each request has added. Every request comes from its own address. */
@@ -21,19 +21,19 @@ export class Ledger {
   /** The sources of the requests whose clients were told that nothing was stored. */
   readonly #failed = new Set<string>();
 
-  reported(token: Token): number {
+  getReportedIndex(token: Token): number {
     return this.#reported.get(token) ?? 0;
   }
 
-  committed({ key, value }: KeyEvent): void {
+  onCommit({ key, value }: KeyEvent): void {
     if (!key.startsWith(LAYOUT.tokens.key)) return;
-    const token = LAYOUT.tokenOf({ key, value });
+    const token = LAYOUT.parseToken({ key, value });
     const old = this.clusters.get(token);
-    const after = clusterIn(parseRecord(token, value));
+    const after = getRecordCluster(parseRecord(token, value));
     this.clusters.set(token, after);
     if (after === undefined) return;
-    const known = old?.createdIndex === after.createdIndex ? eventsOf(old) : [];
-    const events = eventsOf(after);
+    const known = old?.createdIndex === after.createdIndex ? listEventIndexes(old) : [];
+    const events = listEventIndexes(after);
     check(
       known.every((index) => events.includes(index)),
       "nothing-lost",
@@ -46,9 +46,9 @@ export class Ledger {
     );
     for (const index of events.filter((each) => !known.includes(each)))
       check(
-        index > this.reported(token),
+        index > this.getReportedIndex(token),
         "index-above-reads",
-        `event ${index} came after a response with index ${this.reported(token)}`,
+        `event ${index} came after a response with index ${this.getReportedIndex(token)}`,
       );
     check(
       new Set(after.members.map(({ id }) => id)).size === after.members.length,
@@ -70,23 +70,27 @@ export class Ledger {
       this.#added.set(from, createdIndex);
     }
     check(
-      after.domain === undefined || this.ownersOf(after.domain).length === 1,
+      after.domain === undefined || this.listOwners(after.domain).length === 1,
       "one-owner",
       `${after.domain} has two owners`,
     );
   }
 
-  ownersOf(domain: string): Token[] {
+  listOwners(domain: string): Token[] {
     return [...this.clusters.values()].flatMap((cluster) =>
       cluster?.domain === domain ? [cluster.token] : [],
     );
   }
 
-  registered({ cluster, member, rank, index }: Registration): void {
+  onRegistered({ cluster, member, rank, index }: StoredRegistration): void {
     this.#report(cluster.token, index);
     const stored = this.clusters.get(cluster.token);
     if (stored?.createdIndex !== cluster.createdIndex) return;
-    check(eventsOf(stored).includes(member.createdIndex), "acked-is-durable", `${member.name} is not stored`);
+    check(
+      listEventIndexes(stored).includes(member.createdIndex),
+      "acked-is-durable",
+      `${member.name} is not stored`,
+    );
     if (stored.removed.length === cluster.removed.length)
       check(
         stored.members[rank]?.id === member.id,
@@ -95,7 +99,7 @@ export class Ledger {
       );
   }
 
-  failed(from: string): void {
+  onFailed(from: string): void {
     check(!this.#added.has(from), "failed-is-not-stored", `the failed request from ${from} was stored`);
     this.#failed.add(from);
   }
@@ -104,7 +108,7 @@ export class Ledger {
    * Checks the result of a read.
    * @param floor The token's reported index when the read began.
    */
-  read(token: Token, found: TokenLookup, floor: number, hadOutage: boolean): void {
+  onRead(token: Token, found: TokenLookup, floor: number, hadOutage: boolean): void {
     if (found.type === "unknown") return;
     const mayBeCached = hadOutage && found.type === "live" && isSealed(found.cluster);
     check(
@@ -116,11 +120,11 @@ export class Ledger {
   }
 
   #report(token: Token, index: number): void {
-    this.#reported.set(token, Math.max(index, this.reported(token)));
+    this.#reported.set(token, Math.max(index, this.getReportedIndex(token)));
   }
 }
 
-function eventsOf({ createdIndex, members, removed }: Cluster): number[] {
+function listEventIndexes({ createdIndex, members, removed }: TokenCluster): number[] {
   return [
     createdIndex,
     ...members.map((member) => member.createdIndex),

@@ -1,6 +1,6 @@
 /** The process and the network of one front end. It can be paused, killed or cut off, and any call can be delayed or lost. */
 import type { Timers } from "#discovery/registry/etcd/timers.ts";
-import { EtcdError, unavailable } from "#wire/etcd/etcd-error.ts";
+import { createUnavailableError, EtcdError } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
   KeyEvent,
@@ -12,7 +12,7 @@ import type {
   TxnResult,
 } from "#wire/etcd/keyspace.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { type MemoryEtcd, writesOf } from "./memory-etcd.ts";
+import { listWrites, type MemoryEtcd } from "./memory-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** What happens to one call. If no field is set, the call succeeds. */
@@ -30,7 +30,7 @@ export class Machine implements Keyspace, Timers {
   pausedUntil = 0;
   cutUntil = 0;
   failedCalls = 0;
-  readonly life = new AbortController();
+  readonly lifetime = new AbortController();
   readonly #time: VirtualTime;
   readonly #etcd: MemoryEtcd;
   #watch: { state: "open" | "silent" | "broken"; wake: () => void } = { state: "open", wake() {} };
@@ -48,7 +48,7 @@ export class Machine implements Keyspace, Timers {
   after(ms: number, run: () => void): () => void {
     const fire = (): void => {
       if (this.now() < this.pausedUntil) cancel = this.#time.after(this.pausedUntil - this.now(), fire);
-      else if (!this.life.signal.aborted) run();
+      else if (!this.lifetime.signal.aborted) run();
     };
     let cancel = this.#time.after(ms, fire);
     return () => cancel();
@@ -78,10 +78,11 @@ export class Machine implements Keyspace, Timers {
     for (let next = startRevision; ; ) {
       await new Promise<void>((resolve) => void this.after(2 * this.latencyMs(), resolve));
       if (signal.aborted) return;
-      if (watch.state === "broken" || this.now() < this.cutUntil) throw unavailable("the watch broke");
+      if (watch.state === "broken" || this.now() < this.cutUntil)
+        throw createUnavailableError("the watch broke");
       const woken = new Promise<void>((resolve) => (watch.wake = resolve));
       if (watch.state === "open") {
-        const events = this.#etcd.eventsFrom(span, next);
+        const events = this.#etcd.listEventsFrom(span, next);
         next = Math.max(next, this.#etcd.revision + 1);
         await new Promise<void>((resolve) => void this.after(this.latencyMs(), resolve));
         yield events;
@@ -106,7 +107,7 @@ export class Machine implements Keyspace, Timers {
       const expire = (): void =>
         void this.#etcd.txn({ compare: [fence], success: [{ type: "delete", key }] });
       this.#time.after(ttlSeconds * 1000, expire);
-      return { fence, lost: this.life.signal, release: () => this.nextTurn().then(expire) };
+      return { fence, lost: this.lifetime.signal, release: () => this.nextTurn().then(expire) };
     });
   }
 
@@ -119,7 +120,8 @@ export class Machine implements Keyspace, Timers {
     const cancel = this.after(failsMs ?? timeoutMs, () => {
       this.failedCalls++;
       reject(
-        plan.error ?? new EtcdError(writesOf(txn).length > 0 ? "unknown" : "unavailable", RPC_ERRORS.timeout),
+        plan.error ??
+          new EtcdError(listWrites(txn).length > 0 ? "unknown" : "unavailable", RPC_ERRORS.timeout),
       );
     });
     const arrive = (): void => {

@@ -3,28 +3,28 @@ import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type {
   KeyEvent,
   KeySpan,
-  Operation,
-  Pair,
+  KeyspacePair,
   RangeQuery,
   RangeResult,
   Txn,
+  TxnOperation,
   TxnResult,
 } from "#wire/etcd/keyspace.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
-type Write = Extract<Operation, { type: "put" | "delete" }>;
+type Write = Extract<TxnOperation, { type: "put" | "delete" }>;
 
 export class MemoryEtcd {
   revision = 1;
   compacted = 0;
   readonly listeners: Set<(events: readonly KeyEvent[]) => void> = new Set();
   #history: KeyEvent[] = [];
-  #pairs = new Map<string, Pair>();
+  #pairs = new Map<string, KeyspacePair>();
 
   range(query: RangeQuery): RangeResult {
     const { revision = 0, limit } = query;
     if (revision > 0 && revision < this.compacted) throw new EtcdError("rejected", RPC_ERRORS.compacted);
-    const source = revision === 0 || revision === this.revision ? this.#pairs : this.#pairsAt(revision);
+    const source = revision === 0 || revision === this.revision ? this.#pairs : this.#getPairsAt(revision);
     const all = (query.end === undefined ? [query.key] : [...source.keys()].filter((key) => isIn(query, key)))
       .toSorted()
       .flatMap((key) => source.get(key) ?? []);
@@ -37,7 +37,7 @@ export class MemoryEtcd {
     const writes: Write[] = [];
     const result = this.#evaluate(txn, writes);
     this.write(...writes);
-    return atRevision(result, this.revision);
+    return withRevision(result, this.revision);
   }
 
   /** Applies writes to single keys as one revision. */
@@ -55,7 +55,7 @@ export class MemoryEtcd {
     for (const listener of this.listeners) listener(events);
   }
 
-  eventsFrom(span: KeySpan, revision: number): KeyEvent[] {
+  listEventsFrom(span: KeySpan, revision: number): KeyEvent[] {
     if (revision < this.compacted) throw new EtcdError("rejected", RPC_ERRORS.compacted);
     return this.#history
       .slice(this.#history.findLastIndex(({ modRevision }) => modRevision < revision) + 1)
@@ -67,7 +67,7 @@ export class MemoryEtcd {
 
   /** Goes back to a backup that was taken at `revision`. */
   restore(revision: number): void {
-    this.#pairs = this.#pairsAt(revision);
+    this.#pairs = this.#getPairsAt(revision);
     this.#history = this.#history.filter(({ modRevision }) => modRevision <= revision);
     this.revision = revision;
   }
@@ -81,8 +81,8 @@ export class MemoryEtcd {
     return copy;
   }
 
-  #pairsAt(revision: number): Map<string, Pair> {
-    const pairs = new Map<string, Pair>();
+  #getPairsAt(revision: number): Map<string, KeyspacePair> {
+    const pairs = new Map<string, KeyspacePair>();
     for (const event of this.#history) if (event.modRevision <= revision) apply(pairs, event);
     return pairs;
   }
@@ -108,31 +108,31 @@ function isIn({ key, end }: KeySpan, candidate: string): boolean {
   return end === undefined ? candidate === key : key <= candidate && candidate < end;
 }
 
-function apply(pairs: Map<string, Pair>, { type, key, value, modRevision }: KeyEvent): void {
+function apply(pairs: Map<string, KeyspacePair>, { type, key, value, modRevision }: KeyEvent): void {
   if (type === "put") pairs.set(key, { key, value, modRevision });
   else pairs.delete(key);
 }
 
-function atRevision(result: TxnResult, revision: number): TxnResult {
-  return { ...result, revision, nested: result.nested.map((each) => atRevision(each, revision)) };
+function withRevision(result: TxnResult, revision: number): TxnResult {
+  return { ...result, revision, nested: result.nested.map((each) => withRevision(each, revision)) };
 }
 
-export function writesOf({ success }: Txn): Write[] {
+export function listWrites({ success }: Txn): Write[] {
   return success.flatMap((each) =>
-    each.type === "txn" ? writesOf(each) : each.type === "range" ? [] : [each],
+    each.type === "txn" ? listWrites(each) : each.type === "range" ? [] : [each],
   );
 }
 
-function operationCount({ success }: Txn): number {
+function countOperations({ success }: Txn): number {
   return (
-    success.length + Math.max(0, ...success.map((each) => (each.type === "txn" ? operationCount(each) : 0)))
+    success.length + Math.max(0, ...success.map((each) => (each.type === "txn" ? countOperations(each) : 0)))
   );
 }
 
 function checkLimits(txn: Txn): void {
-  const writes = writesOf(txn);
+  const writes = listWrites(txn);
   const bytes = writes.reduce((sum, write) => sum + (write.type === "put" ? write.value.length : 0), 0);
-  if (operationCount(txn) > 128) throw new EtcdError("rejected", RPC_ERRORS.tooManyOps);
+  if (countOperations(txn) > 128) throw new EtcdError("rejected", RPC_ERRORS.tooManyOps);
   if (bytes > 1.5 * 1024 * 1024) throw new EtcdError("rejected", RPC_ERRORS.requestTooLarge);
   if (new Set(writes.map(({ key }) => key)).size < writes.length)
     throw new EtcdError("rejected", RPC_ERRORS.duplicateKey);

@@ -1,6 +1,6 @@
 /** Runs one seed of the registry simulator: clients under faults, then a calm period, and then all front ends must agree. */
-import { labelOf } from "#test/discovery/support/token-label.ts";
-import { type Failure, failureOf, type Outcome } from "../run.ts";
+import { getTokenLabel } from "#test/discovery/support/token-label.ts";
+import { type SimFailure, type SimResult, toFailure } from "../run.ts";
 import { Clients, DOMAIN } from "./clients.ts";
 import { check } from "./ledger.ts";
 import { FAULTY_MS, type RegistryState, RegistryWorld } from "./world.ts";
@@ -12,11 +12,11 @@ const CALM_MS = 16_000;
  * Simulates the shared registry for one seed.
  * @param keptLines How many of the last events to keep as text.
  */
-export async function runRegistrySeed(seed: number, keptLines = 0): Promise<Outcome<RegistryState>> {
+export async function runRegistrySeed(seed: number, keptLines = 0): Promise<SimResult<RegistryState>> {
   const world = new RegistryWorld(seed, keptLines);
   const { time, trace, faults, states } = world;
   const clients = new Clients(world);
-  let failure: Failure | undefined;
+  let failure: SimFailure | undefined;
   let restTicks = 0;
   try {
     await time.run(world.startFrontEnds());
@@ -30,7 +30,7 @@ export async function runRegistrySeed(seed: number, keptLines = 0): Promise<Outc
     await time.pass(CALM_MS);
     await time.run(checkAgreement(world));
   } catch (error) {
-    failure = failureOf(error);
+    failure = toFailure(error);
   }
   world.stop();
   return {
@@ -50,14 +50,14 @@ async function checkAgreement({ frontEnds, ledger, faults }: RegistryWorld): Pro
   check(new Set(serials).size === 1, "same-serial", `the serials are ${serials.join()}`);
   // Only a front end that died during /new can leave a domain with a token that no client knows.
   check(
-    faults.counts.crash > 0 || ledger.ownersOf(DOMAIN).length === 0,
+    faults.counts.crash > 0 || ledger.listOwners(DOMAIN).length === 0,
     "domain-freed",
     `a failed /new still holds ${DOMAIN}`,
   );
   for (const { discovery } of frontEnds) {
     discovery.checkReady();
     const lookups = [...ledger.clusters].map(async ([token, stored]) => {
-      const cached = await discovery.findByLabel(labelOf(token));
+      const cached = await discovery.findByLabel(getTokenLabel(token));
       check(
         JSON.stringify(cached) === JSON.stringify(stored),
         "caches-current",

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { Violation } from "../checkers/checker.ts";
 
 /** Work that takes longer than this counts as stuck. */
-const PATIENCE_MS = 120_000;
+const STUCK_AFTER_MS = 120_000;
 
 export class VirtualTime {
   now = 0;
@@ -29,15 +29,15 @@ export class VirtualTime {
   }
 
   /** Runs events until `work` settles. */
-  async run<T>(work: Promise<T>, patienceMs = PATIENCE_MS): Promise<T> {
-    const deadline = this.now + patienceMs;
+  async run<T>(work: Promise<T>, timeoutMs = STUCK_AFTER_MS): Promise<T> {
+    const deadline = this.now + timeoutMs;
     const state = { isSettled: false };
     void Promise.allSettled([work]).then(() => (state.isSettled = true));
     await nextTurn();
     while (!state.isSettled) {
       const event = this.#events.shift();
       if (event === undefined || event.at > deadline)
-        throw new Violation("progress", `a request still waits after ${patienceMs} ms`);
+        throw new Violation("progress", `a request still waits after ${timeoutMs} ms`);
       if (event.run === undefined) continue;
       this.now = event.at;
       event.run();

@@ -1,6 +1,6 @@
 /** Two to five front ends and the faults that a seed chooses for them. */
 import { setMaxListeners } from "node:events";
-import { codeOf, RefusedError } from "#lib/errors.ts";
+import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { EventCounts } from "../coverage.ts";
 import { Random } from "../random.ts";
 import { Trace } from "../trace.ts";
@@ -54,7 +54,7 @@ export class RegistryWorld extends Deployment {
       for (const event of events) {
         if (event.key.startsWith(LAYOUT.tokens.key))
           this.#note(event.modRevision, () => `${event.type} ${event.key} ${event.value}`);
-        this.ledger.committed(event);
+        this.ledger.onCommit(event);
       }
     });
   }
@@ -75,21 +75,21 @@ export class RegistryWorld extends Deployment {
       await time.sleep(random.below(400));
       const frontEnd = random.pick(frontEnds);
       const { machine } = frontEnd;
-      if (this.#strikes("pause")) machine.pausedUntil = time.now + random.below(6000);
-      if (this.#strikes("cut")) machine.cutUntil = time.now + random.below(8000);
-      if (this.#strikes("broken watch")) machine.failWatch("broken");
-      if (this.#strikes("silent watch")) machine.failWatch("silent");
-      if (this.#strikes("compaction")) this.etcd.compacted = this.etcd.revision;
-      if (!this.#strikes("crash")) continue;
+      if (this.#shouldInject("pause")) machine.pausedUntil = time.now + random.below(6000);
+      if (this.#shouldInject("cut")) machine.cutUntil = time.now + random.below(8000);
+      if (this.#shouldInject("broken watch")) machine.failWatch("broken");
+      if (this.#shouldInject("silent watch")) machine.failWatch("silent");
+      if (this.#shouldInject("compaction")) this.etcd.compacted = this.etcd.revision;
+      if (!this.#shouldInject("crash")) continue;
       frontEnds[frontEnds.indexOf(frontEnd)] = await this.#start();
-      machine.life.abort();
+      machine.lifetime.abort();
     }
   }
 
   /**
    * Sends a request to a random front end. If it fails, returns the error code, or `died` if the front end has died.
    */
-  async ask<T extends object>(
+  async request<T extends object>(
     what: string,
     request: (frontEnd: FrontEnd) => Promise<T>,
   ): Promise<T | string> {
@@ -98,11 +98,11 @@ export class RegistryWorld extends Deployment {
     const { machine } = frontEnd;
     const at = this.started.indexOf(frontEnd);
     const died = new Promise<string>((resolve) =>
-      machine.life.signal.addEventListener("abort", () => resolve("died")),
+      machine.lifetime.signal.addEventListener("abort", () => resolve("died")),
     );
     this.#note(at, () => `front end ${at} <- ${what}`);
     const result = await Promise.race([died, machine.nextTurn().then(() => request(frontEnd))]).catch(
-      expectedCode,
+      getExpectedCode,
     );
     this.#note(
       at,
@@ -116,22 +116,22 @@ export class RegistryWorld extends Deployment {
   async #start(): Promise<FrontEnd> {
     const frontEnd = await this.start();
     const slowestMs = this.random.pick([2, 20, 100]);
-    setMaxListeners(0, frontEnd.machine.life.signal);
+    setMaxListeners(0, frontEnd.machine.lifetime.signal);
     frontEnd.machine.latencyMs = () => this.random.below(slowestMs);
-    frontEnd.machine.plan = () => this.#plan();
+    frontEnd.machine.plan = () => this.#drawCallPlan();
     return frontEnd;
   }
 
-  #plan(): CallPlan {
+  #drawCallPlan(): CallPlan {
     const failsMs = this.random.below(1500);
-    if (this.#strikes("lost request")) return { failsMs, arrivesMs: "never" };
-    if (this.#strikes("lost response")) return { failsMs };
-    return this.#strikes("late commit")
+    if (this.#shouldInject("lost request")) return { failsMs, arrivesMs: "never" };
+    if (this.#shouldInject("lost response")) return { failsMs };
+    return this.#shouldInject("late commit")
       ? { failsMs, arrivesMs: failsMs + this.random.below(this.random.pick([300, 6000])) }
       : {};
   }
 
-  #strikes(fault: Fault): boolean {
+  #shouldInject(fault: Fault): boolean {
     if (!this.isFaulty || !this.random.chance(this.#rates.get(fault) ?? 0)) return false;
     this.faults.add(fault);
     this.#note(REGISTRY_FAULTS.indexOf(fault), () => fault);
@@ -143,8 +143,8 @@ export class RegistryWorld extends Deployment {
   }
 }
 
-function expectedCode(error: unknown): string {
-  const code = codeOf(error);
+function getExpectedCode(error: unknown): string {
+  const code = getErrorCode(error);
   if (error instanceof RefusedError || code === "registry_unreachable" || code === "registry_uncertain")
     return code;
   throw error;

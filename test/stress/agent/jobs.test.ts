@@ -18,18 +18,18 @@ import {
   RUNNING,
   storeMember,
 } from "#test/agent/jobs/stored-machine.ts";
-import { putOf } from "#test/node/state/mvcc/support/requests.ts";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
-const HISTORY = { applied: [{ put: putOf("a") }], pending: [{ put: putOf(LEFT_KEY, "a1") }] };
+const HISTORY = { applied: [{ put: buildPut("a") }], pending: [{ put: buildPut(LEFT_KEY, "a1") }] };
 const TARGET = { cluster: NEW_CLUSTER, revision: 2e12 };
 const LISTING = { location: "s3://bucket", keys: deriveBackupKeys(KEY), limit: 1 };
 
 async function startBucket(respond: RequestListener = () => {}): Promise<Server> {
-  const port = await freePort();
+  const port = await getFreePort();
   const server = createServer(respond).listen(port, "127.0.0.1");
   await once(server, "listening");
   vi.stubEnv("AWS_ENDPOINT_URL", `http://127.0.0.1:${port}`);
@@ -42,7 +42,7 @@ async function startBucket(respond: RequestListener = () => {}): Promise<Server>
 }
 
 test("a recovery returns to data that was moved aside with its separate log", async () => {
-  const { location } = await storeMember({ ...HISTORY, walDir: join(temporaryFolder(), "wal") });
+  const { location } = await storeMember({ ...HISTORY, walDir: join(createTemporaryFolder(), "wal") });
   const disk = openDisk(location);
   disk.moveAside("a test");
   const [aside] = await disk.inspectAside(RUNNING);
@@ -75,13 +75,13 @@ test("nothing is built from the data of a running member", async () => {
 });
 
 test("another cluster restores a stopped member's backup with only its keys, and rejects it once it is damaged", async () => {
-  const backupTo = temporaryFolder();
+  const backupTo = createTemporaryFolder();
   await openDisk({ ...(await storeMember(HISTORY)).location, backupTo }).backUpStopped(
     { generation: 1, revision: 2 },
     RUNNING,
   );
   const [name = ""] = readdirSync(backupTo);
-  const disk = openDisk({ dataDir: temporaryFolder(), openKey: () => new TokenKey() });
+  const disk = openDisk({ dataDir: createTemporaryFolder(), openKey: () => new TokenKey() });
   const origin = { location: backupTo, keys: deriveBackupKeys(KEY) };
   expect(await disk.listBackups(undefined, RUNNING)).toBeUndefined();
   expect(await disk.listBackups(origin, RUNNING)).toMatchObject([

@@ -3,21 +3,21 @@
 import { existsSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { NO_CLUSTER } from "#agent/backup/backup-info.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { quorate } from "#test/cli/support/command.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
-const joinUrlOf = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
+const makeJoinUrl = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
 
 test("quorate backup lists a cluster's backups, skips a damaged one, and fetches one by its time", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const key = new TokenKey();
-  const store = new BackupStore(await openDestination(folder), encryptedFormat(key));
+  const store = new BackupStore(await openDestination(folder), createEncryptedFormat(key));
   let newest = "";
   for (const revision of [1, 2, 3]) {
     const info = {
@@ -31,7 +31,7 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   }
   truncateSync(join(folder, newest), 50);
   const backup = (...args: string[]) =>
-    quorate(["backup", "--from", folder, "--discovery", joinUrlOf(key), ...args]);
+    quorate(["backup", "--from", folder, "--discovery", makeJoinUrl(key), ...args]);
   const first = join(folder, "1.db");
   const second = join(folder, "2.db");
   const none = join(folder, "none.db");
@@ -41,7 +41,7 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
     backup(),
     backup(second),
     backup("--time=2026-01-01T00:00:00Z", first),
-    backup("--discovery", joinUrlOf(new TokenKey()), none),
+    backup("--discovery", makeJoinUrl(new TokenKey()), none),
     backup("--time=yesterday", none),
   ]);
   expect(listed.stdout.split("\n")).toEqual([
@@ -84,12 +84,12 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
   const cases = [
     { format: PLAIN_FORMAT, env: { QUORATE_JOIN_URL: "quorate://damaged" } },
     {
-      format: encryptedFormat(new TokenKey(secret), "discovery"),
-      env: { QUORATE_JOIN_URL: joinUrlOf(new TokenKey()), QUORATE_SECRET: secret },
+      format: createEncryptedFormat(new TokenKey(secret), "discovery"),
+      env: { QUORATE_JOIN_URL: makeJoinUrl(new TokenKey()), QUORATE_SECRET: secret },
     },
   ];
   for (const { format, env } of cases) {
-    const folder = temporaryFolder();
+    const folder = createTemporaryFolder();
     const store = new BackupStore(await openDestination(folder), format);
     await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
     expect((await quorate(["registry", "backup", "--from", folder], { env })).stdout).toMatch(

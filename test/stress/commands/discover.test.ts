@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { type RunningService, startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type Outcome, quorate, type RunOptions, serveHttp } from "#test/cli/support/command.ts";
+import { type CommandResult, quorate, type RunOptions, serveHttp } from "#test/cli/support/command.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
 
 let folder = "";
@@ -37,7 +37,7 @@ function discover(
   name: string,
   more: readonly string[] = [],
   options: RunOptions = {},
-): Promise<Outcome> {
+): Promise<CommandResult> {
   const member = [
     "discover",
     "--discovery",
@@ -52,13 +52,13 @@ function discover(
 
 test("two members wait for each other and print the same cluster, each its own name", async () => {
   const token = await newToken(2);
-  let second: Promise<Outcome> | undefined;
+  let second: Promise<CommandResult> | undefined;
   const first = await discover(token, "a", [], {
     onStderr: (text) => {
       if (text.includes("waiting for 1 more")) second ??= discover(token, "b");
     },
   });
-  const printed = (name: string): string =>
+  const formatExpected = (name: string): string =>
     [
       `ETCD_NAME=${name}`,
       `ETCD_INITIAL_ADVERTISE_PEER_URLS=http://${name}.test:2380`,
@@ -67,8 +67,8 @@ test("two members wait for each other and print the same cluster, each its own n
       `ETCD_INITIAL_CLUSTER_TOKEN=${token}`,
       "",
     ].join("\n");
-  expect(first).toMatchObject({ code: 0, stdout: printed("a") });
-  expect(await second).toMatchObject({ code: 0, stdout: printed("b") });
+  expect(first).toMatchObject({ code: 0, stdout: formatExpected("a") });
+  expect(await second).toMatchObject({ code: 0, stdout: formatExpected("b") });
   expect(first.stderr).toBe(
     "quorate: 0 of 2 members registered, waiting for 2 more\n" +
       "quorate: 1 of 2 members registered (a), waiting for 1 more\n" +
@@ -76,7 +76,7 @@ test("two members wait for each other and print the same cluster, each its own n
   );
 
   const again = await discover(token, "a");
-  expect(again).toMatchObject({ code: 0, stdout: printed("a") });
+  expect(again).toMatchObject({ code: 0, stdout: formatExpected("a") });
   expect(again.stderr).toContain('quorate: "a" is already registered. ');
 });
 
@@ -161,15 +161,15 @@ describe("discover fails with one line", () => {
   test("that quotes the service's reason for rejecting a registration", async () => {
     const token = await newToken(2);
     const member = ["discover", "--discovery", token, "--name"];
-    let refused: Promise<Outcome> | undefined;
+    let rejected: Promise<CommandResult> | undefined;
     const onStderr = (text: string, child: ChildProcess): void => {
       if (!text.includes("waiting for 1 more")) return;
-      refused ??= quorate([...member, "b", "--peer-urls", "http://127.0.0.1:2380"]).finally(() =>
+      rejected ??= quorate([...member, "b", "--peer-urls", "http://127.0.0.1:2380"]).finally(() =>
         child.kill(),
       );
     };
     await quorate([...member, "a", "--peer-urls", "http://10.0.0.1:2380"], { onStderr });
-    const { code, stderr } = (await refused) ?? { code: undefined, stderr: "" };
+    const { code, stderr } = (await rejected) ?? { code: undefined, stderr: "" };
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate: 209: Invalid field \([^\n]*127\.0\.0\.1[^\n]*$/m);
   });

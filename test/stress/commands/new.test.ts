@@ -1,10 +1,10 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { describe, expect, test } from "vitest";
-import { type Outcome, quorate, serveHttp } from "#test/cli/support/command.ts";
+import { type CommandResult, quorate, serveHttp } from "#test/cli/support/command.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcdef";
 
@@ -12,10 +12,10 @@ const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcde
  * Runs `quorate new` against a fake service that responds with `answer`. In the result, `asked` records what the
  * service received.
  */
-async function against(
+async function runAgainst(
   answer: (request: IncomingMessage, response: ServerResponse) => void,
   ...args: readonly string[]
-): Promise<Outcome & { readonly asked: readonly string[] }> {
+): Promise<CommandResult & { readonly asked: readonly string[] }> {
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
     // Like discovery.etcd.io, this service has no DNS.
@@ -33,13 +33,13 @@ async function against(
 }
 
 test("quorate new prints the discovery URL and nothing else", async () => {
-  const { code, stdout, stderr, asked } = await against((_request, response) => response.end(URL_GIVEN));
+  const { code, stdout, stderr, asked } = await runAgainst((_request, response) => response.end(URL_GIVEN));
   expect({ code, stdout, stderr }).toEqual({ code: 0, stdout: `${URL_GIVEN}\n`, stderr: "" });
   expect(asked).toEqual(["POST /new?size=3"]);
 });
 
 test("quorate new sends its flags as query parameters", async () => {
-  const { asked } = await against(
+  const { asked } = await runAgainst(
     (_request, response) => response.end(URL_GIVEN),
     "--size=5",
     "--domain=example.com",
@@ -71,7 +71,7 @@ test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS
 });
 
 test("the service's warning goes to standard error", async () => {
-  const { stdout, stderr } = await against((_request, response) =>
+  const { stdout, stderr } = await runAgainst((_request, response) =>
     response
       .writeHead(200, { "X-Quorate-Warning": "size 4 tolerates no more failures than 3" })
       .end(URL_GIVEN),
@@ -82,7 +82,7 @@ test("the service's warning goes to standard error", async () => {
 
 describe("quorate new fails with one line", () => {
   test("that quotes the service's reason", async () => {
-    const outcome = await against(
+    const outcome = await runAgainst(
       (_request, response) => response.writeHead(400).end("size is 99; this service allows 1 to 9\n"),
       "--size=99",
     );
@@ -94,7 +94,7 @@ describe("quorate new fails with one line", () => {
   });
 
   test("that includes Retry-After on 429", async () => {
-    const outcome = await against((_request, response) =>
+    const outcome = await runAgainst((_request, response) =>
       response.writeHead(429, { "Retry-After": "7" }).end("too many"),
     );
     expect(outcome.stderr).toBe("quorate: the service refused with 429: too many (Retry-After: 7)\n");
@@ -104,7 +104,7 @@ describe("quorate new fails with one line", () => {
     [200, "<html>It works!</html>"],
     [404, "404 page not found"],
   ])("when a server that is not a discovery service answers %i %j", async (status, body) => {
-    const { code, stdout, stderr } = await against((_request, response) =>
+    const { code, stdout, stderr } = await runAgainst((_request, response) =>
       response.writeHead(status).end(body),
     );
     expect({ code, stdout }).toEqual({ code: 1, stdout: "" });
@@ -116,7 +116,7 @@ describe("quorate new fails with one line", () => {
   });
 
   test("when the connection is refused", async () => {
-    const url = `http://127.0.0.1:${await freePort()}`;
+    const url = `http://127.0.0.1:${await getFreePort()}`;
     expect(await quorate(["new", "--server", url])).toMatchObject({
       code: 1,
       stdout: "",
@@ -125,7 +125,7 @@ describe("quorate new fails with one line", () => {
   });
 
   test("when the request times out", async () => {
-    const outcome = await against(() => {}, "--timeout", "50ms");
+    const outcome = await runAgainst(() => {}, "--timeout", "50ms");
     expect(outcome.code).toBe(1);
     expect(outcome.stderr).toMatch(/^quorate: cannot reach http:\S+: no answer within 0\.05s\n$/);
   });
@@ -149,9 +149,9 @@ describe("quorate new fails with one line", () => {
 });
 
 test("quorate new sends exactly one key, and never loses or overwrites an owner key", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const run = (...args: string[]) =>
-    against(
+    runAgainst(
       ({ headers }, response) =>
         response.setHeader("X-Quorate-Owner-Key", `for ${headers.authorization}`).end(URL_GIVEN),
       `--key-file=${folder}/key`,
@@ -174,11 +174,11 @@ test("quorate new sends exactly one key, and never loses or overwrites an owner 
 });
 
 test("quorate new sends an idempotency key, and accepts the owner key file of its previous run", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const key = "k".repeat(32);
   const flag = `--idempotency-key-file=${folder}/key`;
   const run = (headers: Record<string, string>, ...args: string[]) =>
-    against(
+    runAgainst(
       (request, response) =>
         response.writeHead(request.headers["idempotency-key"] === key ? 200 : 404, headers).end(URL_GIVEN),
       flag,

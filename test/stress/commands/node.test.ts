@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { quorate, ROOT, run } from "#test/cli/support/command.ts";
 import { startTokenService } from "#test/client/token-service.ts";
-import { allHealthy } from "#test/support/lab/etcd.ts";
-import { freePort } from "#test/support/ports.ts";
+import { waitUntilHealthy } from "#test/support/lab/etcd.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 interface Line {
   readonly level: string;
@@ -37,13 +37,13 @@ interface Node {
   readonly flags: readonly string[];
   readonly lines: readonly Line[];
   /** Resolves with the log line that has this message, whether it has already been written or comes later. */
-  says(msg: string): Promise<Line>;
+  waitForLog(msg: string): Promise<Line>;
   /** Resolves with the exit code, or the signal that ended it. */
   readonly ends: Promise<number | NodeJS.Signals>;
 }
 
 /** Sends a request that is held until the node is ready. Resolves once the node has it; the status follows later. */
-async function askEarly(url: string): Promise<{ readonly status: Promise<number | undefined> }> {
+async function requestBeforeReady(url: string): Promise<{ readonly status: Promise<number | undefined> }> {
   const asked = request(url, { headers: { Expect: "100-continue" } });
   asked.flushHeaders();
   const answered = once(asked, "response") as Promise<[IncomingMessage]>;
@@ -57,8 +57,8 @@ async function start(
   more: readonly string[] = [],
   options: { readonly flags?: readonly string[]; readonly env?: Readonly<Record<string, string>> } = {},
 ): Promise<Node> {
-  const client = await freePort();
-  const peer = await freePort();
+  const client = await getFreePort();
+  const peer = await getFreePort();
   const flags = options.flags ?? [
     `--data-dir=${join(folder, "data")}`,
     "--name=a",
@@ -76,12 +76,12 @@ async function start(
   started.push(child);
   const lines: Line[] = [];
   let rest = "";
-  let heard = (): void => {};
+  let onLine = (): void => {};
   child.stderr?.on("data", (chunk: Buffer) => {
     const parts = `${rest}${chunk.toString()}`.split("\n");
     rest = parts.pop() ?? "";
     lines.push(...parts.map((part) => JSON.parse(part) as Line));
-    heard();
+    onLine();
   });
   const ends = once(child, "close").then(([code, signal]) => (signal ?? code) as number | NodeJS.Signals);
   return {
@@ -90,14 +90,14 @@ async function start(
     flags,
     lines,
     ends,
-    async says(msg) {
+    async waitForLog(msg) {
       for (;;) {
         const found = lines.find((line) => line.msg === msg);
         if (found !== undefined) return found;
         if (child.exitCode !== null)
           throw new Error(`it ended with ${child.exitCode}: ${JSON.stringify(lines.slice(-5))}`);
         await new Promise<void>((resolve) => {
-          heard = resolve;
+          onLine = resolve;
           void ends.then(() => resolve());
         });
       }
@@ -115,11 +115,11 @@ describe("a member", () => {
     ["SIGINT", "interrupt"],
   ] as const)("serves, shuts down cleanly on %s, and restarts with its data", async (signal, word) => {
     const node = await start();
-    await node.says(READY);
+    await node.waitForLog(READY);
     expect((await put(node.clientUrl)).status).toBe(201);
     node.child.kill(signal);
     expect(await node.ends).toBe(signal);
-    expect(await node.says("received signal; shutting down")).toMatchObject({ signal: word });
+    expect(await node.waitForLog("received signal; shutting down")).toMatchObject({ signal: word });
     expect(node.lines.at(-1)?.msg).toBe("closed etcd server");
     for (const { level, ts, caller, msg } of node.lines) {
       expect(ts).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d{4})$/);
@@ -129,7 +129,7 @@ describe("a member", () => {
 
     // A restart ignores the changed bootstrap flags.
     const again = await start(["--discovery=http://127.0.0.1:1/t"], { flags: node.flags });
-    await again.says(READY);
+    await again.waitForLog(READY);
     expect(again.lines.map(({ msg }) => msg)).toContain("server has been already initialized");
     const answer = (await (await fetch(`${node.clientUrl}/v2/keys/a`)).json()) as { node: { value: string } };
     expect(answer.node.value).toBe("1");
@@ -138,7 +138,7 @@ describe("a member", () => {
   test("logs to --log-outputs, and changes its log level at run time", async () => {
     const file = join(folder, "node.log");
     const node = await start([`--log-outputs=stderr,${file}`, "--log-level=error"]);
-    await allHealthy([node]);
+    await waitUntilHealthy([node]);
     expect((await put(node.clientUrl)).status).toBe(201);
     expect(readFileSync(file, "utf8")).toBe("");
     await fetch(`${node.clientUrl}/config/local/log`, { method: "PUT", body: '{"Level":"INFO"}' });
@@ -155,7 +155,7 @@ describe("a member", () => {
     chmodSync(join(folder, "bin/systemd-notify"), 0o755);
     const env = { NOTIFY_SOCKET: "/run/none", PATH: `${join(folder, "bin")}:${process.env["PATH"]}` };
     const node = await start([], { env });
-    await node.says("successfully notified init daemon");
+    await node.waitForLog("successfully notified init daemon");
     node.child.kill("SIGTERM");
     await node.ends;
     expect(readFileSync(told, "utf8")).toBe("READY=1\nSTOPPING=1\n");
@@ -164,8 +164,8 @@ describe("a member", () => {
   test("stops at once on a signal while it waits for peers, and keeps its registration", async () => {
     const service = await startTokenService(2);
     const node = await start([`--discovery=${service.tokenUrl}`]);
-    await node.says("found peers from discovery server; waiting for more");
-    const health = await askEarly(`${node.clientUrl}/health`);
+    await node.waitForLog("found peers from discovery server; waiting for more");
+    const health = await requestBeforeReady(`${node.clientUrl}/health`);
     node.child.kill("SIGTERM");
     // The node does not wait for the shutdown deadline.
     expect(await health.status).toBe(503);
@@ -175,8 +175,8 @@ describe("a member", () => {
     // The node never had data to lose, so its registration is still valid.
     service.register("b", ["http://127.0.0.1:1"]);
     const again = await start([`--discovery=${service.tokenUrl}`], { flags: node.flags });
-    await again.says("found all needed peers from discovery server");
-    await again.says("starting local member");
+    await again.waitForLog("found all needed peers from discovery server");
+    await again.waitForLog("starting local member");
     again.child.kill("SIGTERM");
     expect(await again.ends).toBe("SIGTERM");
     expect(readdirSync(join(folder, "data"))).toEqual(["member"]);
@@ -194,36 +194,36 @@ test("a member that fails to create its WAL keeps its registration, and can star
   expect(stdout).toContain("1 of 1 member registered: a");
   expect(stdout).not.toContain("member_lost_data");
 
-  await (await start([discovery], { flags: node.flags })).says(READY);
+  await (await start([discovery], { flags: node.flags })).waitForLog(READY);
   expect(readdirSync(join(folder, "data"))).toEqual(["member"]);
 });
 
 describe("a node that finds the cluster full", () => {
-  async function full() {
+  async function startFullToken() {
     const service = await startTokenService(1);
     service.register("b", ["http://127.0.0.1:1"]);
     return `--discovery=${service.tokenUrl}`;
   }
 
   test("becomes a proxy, and stays one after a restart", async () => {
-    const discovery = await full();
+    const discovery = await startFullToken();
     const node = await start([discovery]);
-    await node.says("discovery cluster is full, falling back to proxy");
-    await node.says("v2 proxy started listening on client requests");
+    await node.waitForLog("discovery cluster is full, falling back to proxy");
+    await node.waitForLog("v2 proxy started listening on client requests");
     expect(readdirSync(join(folder, "data"))).toEqual(["proxy"]);
     expect((await fetch(`${node.clientUrl}/v2/keys/a`)).status).toBe(503);
     node.child.kill("SIGTERM");
     expect(await node.ends).toBe("SIGTERM");
 
     const again = await start([discovery], { flags: node.flags });
-    await again.says("v2 proxy started listening on client requests");
+    await again.waitForLog("v2 proxy started listening on client requests");
     expect(again.lines.map(({ msg }) => msg)).toContain("server has been already initialized");
   });
 
   test("exits with 1 under --discovery-fallback=exit", async () => {
-    const node = await start([await full(), "--discovery-fallback=exit"]);
+    const node = await start([await startFullToken(), "--discovery-fallback=exit"]);
     expect(await node.ends).toBe(1);
-    const fatal = await node.says("discovery failed");
+    const fatal = await node.waitForLog("discovery failed");
     expect(fatal).toMatchObject({
       level: "fatal",
       error: expect.stringContaining("discovery: cluster is full") as string,
@@ -257,7 +257,7 @@ describe("a node exits with 1 and logs the reason", () => {
   test.each(["peer", "metrics"])(
     "when its %s address is in use, and starts once the address is free",
     async (which) => {
-      const port = await freePort();
+      const port = await getFreePort();
       const other = createServer().listen(port, "127.0.0.1");
       await once(other, "listening");
       const address = `127.0.0.1:${port}`;
@@ -266,7 +266,7 @@ describe("a node exits with 1 and logs the reason", () => {
       expect(await node.ends).toBe(1);
       expect(node.lines.at(-1)?.["error"]).toContain(address);
       other.close();
-      await (await start(flags, { flags: node.flags })).says(READY);
+      await (await start(flags, { flags: node.flags })).waitForLog(READY);
     },
   );
 

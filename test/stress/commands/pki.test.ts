@@ -3,9 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { type Outcome, quorate } from "#test/cli/support/command.ts";
+import { type CommandResult, quorate } from "#test/cli/support/command.ts";
 
-function folder(): { readonly dir: string; readonly pki: (...args: readonly string[]) => Promise<Outcome> } {
+function folder(): {
+  readonly dir: string;
+  readonly pki: (...args: readonly string[]) => Promise<CommandResult>;
+} {
   const dir = join(mkdtempSync(join(tmpdir(), "quorate-pki-")), "pki");
   onTestFinished(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
   return { dir, pki: (...args) => quorate(["pki", ...args], { env: { QUORATE_DIR: dir } }) };

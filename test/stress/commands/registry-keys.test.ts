@@ -9,9 +9,9 @@ import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { quorate } from "#test/cli/support/command.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
-import { allReady, startMember } from "#test/support/lab/etcd.ts";
+import { startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 
 const ACME_FILES = ["acme/ca.test-dir/account.key", "acme/ca.test-dir/discovery.example.com.pem"];
@@ -42,8 +42,8 @@ async function serveOnce(data: string, ...more: string[]): Promise<string> {
 }
 
 async function backUp(...store: string[]) {
-  const data = temporaryFolder();
-  const backups = temporaryFolder();
+  const data = createTemporaryFolder();
+  const backups = createTemporaryFolder();
   await serveOnce(data, ...store);
   for (const path of ACME_FILES) writePrivateFile(join(data, path), path);
   const { stdout } = await quorate(["registry", "backup", `--data-dir=${data}`, `--to=${backups}`, ...store]);
@@ -55,7 +55,7 @@ async function backUp(...store: string[]) {
 
 test("a backup that replaces the registry's file restores the keys once, also over those of a first start", async () => {
   const { backup, keys } = await backUp();
-  const data = temporaryFolder();
+  const data = createTemporaryFolder();
   await serveOnce(data);
   copyFileSync(backup, join(data, "registry.db"));
   expect(await serveOnce(data)).toContain("admin.key.replaced");
@@ -67,14 +67,14 @@ test("a backup that replaces the registry's file restores the keys once, also ov
 test("registry copy restores the keys, and ignores other paths in a backup", async () => {
   const { backup, keys } = await backUp();
   new Database(backup).exec("INSERT INTO service_files VALUES ('acme/../evil.pem', x'00')").close();
-  const data = join(temporaryFolder(), "data");
+  const data = join(createTemporaryFolder(), "data");
   await quorate(["registry", "copy", `--from=${backup}`, `--to=${data}`]);
   expect(readKeys(data)).toEqual(keys);
   expect(existsSync(join(data, "evil.pem"))).toBe(false);
 });
 
 test("registry copy says how to decrypt an encrypted backup", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const encrypted = join(folder, "discovery-1.backup");
   writePrivateFile(encrypted, "ciphertext");
   const { stderr } = await quorate(["registry", "copy", `--from=${encrypted}`, `--to=${folder}/data`]);
@@ -84,7 +84,7 @@ test("registry copy says how to decrypt an encrypted backup", async () => {
 test("a backup without keys restores, and the service warns of its new admin key", async () => {
   const { backup } = await backUp();
   new Database(backup).exec("DROP TABLE service_files").close();
-  const data = temporaryFolder();
+  const data = createTemporaryFolder();
   await quorate(["registry", "copy", `--from=${backup}`, `--to=${data}`]);
   expect(await serveOnce(data)).toMatch(/"warn".*a new key is generated/);
 });
@@ -92,13 +92,13 @@ test("a backup without keys restores, and the service warns of its new admin key
 test("a registry in etcd is backed up and restored with the keys of its front end", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const member = await startMember(lab, etcd, { name: "store", flags: [] });
-  await allReady([member]);
+  await waitUntilReady([member]);
   const { backup, keys } = await backUp("--store=etcd", `--store-endpoints=${member.clientUrl}`);
   const copy = ["registry", "copy", `--from=${backup}`, `--to=${member.clientUrl}`, "--to-prefix=/restored/"];
   expect((await quorate(copy)).stderr).toContain("set --keys-to");
   // A copy that fails to write the keys must leave the prefix free for the next attempt.
   expect((await quorate([...copy, `--keys-to=${backup}/not-a-folder`])).stderr).toContain("not-a-folder");
-  const data = temporaryFolder();
+  const data = createTemporaryFolder();
   await quorate([...copy, `--keys-to=${data}`]);
   expect(readKeys(data)).toEqual(keys);
 });

@@ -1,7 +1,7 @@
 /** A command that fails prints one clear line and sets the exit code. Only a bug in quorate prints a stack trace. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { COMMANDS } from "#cli/run.ts";
+import { CLI_COMMANDS } from "#cli/run.ts";
 import { VERSION } from "#lib/version.ts";
 import { QUORATE, quorate, ROOT, run } from "#test/cli/support/command.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
@@ -10,7 +10,7 @@ describe("the list of commands", () => {
   test.each(["help", "--help", "-help", "-h"])("is printed by %s", async (word) => {
     const { code, stdout, stderr } = await runHere([word]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
-    for (const name of Object.keys(COMMANDS)) expect(stdout).toContain(`\n  ${name} `);
+    for (const name of Object.keys(CLI_COMMANDS)) expect(stdout).toContain(`\n  ${name} `);
   });
 
   test("is printed as an error when no command is given", async () => {
@@ -50,7 +50,7 @@ test.each(["nonsense", "constructor", "__proto__", "--size", "-x"])(
 // The subcommands of ctl and pki each have their own flags: see ctl.test.ts and pki.test.ts. docs and completion have
 // no flags.
 test.each([
-  ...Object.keys(COMMANDS).filter(
+  ...Object.keys(CLI_COMMANDS).filter(
     (name) => !["ctl", "pki", "registry", "token", "docs", "completion"].includes(name),
   ),
   "registry copy",
@@ -92,7 +92,7 @@ test("an unknown QUORATE_ variable causes a warning, but another command's varia
 });
 
 describe("a command that throws", () => {
-  const failing = (error: string): Promise<{ code: number | null; stderr: string }> =>
+  const runThrowing = (error: string): Promise<{ code: number | null; stderr: string }> =>
     run(process.execPath, [
       "--input-type=module-typescript",
       "-e",
@@ -107,11 +107,11 @@ describe("a command that throws", () => {
     ['errors.RefusedError("full", "cluster is full")', 1, "quorate: cluster is full\n"],
     ['errors.EnvironmentError("disk_full", "no space")', 1, "quorate: no space\n"],
   ])("%s exits with %d and prints one line", async (error, code, stderr) => {
-    expect(await failing(error)).toMatchObject({ code, stderr });
+    expect(await runThrowing(error)).toMatchObject({ code, stderr });
   });
 
   test("an InvariantError prints the stack trace", async () => {
-    const { code, stderr } = await failing('errors.InvariantError("applied <= committed")');
+    const { code, stderr } = await runThrowing('errors.InvariantError("applied <= committed")');
     expect(code).toBe(1);
     expect(stderr).toMatch(/InvariantError: applied <= committed\n\s+at /);
   });

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import type { Outcome } from "#test/cli/support/command.ts";
+import type { CommandResult } from "#test/cli/support/command.ts";
 import { FakeClone } from "#test/scripts/support/fake-clone.ts";
 
 const OLD = "18.20.4";
@@ -15,13 +15,13 @@ const HANG = `process.on("SIGTERM", () => { fs.writeFileSync("stopped", ""); pro
   console.error("hanging"); setTimeout(() => {}, 60_000);`;
 
 /** Lists the finished downloads and the unfinished ones. */
-function downloads(clone: FakeClone): string[] {
+function listDownloads(clone: FakeClone): string[] {
   const folders = [".cache/node", ".cache/setup"].map((folder) => join(clone.folder, folder));
   return folders.flatMap((folder) => (existsSync(folder) ? readdirSync(folder) : []));
 }
 
 /** Starts the clone twice. The first setup pauses at `hook` until the second one says that it waits, or has ended. */
-async function overlap(clone: FakeClone, hook: string, start: "start" | "launch"): Promise<Outcome[]> {
+async function overlap(clone: FakeClone, hook: string, start: "start" | "launch"): Promise<CommandResult[]> {
   const pause = `console.error("paused");
     while (!fs.existsSync("resume")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);`;
   const paused = Promise.withResolvers<void>();
@@ -137,14 +137,14 @@ describe("fetching Node", () => {
     expect(stderr).toMatch(
       /discarded node-any@99.0.0, because its hash is sha512-\S+ instead of sha512-other/,
     );
-    expect([code, clone.has("ran"), downloads(clone)]).toEqual([1, false, []]);
+    expect([code, clone.has("ran"), listDownloads(clone)]).toEqual([1, false, []]);
   });
 
   test("says what to do if the registry is unreachable", async () => {
     const clone = new FakeClone(OLD);
     const { code, stderr } = await clone.start({ env: { ON_PACK: "process.exit(1)" } });
     expect(stderr).toContain("cannot download node-any@99.0.0; check your connection");
-    expect([code, downloads(clone)]).toEqual([1, []]);
+    expect([code, listDownloads(clone)]).toEqual([1, []]);
   });
 
   test("asks the registry if npm's cache does not know the version", async () => {
@@ -165,7 +165,7 @@ describe("fetching Node", () => {
     clone.pinNode("#!/bin/sh\nexit 127\n");
     const { code, stderr } = await clone.start();
     expect(stderr).toContain("node-any@99.0.0 does not run on this system");
-    expect([code, downloads(clone)]).toEqual([1, []]);
+    expect([code, listDownloads(clone)]).toEqual([1, []]);
   });
 
   test("starts again after it was killed during the download", async () => {
@@ -173,14 +173,14 @@ describe("fetching Node", () => {
     const env = { ON_PACK: 'process.kill(process.ppid, "SIGKILL"); process.exit()' };
     expect(await clone.start({ env })).toMatchObject({ signal: "SIGKILL" });
     expect(await clone.start()).toMatchObject({ code: 0, stdout: "fetched\n" });
-    expect(downloads(clone)).toHaveLength(1);
+    expect(listDownloads(clone)).toHaveLength(1);
   });
 
   test("downloads once for two processes that start at the same time", async () => {
     const clone = new FakeClone(OLD);
     expect(await overlap(clone, "ON_PACK", "start")).toMatchObject([{ code: 0 }, { code: 0 }]);
     expect(clone.npmCommands).toEqual(["pack", "ci (fetched Node)"]);
-    expect(downloads(clone)).toHaveLength(1);
+    expect(listDownloads(clone)).toHaveLength(1);
     expect(clone.has(LINK)).toBe(true);
   });
 });
@@ -205,7 +205,7 @@ describe("with micromamba on the PATH", () => {
   test("the folder of the fetched Node has no programs that would hide the user's own", async () => {
     const clone = new FakeClone(OLD).addMicromamba();
     await clone.start();
-    expect(readdirSync(join(clone.folder, ".cache/node", ...downloads(clone), "bin"))).toEqual(["node"]);
+    expect(readdirSync(join(clone.folder, ".cache/node", ...listDownloads(clone), "bin"))).toEqual(["node"]);
   });
 
   test.each([
@@ -219,7 +219,7 @@ describe("with micromamba on the PATH", () => {
       stderr: expect.stringContaining("so it will come from npm"),
     });
     expect(await clone.start()).toMatchObject({ stdout: "fetched\n", stderr: "" });
-    expect(downloads(clone)).toHaveLength(1);
+    expect(listDownloads(clone)).toHaveLength(1);
   });
 
   test("a signal stops micromamba, leaves nothing behind and does not lead to npm's copy", async () => {
@@ -229,7 +229,7 @@ describe("with micromamba on the PATH", () => {
       onStderr: (text, child) => void (text.endsWith("hanging\n") && child.kill("SIGTERM")),
     });
     expect(outcome).toMatchObject({ signal: "SIGTERM", stdout: "" });
-    expect([clone.has("stopped"), clone.npmCommands, downloads(clone)]).toEqual([true, [], []]);
+    expect([clone.has("stopped"), clone.npmCommands, listDownloads(clone)]).toEqual([true, [], []]);
   });
 
   test("the half-made prefix of a killed start is removed, not used", async () => {
@@ -238,7 +238,7 @@ describe("with micromamba on the PATH", () => {
     expect(await clone.start({ env })).toMatchObject({ signal: "SIGKILL" });
     expect(await clone.start()).toMatchObject({ code: 0, stdout: "conda\n" });
     expect(clone.micromambaCommands).toHaveLength(2);
-    expect(downloads(clone)).toHaveLength(1);
+    expect(listDownloads(clone)).toHaveLength(1);
   });
 
   test("two processes that start at the same time create one prefix", async () => {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { ROOT } from "#test/cli/support/command.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 /** Installs the built program in a new folder and starts it there. Returns the folder of the installation. */
 async function startInstalled(args: readonly string[], line = "ready to serve"): Promise<string> {
@@ -41,8 +41,8 @@ async function startNode(
   flags: readonly string[],
   line?: string,
 ): Promise<{ readonly url: string; readonly installed: string }> {
-  const url = `http://127.0.0.1:${await freePort()}`;
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  const url = `http://127.0.0.1:${await getFreePort()}`;
+  const peerUrl = `http://127.0.0.1:${await getFreePort()}`;
   const installed = await startInstalled(
     [
       "node",
@@ -64,7 +64,7 @@ function uninstall(installed: string): void {
   renameSync(installed, `${installed}.old`);
 }
 
-async function ask(url: string, body?: object): Promise<string> {
+async function request(url: string, body?: object): Promise<string> {
   const init = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
   const response = await fetch(url, { ...init, headers: { Accept: "text/html" } });
   return `${response.status} ${await response.text()}`;
@@ -73,11 +73,11 @@ async function ask(url: string, body?: object): Promise<string> {
 /** Uses each feature whose code a node evaluates on demand. */
 async function expectFullService(url: string): Promise<void> {
   for (const path of ["/ui/", "/ui/docs/reference/node", "/ui/docs/search?q=token", "/metrics"])
-    expect(await ask(url + path)).toMatch(/^200 /);
+    expect(await request(url + path)).toMatch(/^200 /);
   const socket = new WebSocket(`${url}/v3/watch`);
   await once(socket, "open");
   socket.terminate();
-  expect(await ask(`${url}/v3/maintenance/snapshot`, {})).toMatch(/^200 .*"blob"/);
+  expect(await request(`${url}/v3/maintenance/snapshot`, {})).toMatch(/^200 .*"blob"/);
   const root = { name: "root", password: "p" };
   for (const [path, body] of Object.entries({
     "kv/put": { key: "YQ==" },
@@ -89,7 +89,7 @@ async function expectFullService(url: string): Promise<void> {
     "auth/enable": {},
     "auth/authenticate": root,
   }))
-    expect(await ask(`${url}/v3/${path}`, body)).toMatch(/^200 /);
+    expect(await request(`${url}/v3/${path}`, body)).toMatch(/^200 /);
 }
 
 test("a node whose files are replaced keeps working, and runs no code of the new version", async () => {
@@ -98,12 +98,12 @@ test("a node whose files are replaced keeps working, and runs no code of the new
   for (const file of globSync(join(installed, "dist/*")))
     writeFileSync(file, 'process.kill(process.pid, "SIGKILL");');
   // The health check fails if its read takes more than a second.
-  await expect.poll(() => ask(`${url}/health`)).toMatch(/^200 /);
+  await expect.poll(() => request(`${url}/health`)).toMatch(/^200 /);
   await expectFullService(url);
 });
 
 test("a service and a waiting node whose files are removed form a cluster and keep working", async () => {
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = `127.0.0.1:${await getFreePort()}`;
   const installed = await startInstalled([
     "serve",
     `--listen-http=http://${address}`,
@@ -118,12 +118,12 @@ test("a service and a waiting node whose files are removed form a cluster and ke
     "/metrics",
     "/health",
   ])
-    expect(await ask(`http://${address}${path}`)).toMatch(/^200 /);
+    expect(await request(`http://${address}${path}`)).toMatch(/^200 /);
 
   const discovery = `--discovery=${await (await fetch(`http://${address}/new?size=2`)).text()}`;
   const waiting = await startNode([discovery, "--name=first"], "found self");
   uninstall(waiting.installed);
   await startNode([discovery, "--name=last"]);
-  await expect.poll(() => ask(`${waiting.url}/health`)).toMatch(/^200 /);
+  await expect.poll(() => request(`${waiting.url}/health`)).toMatch(/^200 /);
   await expectFullService(waiting.url);
 });

@@ -1,14 +1,14 @@
 /** Simulated etcd members over real HTTP: the members of a cluster agree, and extra nodes become proxies. */
 import { expect, test } from "vitest";
 import {
+  computeEtcdMemberId,
   discover,
   type EtcdMember,
   type EtcdOutcome,
-  etcdMemberId,
 } from "#test/discovery/http/etcd-client.ts";
 import { form } from "#test/discovery/http/harness.ts";
 import { openServer, type ServerHarness } from "#test/discovery/http/socket.ts";
-import { byStore } from "#test/support/test-store.ts";
+import { selectByStore } from "#test/support/test-store.ts";
 
 function member(discoveryUrl: string, n: number, more: Partial<EtcdMember> = {}): EtcdMember {
   const peerUrls = [`http://10.0.${n >> 8}.${n & 255}:2380`];
@@ -20,7 +20,7 @@ async function newToken({ url }: ServerHarness, size: number): Promise<string> {
   return (await fetch(`${url}/new?size=${size}`)).text();
 }
 
-function agreement(outcomes: readonly EtcdOutcome[]): {
+function summarize(outcomes: readonly EtcdOutcome[]): {
   members: number;
   proxies: number;
   clusters: Set<string>;
@@ -39,8 +39,8 @@ function agreement(outcomes: readonly EtcdOutcome[]): {
 test("the simulated etcd computes the same member ids as the real one", () => {
   // Observed with etcd 3.4.23 and 3.5.16.
   const url = "http://127.0.0.1:31000/v2/keys/discovery/tok1";
-  expect(etcdMemberId(["http://127.0.0.1:31111"], url)).toBe("8221479552246d7b");
-  expect(etcdMemberId(["http://127.0.0.1:31112"], url)).toBe("507b662c76f3659f");
+  expect(computeEtcdMemberId(["http://127.0.0.1:31111"], url)).toBe("8221479552246d7b");
+  expect(computeEtcdMemberId(["http://127.0.0.1:31112"], url)).toBe("507b662c76f3659f");
 });
 
 test("100 clusters of 3 to 7 members form concurrently, and extra nodes become proxies", async () => {
@@ -54,7 +54,7 @@ test("100 clusters of 3 to 7 members form concurrently, and extra nodes become p
   );
   for (const [at, outcomes] of clusters.entries()) {
     const { size, extras } = plans[at] ?? { size: 0, extras: 0 };
-    const agreed = agreement(outcomes);
+    const agreed = summarize(outcomes);
     expect(agreed.exits).toEqual([]);
     expect([agreed.members, agreed.proxies, agreed.clusters.size]).toEqual([size, extras, 1]);
     const [initialCluster = ""] = agreed.clusters;
@@ -69,13 +69,13 @@ test("100 clusters of 3 to 7 members form concurrently, and extra nodes become p
 });
 
 /** Starts `size` members and one extra member at once. */
-async function join(url: string, size: number): Promise<ReturnType<typeof agreement>> {
-  return agreement(
+async function join(url: string, size: number): Promise<ReturnType<typeof summarize>> {
+  return summarize(
     await Promise.all(Array.from({ length: size + 1 }, (_unused, n) => discover(member(url, n + 1)))),
   );
 }
 
-const formed = (size: number): object => ({
+const expectedSummary = (size: number): object => ({
   members: size,
   proxies: 1,
   exits: [],
@@ -91,7 +91,7 @@ test("members that register one after another form a cluster, despite long poll 
     // Meanwhile, the long polls time out and are repeated many times.
     await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(n);
   }
-  expect(agreement(await Promise.all(joined))).toMatchObject({ members: 3, exits: [] });
+  expect(summarize(await Promise.all(joined))).toMatchObject({ members: 3, exits: [] });
   expect(await discover(member(url, 4))).toMatchObject({ type: "proxy" });
 });
 
@@ -100,12 +100,12 @@ test("a cluster forms with a custom token", async () => {
   const url = `${harness.url}/v2/keys/_etcd/registry/my-cluster`;
   const made = await fetch(`${url}/_config/size`, { method: "PUT", body: form({ value: "3" }) });
   expect(made.status).toBe(201);
-  expect(await join(url, 3)).toMatchObject(formed(3));
+  expect(await join(url, 3)).toMatchObject(expectedSummary(3));
 });
 
 test.each(["/", "?x=1", "/?x=1&y=%20"])("a cluster forms with the URL suffix %j", async (suffix) => {
   const harness = await openServer();
-  expect(await join((await newToken(harness, 3)) + suffix, 3)).toMatchObject(formed(3));
+  expect(await join((await newToken(harness, 3)) + suffix, 3)).toMatchObject(expectedSummary(3));
 });
 
 test("the simulated etcd sends the same requests as the real one, in the same order", async () => {
@@ -133,7 +133,7 @@ test("etcd exits with a useful message for an unknown token, or a duplicate name
     return outcome.type === "exit" ? outcome.message : outcome.type;
   };
   expect(await exit(member(`${harness.url}/${"0".repeat(32)}`, 1))).toBe(
-    `100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "${harness.url}/new?size=3") [${byStore({ sqlite: 2, etcd: 1 })}]`,
+    `100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "${harness.url}/new?size=3") [${selectByStore({ sqlite: 2, etcd: 1 })}]`,
   );
   const first = discover(member(url, 1));
   await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(1);
@@ -142,7 +142,7 @@ test("etcd exits with a useful message for an unknown token, or a duplicate name
     /^209: Invalid field \(.*10\.0\.0\.1:2380.*\) \[3\]$/,
   );
   const others = await Promise.all([discover(member(url, 2)), discover(member(url, 3))]);
-  expect(agreement([await first, ...others])).toMatchObject({ members: 3, exits: [] });
+  expect(summarize([await first, ...others])).toMatchObject({ members: 3, exits: [] });
   // A member whose disk was wiped registers again. That is rejected, because the token is complete.
   expect(await exit(member(url, 2))).toBe("discovery: found duplicate id");
 });
@@ -155,10 +155,10 @@ test("if a member is deleted before the token is complete, the others reread it 
   await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(1);
   const second = discover(member(url, 2, { backoffMs: 1 }));
   await expect.poll(() => harness.discovery.waiting, { interval: 5 }).toBe(2);
-  const id = etcdMemberId(["http://10.0.0.1:2380"], url);
+  const id = computeEtcdMemberId(["http://10.0.0.1:2380"], url);
   expect((await harness.app.request(`${pathname}/${id}`, { method: "DELETE" })).status).toBe(200);
   const rest = await Promise.all([second, discover(member(url, 3)), discover(member(url, 4))]);
-  expect(agreement(rest)).toMatchObject({ members: 3, exits: [] });
+  expect(summarize(rest)).toMatchObject({ members: 3, exits: [] });
   // The deleted member finds either that it is missing from the cluster or that the cluster is full, depending on which
   // it checks first.
   expect((await doomed).type).not.toBe("member");
@@ -167,5 +167,5 @@ test("if a member is deleted before the token is complete, the others reread it 
 test("a well-behaved cluster forms without hitting the rate limit", async () => {
   const harness = await openServer({ rateLimit: 1 });
   const url = await newToken(harness, 7);
-  expect(await join(url, 7)).toMatchObject(formed(7));
+  expect(await join(url, 7)).toMatchObject(expectedSummary(7));
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
-import { query } from "#test/discovery/dns/zone-text.ts";
+import { buildDnsQuery } from "#test/discovery/dns/zone-text.ts";
 import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
 
 test("the DNS cache stays bounded under queries for 100,000 unknown names", async () => {
@@ -13,7 +13,7 @@ test("the DNS cache stays bounded under queries for 100,000 unknown names", asyn
     discovery: new FakeDiscovery(),
   });
   for (let i = 0; i < 100_000; i++) {
-    await responder.respond(query({ name: `n${i}.discovery.internal`, type: "A" }), "udp");
+    await responder.respond(buildDnsQuery({ name: `n${i}.discovery.internal`, type: "A" }), "udp");
   }
   // The cache has 8192 slots for names that do not exist, and each takes about 130 bytes.
   expect(responder.stats.bytes).toBeLessThan(8192 * 150);

@@ -11,39 +11,39 @@ import { openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
-import { deletionOf, isCluster } from "#discovery/rules/cluster-rules.ts";
-import { messageOf } from "#lib/errors.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { isCluster, toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { ETCD, SQLITE } from "#test/discovery/support/crashable-store.ts";
 import { NOW, rules } from "#test/discovery/support/make.ts";
-import { numbered, save } from "#test/discovery/support/numbered.ts";
+import { newNumberedCluster, save } from "#test/discovery/support/numbered.ts";
 import { crashDuringCopy, crashDuringExpiry } from "#test/discovery/support/registry-crashes.ts";
 import { RegistryHistory, type VisibleTokens } from "#test/discovery/support/registry-history.ts";
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { folderStorage } from "#test/support/folder-storage.ts";
+import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { SEED } from "#test/support/seed.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
-const registryIn = (folder: string): string => join(folder, REGISTRY_FILE);
+const getRegistryPath = (folder: string): string => join(folder, REGISTRY_FILE);
 
 /** Opens a registry as `quorate serve` does, so that `quorate registry backup` can reach it. */
 async function serve(folder: string): Promise<Registry> {
-  const store = await openSqliteStore(registryIn(folder), silentLogger, 1);
-  const socket = await openBackupSocket(store, registryIn(folder), silentLogger);
+  const store = await openSqliteStore(getRegistryPath(folder), silentLogger, 1);
+  const socket = await openBackupSocket(store, getRegistryPath(folder), silentLogger);
   onTestFinished(() => socket.close());
   return new LocalRegistry(store, silentLogger);
 }
 
 async function backUp(folder: string): Promise<Registry> {
-  const backup = temporaryFolder();
-  await backUpSqlite(registryIn(folder), registryIn(backup));
+  const backup = createTemporaryFolder();
+  await backUpSqlite(getRegistryPath(folder), getRegistryPath(backup));
   return SQLITE.open(backup);
 }
 
 test("a crash or a backup at any step of the expiry in SQLite shows the same tokens", async () => {
-  expect(await crashDuringExpiry(SQLITE, backUp, temporaryFolder(), serve)).toContain("forgot 1");
+  expect(await crashDuringExpiry(SQLITE, backUp, createTemporaryFolder(), serve)).toContain("forgot 1");
 });
 
 test.for([
@@ -58,11 +58,11 @@ test.for([
 );
 
 test("a service starts empty beside an unfinished copy once the file that its error names is deleted", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const target = await SQLITE.openTarget(folder);
-  const crashed = folderStorage(folder).freeze()();
+  const crashed = createFolderStorage(folder).freeze()();
   await target.close?.();
-  const advice = await SQLITE.open(crashed).then(() => "", messageOf);
+  const advice = await SQLITE.open(crashed).then(() => "", getErrorMessage);
   rmSync(/delete (\S+)$/.exec(advice)?.[1] ?? "");
   const registry = await SQLITE.open(crashed);
   expect(await registry.stats()).toHaveProperty("clusters", 0);
@@ -73,8 +73,8 @@ test.for(["a running service", "a stopped service", "etcd"] as const)(
   "a backup of %s leaves the old or the new backup after a crash at any step, and can be repeated",
   async (source) => {
     const history = new RegistryHistory();
-    const data = temporaryFolder();
-    const backups = temporaryFolder();
+    const data = createTemporaryFolder();
+    const backups = createTemporaryFolder();
     const etcd = ETCD.create();
     const open = {
       "a running service": serve,
@@ -86,9 +86,9 @@ test.for(["a running service", "a stopped service", "etcd"] as const)(
         ? copyRegistry({
             isLive: true,
             openSource: () => ETCD.openSource(etcd),
-            openTarget: () => SqliteTarget.open(registryIn(folder), "backup", 1),
+            openTarget: () => SqliteTarget.open(getRegistryPath(folder), "backup", 1),
           })
-        : backUpSqlite(registryIn(data), registryIn(folder));
+        : backUpSqlite(getRegistryPath(data), getRegistryPath(folder));
     const restore = async (folder: string): Promise<VisibleTokens> => {
       const restored = ETCD.create();
       const openSource = () => SQLITE.openSource(folder);
@@ -108,7 +108,7 @@ test.for(["a running service", "a stopped service", "etcd"] as const)(
 
     let allowed = older;
     await crashAtEveryStep({
-      storage: folderStorage(backups),
+      storage: createFolderStorage(backups),
       model: () => allowed,
       async run() {
         allowed = [...older, ...newer];
@@ -132,8 +132,8 @@ test.for(["a running service", "a stopped service", "etcd"] as const)(
 test("every token can be found after a crash at any step of the token index's flush", async () => {
   const random = new Random(SEED);
   const generationTokens = random.between(3, 5);
-  const open = (folder: string) => openSqliteStore(registryIn(folder), silentLogger, generationTokens);
-  const clusters = Array.from({ length: 24 }, (_, at) => numbered(at + 1));
+  const open = (folder: string) => openSqliteStore(getRegistryPath(folder), silentLogger, generationTokens);
+  const clusters = Array.from({ length: 24 }, (_, at) => newNumberedCluster(at + 1));
   const read = (store: SqliteStore): string[] =>
     clusters.map(({ token }) => {
       const state = store.load(token);
@@ -146,15 +146,15 @@ test("every token can be found after a crash at any step of the token index's fl
     return found;
   };
 
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const store = await open(folder);
   let allowed = [clusters.map(() => "unknown")];
   await crashAtEveryStep({
-    storage: folderStorage(folder),
+    storage: createFolderStorage(folder),
     model: () => allowed,
     async run(step) {
       const change = async (
-        next: (state: string, cluster: Cluster) => string,
+        next: (state: string, cluster: TokenCluster) => string,
         work: () => Promise<unknown>,
       ) => {
         const [before = []] = allowed;
@@ -172,7 +172,7 @@ test("every token can be found after a crash at any step of the token index's fl
         );
         if (!random.chance(400)) continue;
         const before = random.pick(clusters.filter((_, at) => allowed[0]?.[at] === "live"));
-        const tombstone = deletionOf(rules(), before, NOW);
+        const tombstone = toDeletionTombstone(rules(), before, NOW);
         await change(
           (state, cluster) => (cluster === before ? "deleted" : state),
           () => store.commit([{ token: before.token, before, after: undefined, tombstone }], index),
@@ -190,14 +190,14 @@ test("every token can be found after a crash at any step of the token index's fl
       "the resumed flush": async (copy) => {
         const resumed = await open(copy);
         for (let n = 100; n < 100 + 2 * generationTokens; n++)
-          await resumed.commit([save(numbered(n))], n + 1);
+          await resumed.commit([save(newNumberedCluster(n))], n + 1);
         await resumed.close();
         return restart(copy);
       },
     },
   });
   await store.close();
-  const db = new Database(registryIn(folder));
+  const db = new Database(getRegistryPath(folder));
   expect(db.prepare("SELECT indexed_until FROM registry").pluck().get()).toBeGreaterThan(generationTokens);
   db.close();
 });
@@ -207,9 +207,9 @@ const MIGRATIONS = readMigrations();
 test.for([0, 1, new Random(SEED).between(2, MIGRATIONS.length - 1)])(
   "a registry of format %i has its old or its new schema, and all its members, after a crash at any step of the first start",
   async (format) => {
-    const { token } = numbered(1);
+    const { token } = newNumberedCluster(1);
     const create = (folder: string, until: number): string => {
-      const db = new Database(registryIn(folder));
+      const db = new Database(getRegistryPath(folder));
       db.pragma("journal_mode = WAL");
       migrate(db, "", MIGRATIONS.slice(0, 1));
       db.exec(`
@@ -221,25 +221,25 @@ test.for([0, 1, new Random(SEED).between(2, MIGRATIONS.length - 1)])(
       return folder;
     };
     const readSchema = (folder: string): unknown[] => {
-      if (!existsSync(registryIn(folder))) return [0];
-      const db = new Database(registryIn(folder));
+      if (!existsSync(getRegistryPath(folder))) return [0];
+      const db = new Database(getRegistryPath(folder));
       const schema = db.prepare("SELECT sql FROM sqlite_schema ORDER BY name").pluck().all();
       const version = db.pragma("user_version", { simple: true });
       db.close();
       return [version, ...schema];
     };
-    const folder = format === 0 ? temporaryFolder() : create(temporaryFolder(), format);
-    const schemas = [readSchema(folder), readSchema(create(temporaryFolder(), MIGRATIONS.length))];
+    const folder = format === 0 ? createTemporaryFolder() : create(createTemporaryFolder(), format);
+    const schemas = [readSchema(folder), readSchema(create(createTemporaryFolder(), MIGRATIONS.length))];
 
     await crashAtEveryStep({
-      storage: folderStorage(folder),
+      storage: createFolderStorage(folder),
       model: () => [format === 0 ? [] : ["m1"]],
-      run: async () => (await openSqliteStore(registryIn(folder))).close(),
+      run: async () => (await openSqliteStore(getRegistryPath(folder))).close(),
       crashed: {
         "a restart": async (copy) => {
           // The previous version of quorate must still be able to start, until the migration is complete.
           expect(schemas).toContainEqual(readSchema(copy));
-          const store = await openSqliteStore(registryIn(copy));
+          const store = await openSqliteStore(getRegistryPath(copy));
           const state = store.load(token);
           await store.close();
           expect(readSchema(copy)).toEqual(schemas[1]);

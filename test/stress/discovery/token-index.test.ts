@@ -2,19 +2,19 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import { numbered, save } from "#test/discovery/support/numbered.ts";
-import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
+import { newNumberedCluster, save } from "#test/discovery/support/numbered.ts";
+import { createTemporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 
 describe("the SQLite token index", () => {
   /** Opens a registry with helpers that add tokens, look them up, and read how far the file's index has come. */
-  async function growing(path: string) {
+  async function openGrowingRegistry(path: string) {
     let store = await openSqliteStore(path);
     let made = 0;
     return {
       async create(count: number): Promise<void> {
         for (let left = count; left > 0; left -= 1000) {
           const changes = Array.from({ length: Math.min(left, 1000) }, (_change, at) =>
-            save(numbered(made + at + 1)),
+            save(newNumberedCluster(made + at + 1)),
           );
           made += changes.length;
           await store.commit(changes, made + 1);
@@ -23,7 +23,7 @@ describe("the SQLite token index", () => {
       missing(): number[] {
         const gone: number[] = [];
         for (let n = 1; n <= made; n += 37) {
-          const found = store.load(numbered(n).token);
+          const found = store.load(newNumberedCluster(n).token);
           if (found === undefined || !("size" in found) || found.createdIndex !== n + 1) gone.push(n);
         }
         return gone;
@@ -46,7 +46,7 @@ describe("the SQLite token index", () => {
 
   // 65,536 tokens fill a generation, which is then written to the index during the next 32,768 creations.
   test("is built during later creations, and tokens can be found throughout", async () => {
-    const registry = await growing(join(temporaryFolder(), "registry.db"));
+    const registry = await openGrowingRegistry(join(createTemporaryFolder(), "registry.db"));
     for (const count of [65_000, 1000, 15_000, 20_000, 30_000]) {
       await registry.create(count);
       expect(registry.missing()).toEqual([]);
@@ -59,7 +59,7 @@ describe("the SQLite token index", () => {
   });
 
   test("makes progress across frequent restarts, and tokens can be found throughout", async () => {
-    const registry = await growing(join(temporaryFolder(), "registry.db"));
+    const registry = await openGrowingRegistry(join(createTemporaryFolder(), "registry.db"));
     const states: (readonly [until: number, entered: number])[] = [];
     for (const count of [40_000, 30_000, 10_000, 10_000, 50_000, 10_000]) {
       await registry.create(count);

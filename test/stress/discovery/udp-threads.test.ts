@@ -7,25 +7,25 @@ import type { HostPort } from "#lib/host-port.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import {
   decode,
+  encodeQuery,
   isTruncated,
-  queryFor,
-  rcodeOf,
+  readRcode,
   TcpClient,
   UdpClient,
 } from "#test/discovery/dns/support/ask.ts";
 import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
-import { domainOf } from "#test/discovery/support/token-label.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getTokenDomain } from "#test/discovery/support/token-label.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 
 const TOKEN = "0123456789abcdef0123456789abcdef";
 /** Enough source ports to reach every thread. */
 const CLIENTS = 16;
 
-async function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}): Promise<DnsOptions> {
+async function buildOptions(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}): Promise<DnsOptions> {
   return {
     // Another program could take an ephemeral port while the threads start.
-    listen: [{ host: "127.0.0.1", port: await freePort() }],
+    listen: [{ host: "127.0.0.1", port: await getFreePort() }],
     zones: ["discovery.internal"],
     allowedDomains: ["example.com"],
     clientPort: 2379,
@@ -50,8 +50,8 @@ interface Running {
 
 async function start(changed: Partial<DnsOptions> = {}): Promise<Running> {
   const registry = new FakeDiscovery();
-  registry.textbook(TOKEN, 3, "example.com");
-  const dns = await DnsServer.start(await optionsFor(registry, changed));
+  registry.createExample(TOKEN, 3, "example.com");
+  const dns = await DnsServer.start(await buildOptions(registry, changed));
   onTestFinished(() => dns.close());
   const at = dns.addresses[0] ?? { host: "", port: 0 };
   const clients = Array.from({ length: CLIENTS }, () => new UdpClient(at));
@@ -66,7 +66,7 @@ test("every thread's answer reflects every registration that the registry has an
   for (let round = 0; round < 50; round++) {
     const token = round.toString(16).padStart(32, "0");
     registry.create(token, { size: 4 });
-    const query = queryFor(`_etcd-server._tcp.${domainOf(token)}`, "SRV");
+    const query = encodeQuery(`_etcd-server._tcp.${getTokenDomain(token)}`, "SRV");
     for (let members = 1; members <= 3; members++) {
       // Every thread must have cached the old answer before the change.
       await Promise.all(clients.map((client) => client.ask(query)));
@@ -82,7 +82,7 @@ test("every thread answers with the serial of the latest change", async () => {
   for (let i = 0; i < 20; i++) {
     registry.create((0xa000 + i).toString(16).padStart(32, "0"), { size: 3 });
     const answers = await Promise.all(
-      clients.map((client) => client.ask(queryFor("discovery.internal", "SOA"))),
+      clients.map((client) => client.ask(encodeQuery("discovery.internal", "SOA"))),
     );
     for (const answer of answers)
       expect(decode(answer).answers).toMatchObject([{ data: { serial: registry.index } }]);
@@ -95,13 +95,13 @@ test("a registry failure gives SERVFAIL on every thread and one log line, until 
   const logger = createLogger("error", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
   const { registry, clients } = await start({ logger });
   registry.failure = new EnvironmentError("disk_error", "disk on fire");
-  const query = queryFor("infra0.example.com", "A");
+  const query = encodeQuery("infra0.example.com", "A");
   const failed = await Promise.all(clients.map((client) => client.ask(query)));
-  expect(failed.map(rcodeOf)).toEqual(clients.map(() => 2));
+  expect(failed.map(readRcode)).toEqual(clients.map(() => 2));
   expect(log).toMatchObject([{ msg: "failed to answer DNS queries", error: "disk on fire" }]);
   registry.failure = undefined;
   const found = await Promise.all(clients.map((client) => client.ask(query)));
-  expect(found.map(rcodeOf)).toEqual(clients.map(() => 0));
+  expect(found.map(readRcode)).toEqual(clients.map(() => 0));
 });
 
 test("a client network has one rate limit across all threads", async () => {
@@ -110,7 +110,7 @@ test("a client network has one rate limit across all threads", async () => {
   let whole = 0;
   for (let round = 0; round < 10; round++) {
     const answers = await Promise.all(
-      clients.map((client) => client.ask(queryFor("infra0.example.com", "A"))),
+      clients.map((client) => client.ask(encodeQuery("infra0.example.com", "A"))),
     );
     whole += answers.filter((answer) => !isTruncated(answer)).length;
   }
@@ -124,19 +124,19 @@ test("a client network has one rate limit across all threads", async () => {
 
 test("a port in use is detected, although the threads share their own port", async () => {
   const { at } = await start();
-  const second = DnsServer.start(await optionsFor(new FakeDiscovery(), { listen: [at] }));
+  const second = DnsServer.start(await buildOptions(new FakeDiscovery(), { listen: [at] }));
   await expect(second).rejects.toThrow(`--listen-dns 127.0.0.1:${at.port} (UDP): the port is in use`);
 });
 
 test("closing stops the threads, and releases the port and the registry listeners", async () => {
   const registry = new FakeDiscovery();
-  const first = await DnsServer.start(await optionsFor(registry));
+  const first = await DnsServer.start(await buildOptions(registry));
   const at = first.addresses[0] ?? { host: "", port: 0 };
   const idle = await TcpClient.open(at);
   await first.close();
   expect(await idle.next()).toBeUndefined();
   idle.close();
   expect(registry.listeners).toBe(0);
-  const alone = await DnsServer.start(await optionsFor(registry, { listen: [at], udpThreads: 0 }));
+  const alone = await DnsServer.start(await buildOptions(registry, { listen: [at], udpThreads: 0 }));
   await alone.close();
 });

@@ -6,7 +6,7 @@ import { strictEqual } from "node:assert";
 import * as v from "valibot";
 import { AGENT_STATE, GREETING, MACHINE_STATUS, RECOVERY_ORDER } from "#agent/api/schemas.ts";
 import { applyGreeting, EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { judgeCluster } from "#agent/rules/judge-cluster.ts";
+import { assessCluster } from "#agent/rules/assess-cluster.ts";
 import { planRecovery } from "#agent/rules/plan-recovery.ts";
 import { formatCommand } from "#agent/rules/recovery-request.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -44,6 +44,6 @@ function checkUsable(message: unknown): void {
   if (!status.success) return;
   const machine = { ...status.output, address: "10.0.0.1:2384", clockAheadMs: status.output.time };
   const survey = { machines: [machine], failures: new Map(), peers: new Map() };
-  judgeCluster(survey, {});
+  assessCluster(survey, {});
   planRecovery(survey, { gone: [] });
 }

@@ -1,8 +1,8 @@
 /** Fuzzes the names and contents that a backup destination returns. Any change is rejected, and yields no wrong byte. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
-import { encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { hasCode } from "#lib/errors.ts";
-import { bytesOf } from "#test/agent/backup/memory-destination.ts";
+import { collectBytes } from "#test/agent/backup/memory-destination.ts";
 import { Random } from "#test/sim/random.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -10,7 +10,7 @@ const BACKUPS = 8;
 const NAMES = 400;
 const CONTENTS = 12;
 const SEGMENT = 1024 * 1024;
-const FORMAT = encryptedFormat(new TokenKey("0".repeat(64)));
+const FORMAT = createEncryptedFormat(new TokenKey("0".repeat(64)));
 
 export async function fuzzBackups(seed: number): Promise<number> {
   const random = new Random(seed);
@@ -22,19 +22,19 @@ export async function fuzzBackups(seed: number): Promise<number> {
       generation: random.between(1, 12),
       revision: random.pick([0, random.below(2 ** 30), Number.MAX_SAFE_INTEGER]),
     };
-    const name = FORMAT.nameOf(info);
+    const name = FORMAT.formatName(info);
     deepStrictEqual(FORMAT.parse(name), info);
     for (let step = 0; step < NAMES; step += 1) {
-      const changed = damaged(random, Buffer.from(name)).toString();
+      const changed = damage(random, Buffer.from(name)).toString();
       strictEqual(FORMAT.parse(changed) !== undefined, changed === name, changed);
-      const plainName = damaged(random, Buffer.from(PLAIN_FORMAT.nameOf(info))).toString();
+      const plainName = damage(random, Buffer.from(PLAIN_FORMAT.formatName(info))).toString();
       ok(PLAIN_FORMAT.parse(plainName) === undefined || /^discovery-\d{8}T\d{6}Z\.db$/.test(plainName));
     }
 
     const plain = Buffer.alloc(Math.max(0, random.below(3) * SEGMENT + random.between(-90, 90)), name);
-    const sealed = await bytesOf(FORMAT.seal(name, [plain]));
+    const sealed = await collectBytes(FORMAT.seal(name, [plain]));
     for (let step = 0; step < CONTENTS; step += 1) {
-      const changed = damaged(random, sealed);
+      const changed = damage(random, sealed);
       const cut = random.below(changed.length + 1);
       let at = 0;
       let isAccepted = true;
@@ -53,13 +53,13 @@ export async function fuzzBackups(seed: number): Promise<number> {
 }
 
 /** Cuts, repeats, inserts or replaces bytes, mostly near the borders of segments. */
-function damaged(random: Random, bytes: Buffer): Buffer {
-  const place = (): number =>
+function damage(random: Random, bytes: Buffer): Buffer {
+  const drawOffset = (): number =>
     bytes.length > SEGMENT / 2 && random.chance(800)
       ? Math.max(0, random.below(3) * SEGMENT + random.pick([0, 40, random.between(-20, 60)]))
       : random.below(bytes.length + 1);
-  const at = place();
+  const at = drawOffset();
   const inserted = random.pick([[], [random.below(256)], [random.between(48, 57)]]);
-  const rest = random.pick([at, at + 1, place(), bytes.length]);
+  const rest = random.pick([at, at + 1, drawOffset(), bytes.length]);
   return Buffer.concat([bytes.subarray(0, at), Buffer.from(inserted), bytes.subarray(rest)]);
 }

@@ -8,12 +8,12 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { schedulerStats } from "#lib/limits/scheduler.ts";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "#test/discovery/http/frames.ts";
-import { connectionFrom, openHarness, type V2Answer } from "#test/discovery/http/harness.ts";
+import { fakeConnection, openHarness, type V2ResponseBody } from "#test/discovery/http/harness.ts";
 import { openServer, openWire } from "#test/discovery/http/socket.ts";
-import { byStore } from "#test/support/test-store.ts";
+import { selectByStore } from "#test/support/test-store.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
-const RUNS = byStore({ sqlite: 2000, etcd: 200 });
+const RUNS = selectByStore({ sqlite: 2000, etcd: 200 });
 /**
  * The time limit applies to each input, so that a failure names the input that hangs and a slow machine can still
  * finish.
@@ -120,7 +120,7 @@ const contentTypes = fc.constantFrom(
 );
 
 /** Describes the defect of a response, if it has one. */
-async function problemOf(response: Response, method: string, wait: boolean): Promise<string | undefined> {
+async function findProblem(response: Response, method: string, wait: boolean): Promise<string | undefined> {
   const answer = await response.text();
   const { status } = response;
   if (status >= 500 || status === 429) return `status ${status}: ${answer}`;
@@ -129,7 +129,7 @@ async function problemOf(response: Response, method: string, wait: boolean): Pro
   // Below a token, a response is a long poll that timed out, the status, or JSON with a node or an error. It is never
   // an empty object.
   if (answer === "") return status === 200 && wait ? undefined : `an empty ${status}`;
-  const json = JSON.parse(answer) as V2Answer;
+  const json = JSON.parse(answer) as V2ResponseBody;
   if (status < 300)
     return json.node !== undefined || "state" in json ? undefined : `a success without node: ${answer}`;
   const words = typeof json.message === "string" && typeof json.cause === "string";
@@ -139,11 +139,11 @@ async function problemOf(response: Response, method: string, wait: boolean): Pro
 }
 
 test("random requests never get a 5xx, or an error that etcd cannot parse", async () => {
-  const { app, discovery, newToken, polls } = await openHarness({
+  const { app, discovery, createToken, polls } = await openHarness({
     waitTimeoutMs: 1,
     allowedDomains: ["example.com"],
   });
-  const token = (await newToken("?size=7")).slice(1);
+  const token = (await createToken("?size=7")).slice(1);
   const request = fc.record({
     method: fc.constantFrom(...METHODS),
     path: fc.oneof(
@@ -170,9 +170,9 @@ test("random requests never get a 5xx, or an error that etcd cannot parse", asyn
           ...(hasBody ? { body } : {}),
           headers: type === undefined ? {} : { "Content-Type": type },
         },
-        connectionFrom(from, { host }),
+        fakeConnection(from, { host }),
       );
-      expect(await problemOf(response, method, wait)).toBeUndefined();
+      expect(await findProblem(response, method, wait)).toBeUndefined();
     }),
     { numRuns: 10 * RUNS, timeout: INPUT_MS_MAX },
   );
@@ -276,7 +276,7 @@ function nearlyFrames(path: string): fc.Arbitrary<Buffer[]> {
 
 test("malformed HTTP/2 never causes a logged error or leaks a long poll", async () => {
   const harness = await openServer();
-  const frames = nearlyFrames(await harness.newToken());
+  const frames = nearlyFrames(await harness.createToken());
   await fc.assert(
     fc.asyncProperty(frames, fc.boolean(), fc.boolean(), async (pieces, isAtOnce, isReset) => {
       const wire = await openWire(harness.port);
@@ -304,11 +304,11 @@ test("malformed HTTP/2 never causes a logged error or leaks a long poll", async 
 
 test("long polls whose clients disconnect leave no waiters behind", async () => {
   const harness = await openServer();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   for (let round = 0; round < 20; round++) {
     const wires = await Promise.all(Array.from({ length: 50 }, () => openWire(harness.port)));
     for (const wire of wires) wire.write(`GET ${path}?wait=true&waitIndex=99 HTTP/1.1\r\nHost: q\r\n\r\n`);
-    await Promise.all(wires.map((wire) => wire.until(/\r\n\r\n/)));
+    await Promise.all(wires.map((wire) => wire.waitFor(/\r\n\r\n/)));
     for (const wire of wires) wire.socket.destroy();
   }
   await expect.poll(() => harness.discovery.waiting, { interval: 5 }).toBe(0);

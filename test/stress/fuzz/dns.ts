@@ -8,10 +8,10 @@ import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
-import { query } from "#test/discovery/dns/zone-text.ts";
+import { buildDnsQuery } from "#test/discovery/dns/zone-text.ts";
 import { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
-import { longValueOf } from "#test/discovery/support/make.ts";
-import { domainOf } from "#test/discovery/support/token-label.ts";
+import { buildLongValue } from "#test/discovery/support/make.ts";
+import { getTokenDomain } from "#test/discovery/support/token-label.ts";
 
 const TOKEN = "11112222333344445555666677778888";
 const LARGE_TOKEN = "a".repeat(32);
@@ -21,14 +21,14 @@ const RUNS_PER_KIND = 3000;
 
 const transport = fc.constantFrom("udp" as const, "tcp" as const);
 const name = fc.constantFrom(
-  `_etcd-server._tcp.${domainOf(TOKEN)}`,
-  `a1.${domainOf(TOKEN, "DISCOVERY.internal")}`,
+  `_etcd-server._tcp.${getTokenDomain(TOKEN)}`,
+  `a1.${getTokenDomain(TOKEN, "DISCOVERY.internal")}`,
   "discovery.internal",
   "_etcd-client._tcp.example.com",
   "infra3.example.com",
   "nothing.z",
-  `_etcd-server._tcp.${domainOf(LARGE_TOKEN, "z")}`,
-  `_etcd-client._tcp.${domainOf(OVERSIZED_TOKEN, "z")}`,
+  `_etcd-server._tcp.${getTokenDomain(LARGE_TOKEN, "z")}`,
+  `_etcd-client._tcp.${getTokenDomain(OVERSIZED_TOKEN, "z")}`,
   "example.org",
   ".",
 );
@@ -46,7 +46,7 @@ const valid = fc
       maxLength: 1,
     }),
   })
-  .map(query);
+  .map(buildDnsQuery);
 const byte = fc.integer({ min: 0, max: 255 });
 /** A well-formed message with bytes changed, removed and inserted at random offsets. */
 const mutated = fc
@@ -111,7 +111,7 @@ function createRegistry(): FakeDiscovery {
     [OVERSIZED_TOKEN, 17],
   ] as const) {
     registry.create(token, { size });
-    for (let n = 0; n < size; n++) registry.register(token, longValueOf(n));
+    for (let n = 0; n < size; n++) registry.register(token, buildLongValue(n));
   }
   return registry;
 }

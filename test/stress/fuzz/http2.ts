@@ -128,10 +128,10 @@ export async function fuzzHttp2(seed: number): Promise<number> {
       for (const to of ends.toSorted((a, b) => a - b)) {
         if (to > from) pipe.receive(bytes.subarray(from, to));
         from = to;
-        await pipe.settled();
+        await pipe.settle();
       }
       pipe.break();
-      await pipe.settled();
+      await pipe.settle();
       const { sender, budget: received, compressingBytes } = pipe.connection;
       const left = {
         unsent: sender.queuedBytes,

@@ -6,14 +6,14 @@
 import { deepStrictEqual, strictEqual } from "node:assert";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
-import { onlyJsonValue } from "#node/api/v2/json-value.ts";
-import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
-import { messageJson } from "#node/api/v3/gateway/message-json.ts";
+import { parseSingleJsonValue } from "#node/api/v2/json-value.ts";
+import { parseJsonFields } from "#node/api/v3/gateway/json-message.ts";
+import { formatMessageJson } from "#node/api/v3/gateway/message-json.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { descriptorOf, randomFields } from "./random-message.ts";
+import { drawFields, getDescriptor } from "./random-message.ts";
 
 const REQUESTS = 3000;
 const TOKEN = /"(?:[^"\\]|\\.)*"|[\w.+-]+|./gs;
@@ -32,15 +32,15 @@ const REPLACEMENTS = [
 
 export function fuzzJson(seed: number): Promise<number> {
   const random = new Random(seed);
-  const descriptors = METHODS.map(({ requestName }) => descriptorOf(requestName));
+  const descriptors = METHODS.map(({ requestName }) => getDescriptor(requestName));
   for (let count = 0; count < REQUESTS; count += 1) {
     const descriptor = random.chance(200)
-      ? descriptorOf("etcdserverpb.TxnRequest")
+      ? getDescriptor("etcdserverpb.TxnRequest")
       : random.pick(descriptors);
-    const encoded = descriptor.encode(randomFields(random, descriptor));
-    let json = messageJson(descriptor.decode(encoded), descriptor);
+    const encoded = descriptor.encode(drawFields(random, descriptor));
+    let json = formatMessageJson(descriptor.decode(encoded), descriptor);
     try {
-      deepStrictEqual(descriptor.encode(runToEnd(fieldsOfJson(Buffer.from(json), descriptor))), encoded);
+      deepStrictEqual(descriptor.encode(runToEnd(parseJsonFields(Buffer.from(json), descriptor))), encoded);
       json = damage(random, json);
       checkDamaged(json, descriptor);
     } catch (cause) {
@@ -58,7 +58,7 @@ export function damage(random: Random, json: string): string {
 }
 
 function checkDamaged(json: string, descriptor: MessageDescriptor): void {
-  const isValid = !(onlyJsonValue(json) instanceof JsonError);
+  const isValid = !(parseSingleJsonValue(json) instanceof JsonError);
   strictEqual(isValid, parses(json), "the splitter and JSON.parse disagree");
   const bytes = Buffer.from(json);
   const splitter = new JsonSplitter();
@@ -66,7 +66,7 @@ function checkDamaged(json: string, descriptor: MessageDescriptor): void {
     const end = splitter.scan(bytes);
     if (splitter.isIncomplete || json.trim() === "") return;
     const value = end === -1 ? bytes : bytes.subarray(0, end);
-    descriptor.decode(descriptor.encode(runToEnd(fieldsOfJson(value, descriptor))));
+    descriptor.decode(descriptor.encode(runToEnd(parseJsonFields(value, descriptor))));
     strictEqual(parses(value.toString()), true, "the gateway accepted invalid JSON");
   } catch (error) {
     if (!(error instanceof RpcError || error instanceof JsonError)) throw error;

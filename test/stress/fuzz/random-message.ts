@@ -9,12 +9,12 @@ const BYTES = ["", "\0", "a", "a", "a/b", "b", "b", "c", "\xff", "\xff\xff", "k"
 const TEXTS = ["", "root", "root", "u", "r", "__proto__", '\0"\\é😀', "3.4.0", "http://127.0.0.1:1"];
 const EXTREMES = [-1n, 2n ** 31n, 9_000_000_000n, 2n ** 53n, 2n ** 63n - 1n, -(2n ** 63n)];
 
-export function descriptorOf(name = ""): MessageDescriptor {
+export function getDescriptor(name = ""): MessageDescriptor {
   return must(MESSAGES[name], () => `unknown message type ${name}`);
 }
 
 /** Returns random fields for `descriptor.encode`. */
-export function randomFields(
+export function drawFields(
   random: Random,
   descriptor: MessageDescriptor,
   depth = 0,
@@ -26,18 +26,18 @@ export function randomFields(
     const isEssential = field.oneof !== undefined || field === descriptor.fields[0];
     if (!random.chance(isEssential ? 950 : 400) || (field.kind === "message" && depth === DEPTH_MAX))
       continue;
-    const value = (): unknown => randomValue(random, field, depth);
+    const value = (): unknown => drawValue(random, field, depth);
     fields[field.property] =
       field.isRepeated === true ? Array.from({ length: random.below(4) }, value) : value();
   }
   return fields;
 }
 
-function randomValue(random: Random, field: FieldDescriptor, depth: number): unknown {
+function drawValue(random: Random, field: FieldDescriptor, depth: number): unknown {
   switch (field.kind) {
     case "message": {
-      const descriptor = descriptorOf(field.type);
-      return descriptor.create(randomFields(random, descriptor, depth + 1));
+      const descriptor = getDescriptor(field.type);
+      return descriptor.create(drawFields(random, descriptor, depth + 1));
     }
     case "bool":
       return random.chance(500);

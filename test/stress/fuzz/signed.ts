@@ -4,13 +4,13 @@
  * that can be stored and shown.
  */
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert";
-import { clusterRecords } from "#discovery/dns/cluster-records.ts";
+import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { FORMAT, parseRecord } from "#discovery/registry/etcd/token-record.ts";
-import type { Cluster } from "#discovery/rules/cluster.ts";
-import { isCluster, type TokenState } from "#discovery/rules/cluster-rules.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
-import { healthOf, initialCluster } from "#discovery/rules/signed/current-members.ts";
-import { warningsOf } from "#discovery/rules/warnings.ts";
+import { assessTokenHealth, buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { announcement, descriptor, registration, report } from "#test/discovery/support/signed-messages.ts";
@@ -33,16 +33,18 @@ const CALLER = { from: "10.0.0.1" };
 export function fuzzSigned(seed: number): Promise<number> {
   const random = new Random(seed);
   for (let count = 0; count < TOKENS; count += 1) {
-    let state: TokenState;
+    let state: StoredTokenState;
     for (let step = 1; step <= MESSAGES; step += 1) {
-      const signed = KEY.sign(randomMessage(random, step));
-      const body = damaged(random, JSON.stringify(signed));
-      const envelope = random.chance(300) ? { ...signed, message: damaged(random, signed.message) } : signed;
+      const signed = KEY.sign(drawMessage(random, step));
+      const body = damageEnvelope(random, JSON.stringify(signed));
+      const envelope = random.chance(300)
+        ? { ...signed, message: damageEnvelope(random, signed.message) }
+        : signed;
       try {
-        unlessRefused(() =>
+        ignoreRejection(() =>
           deepStrictEqual(verifyMessage(KEY.token, parseJsonObject(body)).envelope, signed),
         );
-        unlessRefused(() => {
+        ignoreRejection(() => {
           const request = {
             ...CALLER,
             envelope,
@@ -64,7 +66,7 @@ export function fuzzSigned(seed: number): Promise<number> {
   return Promise.resolve(2 * TOKENS * MESSAGES);
 }
 
-function randomMessage(random: Random, step: number): Unsigned {
+function drawMessage(random: Random, step: number): Unsigned {
   const urls = (least: number): string[] =>
     Array.from(
       { length: random.between(least, 2) },
@@ -91,14 +93,14 @@ function randomMessage(random: Random, step: number): Unsigned {
   return report(step, step, { ...settings, members });
 }
 
-function damaged(random: Random, json: string): string {
+function damageEnvelope(random: Random, json: string): string {
   const at = random.below(json.length);
   return random.chance(500)
     ? damage(random, json)
     : json.slice(0, at) + String.fromCharCode(random.below(160)) + json.slice(at);
 }
 
-function unlessRefused(work: () => void): void {
+function ignoreRejection(work: () => void): void {
   try {
     work();
   } catch (error) {
@@ -106,12 +108,12 @@ function unlessRefused(work: () => void): void {
   }
 }
 
-function checkUsable(state: Cluster): void {
-  const sets = clusterRecords(state, SITE).map(({ name, type }) => `${name.toLowerCase()} ${type}`);
+function checkUsable(state: TokenCluster): void {
+  const sets = buildClusterRecords(state, SITE).map(({ name, type }) => `${name.toLowerCase()} ${type}`);
   strictEqual(new Set(sets).size, sets.length, "two record sets have one name and type");
-  warningsOf(state);
-  healthOf(state, 0);
-  for (const pair of initialCluster(state)?.split(",") ?? [])
+  listTokenWarnings(state);
+  assessTokenHealth(state, 0);
+  for (const pair of buildInitialClusterValue(state)?.split(",") ?? [])
     strictEqual(/^[^=]+=http[^=]+$/.test(pair), true, pair);
   strictEqual(state.signed?.registrations.length, state.members.length);
   const value = JSON.stringify({ format: FORMAT, index: 1, writes: [], state });

@@ -16,9 +16,9 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import { isSealed, type Token, votersOf } from "#discovery/rules/cluster.ts";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
-import { tokenOfV3Name } from "#discovery/rules/v3-name.ts";
+import { isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { v3NameToToken } from "#discovery/rules/v3-name.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import type { Discovery } from "#discovery/service/service.ts";
@@ -30,7 +30,7 @@ import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { BASE_URL, HOUR_MS, NOW } from "#test/discovery/support/make.ts";
 import { Random } from "#test/sim/random.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 
@@ -62,7 +62,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
   let file: SqliteStore | undefined;
   const registry = await openTestRegistry(folder, { sqlite: (store) => (file = store) }, logger);
   // A second front end knows only what etcd has stored.
-  const witness = file ?? (await openTestRegistry(folder));
+  const secondRegistry = file ?? (await openTestRegistry(folder));
   const discovery = await createDiscovery({
     registry,
     logger,
@@ -73,37 +73,37 @@ export async function fuzzTokens(seed: number): Promise<number> {
     gcIntervalMs: 0,
   });
   try {
-    const service = serviceOf(discovery, logger);
+    const service = createService(discovery, logger);
     for (let n = 0; n < TOKENS; n++) {
-      const name = random.chance(300) ? CUSTOM_NAME : await mint(service, random);
+      const name = random.chance(300) ? CUSTOM_NAME : await createToken(service, random);
       for (let batch = 0; batch < BATCHES_PER_TOKEN; batch++) {
         await Promise.all(Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name)));
         assert.deepEqual(problems, []);
         if (random.chance(30)) time += HOUR_MS;
         await registry.settled();
-        const found = await discovery.find(tokenOfV3Name(name));
+        const found = await discovery.find(v3NameToToken(name));
         if (found.type !== "live") continue;
         const { cluster } = found;
-        if ("load" in witness) assert.deepEqual(witness.load(cluster.token), cluster);
+        if ("load" in secondRegistry) assert.deepEqual(secondRegistry.load(cluster.token), cluster);
         else
           assert.equal(
-            JSON.stringify((await witness.read(cluster.token, "current")).state),
+            JSON.stringify((await secondRegistry.read(cluster.token, "current")).state),
             JSON.stringify(cluster),
           );
         assert.equal(isSealed(cluster), cluster.members.length >= cluster.size);
-        const names = votersOf(cluster).map((member) => member.name);
+        const names = listRegisteredVoters(cluster).map((member) => member.name);
         assert.deepEqual([...new Set(names)], names);
       }
     }
   } finally {
     await discovery.close();
-    if (witness !== file) await witness.close();
+    if (secondRegistry !== file) await secondRegistry.close();
     rmSync(folder, { recursive: true });
   }
   return TOKENS * BATCHES_PER_TOKEN * BATCH_OPERATIONS;
 }
 
-function serviceOf(discovery: Discovery, logger: Logger): Service {
+function createService(discovery: Discovery, logger: Logger): Service {
   const clients = new ClientAddresses([]);
   const services = {
     access: new Access({}, logger, new EventLog(logger)),
@@ -119,7 +119,7 @@ function serviceOf(discovery: Discovery, logger: Logger): Service {
   return { discovery, app: createApp(services), kv: new RegistryKv(services) };
 }
 
-async function mint({ discovery }: Service, random: Random): Promise<string> {
+async function createToken({ discovery }: Service, random: Random): Promise<string> {
   const size = random.between(1, 3);
   const declared = PEER_URLS.slice(0, random.between(0, size)).map((peerUrl, n) => ({
     name: `m${n}`,
@@ -128,7 +128,7 @@ async function mint({ discovery }: Service, random: Random): Promise<string> {
   return (await discovery.create({ size, declared, baseUrl: BASE_URL })).token;
 }
 
-function memberValue(random: Random, peerUrl: string): string {
+function drawMemberValue(random: Random, peerUrl: string): string {
   const value = `m${random.chance(800) ? PEER_URLS.indexOf(peerUrl) : 0}=${peerUrl}`;
   const at = random.between(0, value.length);
   return random.chance(100) ? value.slice(0, at) + random.pick(ODD_TEXT) + value.slice(at) : value;
@@ -141,11 +141,11 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   const peerUrl = random.pick(PEER_URLS);
   const id = random.pick([
     "abc",
-    memberIdOf([peerUrl], url),
-    memberIdOf([peerUrl], name),
-    memberIdOf([random.pick(PEER_URLS)], name),
+    computeDiscoveryMemberId([peerUrl], url),
+    computeDiscoveryMemberId([peerUrl], name),
+    computeDiscoveryMemberId([random.pick(PEER_URLS)], name),
   ]);
-  const value = memberValue(random, peerUrl);
+  const value = drawMemberValue(random, peerUrl);
   const size = String(random.below(4));
   // A canceled call makes the service record that its response was lost.
   const call = {
@@ -153,7 +153,7 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
     lane: ownLane,
     isCanceled: random.chance(200),
     metadata: (_key: string): string | undefined => undefined,
-  } as Call;
+  } as ServerCall;
   const http = async (path: string, init?: RequestInit): Promise<void> => {
     const response = await app.request(url + path, init);
     assert.ok(response.status < 500, await response.text());

@@ -8,18 +8,18 @@ import { Registry } from "@prometheus-io/client";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api } from "#node/api/v3/api.ts";
-import { messageJson } from "#node/api/v3/gateway/message-json.ts";
+import { formatMessageJson } from "#node/api/v3/gateway/message-json.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { TestCall, TestStream } from "#test/node/api/v3/support/calls.ts";
-import { Lab, neverAsked, newCluster } from "#test/node/member/running.ts";
+import { failIfBootstrapped, Lab, newCluster } from "#test/node/member/running.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import type { Methods } from "#wire/grpc/service.ts";
-import { wholeMessage } from "#wire/grpc/service.ts";
+import { awaitWholeMessage } from "#wire/grpc/service.ts";
 import { AlarmAction, encodeRangeResponse, newAlarmRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { descriptorOf, randomFields } from "./random-message.ts";
+import { drawFields, getDescriptor } from "./random-message.ts";
 
 const CALLS = 800;
 /** The oldest stream or waiting call is cancelled when more than this many are open. */
@@ -30,7 +30,7 @@ const FLAGS = ["--unsafe-no-fsync", "--bcrypt-cost=4"];
 const BLOCKING = /\/(?:Lock|Campaign)$/;
 
 /** Calls that start a thread are rare, because each costs as much as a hundred others. */
-function weightOf(path: string): number {
+function getWeight(path: string): number {
   if (/\/(?:Hash|HashKV|Snapshot|Defragment|Compact)$/.test(path)) return 1;
   return /\.KV\/|Watch$|LeaseGrant$/.test(path) ? 120 : 20;
 }
@@ -38,16 +38,16 @@ function weightOf(path: string): number {
 export async function fuzzV3Calls(seed: number): Promise<number> {
   const lab = new Lab();
   try {
-    const place = await lab.place("fuzzed");
+    const place = await lab.reserveSlot("fuzzed");
     const node = await lab.start(place, newCluster([place]), FLAGS);
     await whileRunning(node, node.ready);
     await whileRunning(node, sendCalls(new Random(seed), node));
     const { revision } = node.v3.node.machine.kv;
-    const before = keysAt(node, revision);
+    const before = readKeysAt(node, revision);
     await node.stop();
-    const restarted = await lab.start(place, neverAsked, FLAGS);
+    const restarted = await lab.start(place, failIfBootstrapped, FLAGS);
     await whileRunning(restarted, restarted.ready);
-    deepStrictEqual(keysAt(restarted, revision), before);
+    deepStrictEqual(readKeysAt(restarted, revision), before);
     return CALLS;
   } finally {
     await lab.end();
@@ -59,7 +59,7 @@ async function whileRunning(node: RunningNode, work: Promise<void>): Promise<voi
   if (cause !== undefined) throw new Error("the member stopped", { cause });
 }
 
-function keysAt({ v3 }: RunningNode, revision: number): Uint8Array {
+function readKeysAt({ v3 }: RunningNode, revision: number): Uint8Array {
   const everything = newRangeRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision });
   return encodeRangeResponse({ ...v3.node.machine.kv.range(everything), header: undefined });
 }
@@ -83,7 +83,7 @@ async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<vo
     registry: new Registry(),
     logger: createLogger("error", (line) => findings.push(line)),
   });
-  const paths = METHODS.flatMap(({ path }) => Array.from({ length: weightOf(path) }, () => path));
+  const paths = METHODS.flatMap(({ path }) => Array.from({ length: getWeight(path) }, () => path));
   const open: TestCall[] = [];
   for (let count = 0; count < CALLS && findings.length === 0; count += 1) {
     const path = random.pick(paths);
@@ -109,14 +109,17 @@ async function disarmAlarms(node: RunningNode["v3"]["node"]): Promise<void> {
 async function sendCall(random: Random, methods: Methods, call: TestCall): Promise<void> {
   const method = must(methods.get(call.path), () => `${call.path} is not served`);
   const info = METHODS.find(({ path }) => path === call.path);
-  const request = descriptorOf(info?.requestName);
-  const response = descriptorOf(info?.responseName);
+  const request = getDescriptor(info?.requestName);
+  const response = getDescriptor(info?.responseName);
   // A second voting member would never start, and the cluster would lose its quorum.
-  const nextRequest = (): Uint8Array => request.encode({ ...randomFields(random, request), isLearner: true });
+  const nextRequest = (): Uint8Array => request.encode({ ...drawFields(random, request), isLearner: true });
   const stream = new TestStream(call);
   stream.room = random.pick([1, Number.POSITIVE_INFINITY]);
   if (method.type === "unary")
-    messageJson(response.decode(await wholeMessage(method.answer(nextRequest(), call), call)), response);
+    formatMessageJson(
+      response.decode(await awaitWholeMessage(method.handle(nextRequest(), call), call)),
+      response,
+    );
   else if (method.type === "server_stream") method.open(nextRequest(), stream);
   else {
     const requests = Array.from({ length: random.between(1, 5) }, nextRequest);

@@ -1,6 +1,6 @@
 /**
  * Crashes the multi-step operations on a member's files at every step. Threads are switched off, as they are after an
- * upgrade, and so are child processes, so that every operation happens where `folderStorage` sees it.
+ * upgrade, and so are child processes, so that every operation happens where `createFolderStorage` sees it.
  */
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { type BuildInput, buildCluster } from "#agent/jobs/build-cluster.ts";
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
@@ -16,10 +16,10 @@ import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
 import { defragmentFile } from "#node/storage/defragment-file.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
-import { generationPath, newestGeneration, removeGeneration } from "#node/storage/generations.ts";
+import { findNewestGeneration, getGenerationPath, removeGeneration } from "#node/storage/generations.ts";
 import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { NEW_CLUSTER, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
-import { deleteOf, putOf, putOp, txnOf } from "#test/node/state/mvcc/support/requests.ts";
+import { buildDelete, buildPut, buildTxn, putOp } from "#test/node/state/mvcc/support/requests.ts";
 import {
   drawWrites,
   loadSnapshot,
@@ -30,9 +30,9 @@ import {
 } from "#test/node/state/support/v3-model.ts";
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { folderStorage } from "#test/support/folder-storage.ts";
+import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { SEED } from "#test/support/seed.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { copyMember } from "#tools/ctl/commands/backup.ts";
 import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
@@ -60,15 +60,17 @@ const readSnapshot = (bytes: Uint8Array): Promise<V3State> => readState(openV3(l
 
 /** Returns a running member with a random history, a snapshot, and a compaction that has only begun. */
 async function startMember(): Promise<{ dataDir: string; snap: string; member: StoredMember }> {
-  const dataDir = temporaryFolder();
+  const dataDir = createTemporaryFolder();
   const member = await StoredMember.found(dataDir);
   for (const name of ["kept", "deleted"])
     await member.write(
       { authUserAdd: newAuthUserAddRequest({ name, password: name }) },
       { authRoleAdd: { name } },
     );
-  await member.write({ put: putOf("deleted", "old") }, ...drawSome(15), { deleteRange: deleteOf("deleted") });
-  await member.write({ put: putOf("kept") });
+  await member.write({ put: buildPut("deleted", "old") }, ...drawSome(15), {
+    deleteRange: buildDelete("deleted"),
+  });
+  await member.write({ put: buildPut("kept") });
   await member.write(compaction(member.model.revision));
   for (let slices = random.between(2, 4); slices > 0; slices -= 1) member.machine.kv.compactSlice(1);
   await member.cutLog();
@@ -91,7 +93,7 @@ async function restartTwice(dataDir: string): Promise<V3State> {
 async function crashRunning(work: (member: StoredMember) => Promise<void>): Promise<string> {
   const { dataDir, member } = await startMember();
   const steps = await crashAtEveryStep({
-    storage: folderStorage(dataDir),
+    storage: createFolderStorage(dataDir),
     run: async (step) => {
       await work(member);
       await step("the work has ended");
@@ -109,7 +111,7 @@ async function crashRunning(work: (member: StoredMember) => Promise<void>): Prom
 
 async function crashStopped(dataDir: string, member: StoredMember, run: () => unknown): Promise<string> {
   const steps = await crashAtEveryStep({
-    storage: folderStorage(dataDir),
+    storage: createFolderStorage(dataDir),
     run,
     model: () => member.allowed,
     crashed: { "a restart": restartTwice },
@@ -120,7 +122,7 @@ async function crashStopped(dataDir: string, member: StoredMember, run: () => un
 /** Leaves the directory as etcd would: with `db` as its only database. */
 async function handOverToEtcd(snap: string): Promise<void> {
   await exportForEtcd(snap);
-  removeGeneration(snap, newestGeneration(snap));
+  removeGeneration(snap, findNewestGeneration(snap));
 }
 
 test("a compaction in SQLite survives a crash after every commit", async () => {
@@ -145,7 +147,7 @@ test.for(["bbolt", "sqlite"] as const)(
   "a leader's %s snapshot is installed completely or not at all",
   async (format) => {
     const steps = await crashRunning(async (member) => {
-      const missed = [{ put: putOf("missed") }, ...drawSome(10), compaction(member.model.revision + 1)];
+      const missed = [{ put: buildPut("missed") }, ...drawSome(10), compaction(member.model.revision + 1)];
       await member.receiveSnapshot(missed, random.below(5), format);
       await member.write(...drawSome(1));
     });
@@ -161,7 +163,7 @@ test.for([
     // Only a view on its own thread reads in place.
     vi.mocked(isUpgraded).mockReturnValue(!isInPlace);
     const view = member.machine.backend.takeView(true);
-    const stream = await view.sqliteFile?.();
+    const stream = await view.streamSqliteFile?.();
     vi.mocked(isUpgraded).mockReturnValue(true);
     expect(stream?.isInPlace).toBe(isInPlace);
     for await (const _ of stream?.chunks ?? []) await member.write(...drawSome(1));
@@ -184,17 +186,17 @@ test("a large transaction is stored completely or not at all", async () => {
   const steps = await crashRunning(async (member) => {
     // The changes reach the database's writer in several chunks.
     const puts = ["a", "b", "c"].map((key) => putOp(key, key.repeat(150_000)));
-    await member.write({ txn: txnOf(puts) }, { deleteRange: deleteOf("a", "d") });
+    await member.write({ txn: buildTxn(puts) }, { deleteRange: buildDelete("a", "d") });
     await member.machine.backend.makeDurable();
   });
   expect(steps).toMatch(/changed .*sqlite-wal/);
 });
 
 test("the first start of a member can be cut short at any step", async () => {
-  const dataDir = temporaryFolder();
+  const dataDir = createTemporaryFolder();
   const empty = await readState(openV3());
   const steps = await crashAtEveryStep({
-    storage: folderStorage(dataDir),
+    storage: createFolderStorage(dataDir),
     run: () => readMember(dataDir),
     model: () => [empty],
     crashed: { "a restart": restartTwice },
@@ -213,7 +215,10 @@ test("exporting the database for etcd can be cut short at any step", async () =>
   const { dataDir, snap, member } = await startMember();
   await member.close();
   // The export also converts a received database.
-  copyFileSync(generationPath(snap, newestGeneration(snap)), join(snap, "00000000000000ff.snap.sqlite"));
+  copyFileSync(
+    getGenerationPath(snap, findNewestGeneration(snap)),
+    join(snap, "00000000000000ff.snap.sqlite"),
+  );
   const steps = await crashStopped(dataDir, member, () => exportForEtcd(snap));
   expect(steps).toContain("created member/snap/db");
   expect(steps).toContain("created member/snap/00000000000000ff.snap.db");
@@ -232,7 +237,7 @@ test.each(["quorate", "etcd"])(
 test("an exported snapshot is complete as soon as it has its name", async () => {
   const { snap, member } = await startMember();
   await member.close();
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const read = async (copy: string): Promise<V3State | "no file"> => {
     const path = join(copy, "snapshot.db");
     if (!existsSync(path)) return "no file";
@@ -240,7 +245,7 @@ test("an exported snapshot is complete as soon as it has its name", async () => 
     return readSnapshot(readFileSync(path));
   };
   await crashAtEveryStep({
-    storage: folderStorage(folder),
+    storage: createFolderStorage(folder),
     run: () => exportSnapshot(snap, join(folder, "snapshot.db")),
     model: () => ["no file" as const, member.model.state],
     crashed: { "reading the snapshot": read },
@@ -258,7 +263,7 @@ async function crashCreating(
   create: (dataDir: string) => Promise<unknown>,
   ...flags: string[]
 ): Promise<V3State | "unfinished"> {
-  const dataDir = temporaryFolder();
+  const dataDir = createTemporaryFolder();
   const start = async (copy: string): Promise<V3State | "unfinished"> => {
     try {
       if (!hasMemberData({ dataDir: copy, walDir: "" })) return "unfinished";
@@ -271,7 +276,7 @@ async function crashCreating(
     return readMember(copy, ...flags);
   };
   await crashAtEveryStep({
-    storage: folderStorage(dataDir),
+    storage: createFolderStorage(dataDir),
     run: () => create(dataDir),
     model: () => ["unfinished" as const, expected],
     crashed: { "a start": start },
@@ -282,7 +287,7 @@ async function crashCreating(
 test("a restore that is cut short never starts with part of the data", async () => {
   const { snap, member } = await startMember();
   await member.close();
-  const { path } = await exportSnapshot(snap, join(temporaryFolder(), "snapshot.db"));
+  const { path } = await exportSnapshot(snap, join(createTemporaryFolder(), "snapshot.db"));
   const started = await crashCreating(member.model.state, (dataDir) => {
     const walDir = join(dataDir, "member/wal");
     return restoreMember({ path, founded: CLUSTER, name: "default", dataDir, walDir, bumpTo: undefined });
@@ -293,10 +298,10 @@ test("a restore that is cut short never starts with part of the data", async () 
 test("a copy by `ctl backup` that is cut short never starts with part of the data", async () => {
   const { dataDir, member } = await startMember();
   await member.close();
-  const from = dataPaths({ dataDir, walDir: "" });
+  const from = getDataPaths({ dataDir, walDir: "" });
   const started = await crashCreating(
     member.model.state,
-    (backupDir) => copyMember(from, dataPaths({ dataDir: backupDir, walDir: "" })),
+    (backupDir) => copyMember(from, getDataPaths({ dataDir: backupDir, walDir: "" })),
     "--force-new-cluster",
   );
   expect(started).toEqual(member.model.state);
@@ -305,15 +310,15 @@ test("a copy by `ctl backup` that is cut short never starts with part of the dat
 test("a restore with a separate --wal-dir never starts with part of the data", async () => {
   const { snap, member } = await startMember();
   await member.close();
-  const { path } = await exportSnapshot(snap, join(temporaryFolder(), "snapshot.db"));
+  const { path } = await exportSnapshot(snap, join(createTemporaryFolder(), "snapshot.db"));
   const locate = (root: string) => ({ dataDir: join(root, "data"), walDir: join(root, "wal") });
-  const root = temporaryFolder();
+  const root = createTemporaryFolder();
   const start = (copy: string): Promise<V3State> | "unfinished" => {
     const { dataDir, walDir } = locate(copy);
     return walExists(walDir) ? readMember(dataDir, `--wal-dir=${walDir}`) : "unfinished";
   };
   await crashAtEveryStep<string, V3State | "unfinished">({
-    storage: folderStorage(root),
+    storage: createFolderStorage(root),
     run: () => restoreMember({ path, founded: CLUSTER, name: "default", ...locate(root), bumpTo: undefined }),
     model: () => ["unfinished" as const, member.model.state],
     crashed: { "a start": start },
@@ -326,10 +331,10 @@ test.for(["data/member/wal", "wal"])(
   async (walPath) => {
     const { dataDir, member } = await startMember();
     // The last writes stay in the log alone, as after `kill -9`.
-    await member.write({ put: putOf("only in the log") });
+    await member.write({ put: buildPut("only in the log") });
     member.machine.backend.stopCommitting();
     await member.close();
-    const root = temporaryFolder();
+    const root = createTemporaryFolder();
     cpSync(dataDir, join(root, "data"), { recursive: true });
     renameSync(join(root, "data/member/wal"), join(root, walPath));
     const locate = (folder: string) => ({ dataDir: join(folder, "data"), walDir: join(folder, walPath) });
@@ -351,7 +356,7 @@ test.for(["data/member/wal", "wal"])(
       return { clusterId: disk.readIdentity()?.clusterId ?? "none", keys, aside };
     };
     const steps = await crashAtEveryStep({
-      storage: folderStorage(root),
+      storage: createFolderStorage(root),
       run: async () => {
         const disk = openDisk(locate(root));
         disk.writeState({ ...EMPTY_STATE, attemptedGeneration: 2 });

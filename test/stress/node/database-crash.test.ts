@@ -8,9 +8,9 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { openBackend } from "#node/storage/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
-import { fill, snapFolder } from "#test/node/storage/support/files.ts";
+import { createSnapFolder, fill } from "#test/node/storage/support/files.ts";
 import { write } from "#test/node/storage/support/key-values.ts";
-import { objectionToWindow } from "#test/node/storage/support/window.ts";
+import { findWindowViolation } from "#test/node/storage/support/window.ts";
 
 const PROGRAM = join(import.meta.dirname, "../../node/storage/support/window-program.ts");
 const KILLS = 6;
@@ -22,7 +22,7 @@ const open = (folder: string): Promise<SqliteBackend> =>
  * Kills the program after it has printed `lines` lines that start with `durable`, and returns the last values that it
  * printed.
  */
-async function killedAfter(folder: string, lines: number): Promise<{ opened: number; durable: number }> {
+async function killAfter(folder: string, lines: number): Promise<{ opened: number; durable: number }> {
   const child = spawn(process.execPath, [PROGRAM, folder], { stdio: ["ignore", "pipe", "inherit"] });
   const ended = once(child, "exit");
   let said = "";
@@ -38,22 +38,22 @@ async function killedAfter(folder: string, lines: number): Promise<{ opened: num
 }
 
 test("after SIGKILL, durable writes survive and no transaction is partial", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   let before = 0;
   for (let kill = 0; kill < KILLS; kill += 1) {
-    const { opened, durable } = await killedAfter(folder, 1 + 9 * (kill % 3));
+    const { opened, durable } = await killAfter(folder, 1 + 9 * (kill % 3));
     expect(opened).toBe(before);
     const backend = await open(folder);
     expect(backend.consistentIndex).toBeGreaterThanOrEqual(durable);
-    expect(objectionToWindow(backend)).toBeUndefined();
+    expect(findWindowViolation(backend)).toBeUndefined();
     before = backend.consistentIndex;
     await backend.close();
   }
 });
 
 /** Returns a folder as a crash leaves it, with all writes still in SQLite's log and not yet in the database file. */
-async function crashed(): Promise<{ readonly folder: string; readonly log: string }> {
-  const folder = snapFolder();
+async function createCrashedFolder(): Promise<{ readonly folder: string; readonly log: string }> {
+  const folder = createSnapFolder();
   // The program stops before its first defragmentation, which would empty the log.
   const child = spawn(process.execPath, [PROGRAM, folder, "200", "700"], {
     stdio: ["ignore", "ignore", "inherit"],
@@ -64,27 +64,27 @@ async function crashed(): Promise<{ readonly folder: string; readonly log: strin
 }
 
 test("a truncated SQLite log loses only whole transactions", async () => {
-  const { folder, log } = await crashed();
+  const { folder, log } = await createCrashedFolder();
   const { length } = readFileSync(log);
   expect(length).toBeGreaterThan(0);
   truncateSync(log, Math.floor(length * 0.6));
   const backend = await open(folder);
   onTestFinished(() => backend.close());
-  expect(objectionToWindow(backend)).toBeUndefined();
+  expect(findWindowViolation(backend)).toBeUndefined();
 });
 
 test("a corrupted SQLite log still recovers to a consistent state", async () => {
-  const { folder, log } = await crashed();
+  const { folder, log } = await createCrashedFolder();
   const { length } = readFileSync(log);
   const file = openSync(log, "r+");
   writeSync(file, Buffer.from("damaged"), 0, undefined, Math.floor(length * 0.4));
   const backend = await open(folder);
   onTestFinished(() => backend.close());
-  expect(objectionToWindow(backend)).toBeUndefined();
+  expect(findWindowViolation(backend)).toBeUndefined();
 });
 
 test("reading a damaged file fails with advice", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const first = await open(folder);
   fill(5000, 5000)(first);
   await first.close();
@@ -110,7 +110,7 @@ test("reading a damaged file fails with advice", async () => {
 });
 
 test("an oversized transaction is committed automatically at an entry boundary", async () => {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const backend = await open(folder);
   onTestFinished(() => backend.close());
   const value = "v".repeat(1_000_000);

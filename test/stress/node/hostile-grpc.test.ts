@@ -10,7 +10,7 @@ import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { http } from "#lib/node-http.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { ECHO, echoMethods } from "#test/wire/grpc/support/echo.ts";
+import { createEchoMethods, ECHO } from "#test/wire/grpc/support/echo.ts";
 import {
   block,
   call,
@@ -27,8 +27,8 @@ import {
 } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { RECEIVE_BYTES_MAX, type Serving, serve } from "#test/wire/grpc/support/serving.ts";
-import { ErrorCode, FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
-import { bidiStream, type Call, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
+import { FrameFlag, FrameType, Http2ErrorCode, Setting } from "#wire/grpc/http2/http2.ts";
+import { bidiStream, type Methods, type ServerCall, serverStream, unary } from "#wire/grpc/service.ts";
 
 const EMPTY = Buffer.alloc(0);
 const MEBIBYTE = 1024 * 1024;
@@ -39,7 +39,7 @@ setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
 /** Returns the size of all live buffers. V8 frees dead ones some time after collecting them. */
-async function bufferBytes(): Promise<number> {
+async function measureBufferBytes(): Promise<number> {
   for (let last = Number.POSITIVE_INFINITY; ; ) {
     collectGarbage();
     await pause(50);
@@ -53,75 +53,75 @@ async function bufferBytes(): Promise<number> {
 async function expectServed({ port }: Serving): Promise<void> {
   const client = await RawClient.connect(port);
   client.send(call(1, "Echo"));
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
 }
 
 /** Starts a server that records the calls that have begun. */
-async function servingCounted(streamsMax = 2 ** 32 - 1): Promise<Serving & { readonly begun: Call[] }> {
-  const begun: Call[] = [];
+async function serveAndCount(streamsMax = 2 ** 32 - 1): Promise<Serving & { readonly begun: ServerCall[] }> {
+  const begun: ServerCall[] = [];
   const limits = { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: streamsMax };
-  return { ...(await serve({ limits, methods: echoMethods((each) => begun.push(each)) })), begun };
+  return { ...(await serve({ limits, methods: createEchoMethods((each) => begun.push(each)) })), begun };
 }
 
 test("rapid reset (CVE-2023-44487): a reset frees no stream slot while its handler runs", async () => {
-  const serving = await servingCounted(10);
+  const serving = await serveAndCount(10);
   const client = await RawClient.connect(serving.port);
   for (let at = 0; at < 200; at++) client.send(call(odd(at), "Ignore"), rstStream(odd(at)));
-  await client.settled();
+  await client.roundTrip();
   expect(serving.begun).toHaveLength(10);
-  expect(client.of("rstStream")).toHaveLength(190);
+  expect(client.listFrames("rstStream")).toHaveLength(190);
   await expectServed(serving);
 });
 
 test("rapid reset: a client that keeps resetting streams gets GOAWAY", async () => {
   stopClock();
-  const serving = await servingCounted();
+  const serving = await serveAndCount();
   const client = await RawClient.connect(serving.port);
   const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), rstStream(odd(at))]);
   client.send(...Array.from({ length: 12_000 }, (_, at) => pair(at)));
-  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
+  expect(await client.waitForGoAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
   expect(serving.begun.length).toBeLessThan(11_500);
   await expectServed(serving);
 });
 
 test("MadeYouReset (CVE-2025-8671): resets that the client provokes also count", async () => {
   stopClock();
-  const serving = await servingCounted();
+  const serving = await serveAndCount();
   const client = await RawClient.connect(serving.port);
   const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), windowUpdate(odd(at), 0)]);
   client.send(...Array.from({ length: 12_000 }, (_, at) => pair(at)));
-  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
+  expect(await client.waitForGoAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
   expect(serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
   await expectServed(serving);
 });
 
 test("streams beyond the concurrency limit get REFUSED_STREAM until a slot is free", async () => {
-  const serving = await servingCounted(5);
+  const serving = await serveAndCount(5);
   const client = await RawClient.connect(serving.port);
   client.send(...Array.from({ length: 8 }, (_, at) => call(odd(at), "Never")));
-  expect(await client.reset(odd(7))).toBe("refusedStream");
+  expect(await client.waitForReset(odd(7))).toBe("refusedStream");
   expect(serving.begun).toHaveLength(5);
-  const [announced] = client.of("settings");
+  const [announced] = client.listFrames("settings");
   expect(announced?.payload.toString("hex")).toContain("000300000005");
   client.send(rstStream(1));
-  await client.settled();
+  await client.roundTrip();
   client.send(call(odd(8), "Never"));
-  await client.settled();
+  await client.roundTrip();
   expect(serving.begun).toHaveLength(6);
 });
 
 test("concurrent streams are capped at 65,536 even without a configured limit", async () => {
-  const serving = await servingCounted();
+  const serving = await serveAndCount();
   const client = await RawClient.connect(serving.port);
-  await client.settled();
-  expect(client.of("settings")[0]?.payload.toString("hex")).toContain("000300010000");
+  await client.roundTrip();
+  expect(client.listFrames("settings")[0]?.payload.toString("hex")).toContain("000300010000");
   // These requests send no body and never end.
   const list = block(grpcHeaders("Stuck"));
   const streams = Array.from({ length: 65_600 }, (_, at) =>
     frame(FrameType.headers, FrameFlag.endHeaders, odd(at), list),
   );
   client.send(...streams);
-  expect(await client.reset(odd(65_536))).toBe("refusedStream");
+  expect(await client.waitForReset(odd(65_536))).toBe("refusedStream");
   expect(serving.begun).toHaveLength(65_536);
   client.socket.destroy();
   await expect.poll(() => serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
@@ -132,11 +132,11 @@ test("a CONTINUATION flood (CVE-2024-27316) gets GOAWAY", async () => {
   const client = await RawClient.connect(serving.port);
   const more = Array.from({ length: 100 }, () => frame(FrameType.continuation, 0, 1, "82"));
   client.send(frame(FrameType.headers, 0, 1, "82"), ...more);
-  expect(await client.goAway()).toEqual(["enhanceYourCalm", "a header block is too long"]);
+  expect(await client.waitForGoAway()).toEqual(["enhanceYourCalm", "a header block is too long"]);
   const other = await RawClient.connect(serving.port);
   const large = Array.from({ length: 10 }, () => frame(FrameType.continuation, 0, 1, Buffer.alloc(16_384)));
   other.send(frame(FrameType.headers, 0, 1, Buffer.alloc(16_384)), ...large);
-  expect(await other.goAway()).toEqual(["enhanceYourCalm", "a header block is too long"]);
+  expect(await other.waitForGoAway()).toEqual(["enhanceYourCalm", "a header block is too long"]);
   await expectServed(serving);
 });
 
@@ -151,11 +151,11 @@ test("an HPACK bomb gets 431, and the connection stays usable", async () => {
   ]);
   const bomb = Buffer.concat([start, Buffer.alloc(12_000, 0xbe)]);
   client.send(frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.endStream, 1, bomb));
-  expect(await client.trailers(1)).toEqual({ ":status": "431" });
+  expect(await client.waitForTrailers(1)).toEqual({ ":status": "431" });
   // The bomb's entries are still in the table.
   const next = Buffer.concat([block(grpcHeaders("Echo")), Buffer.from("be", "hex")]);
   client.send(frame(FrameType.headers, FrameFlag.endHeaders, 3, next), data(3, message(EMPTY)));
-  expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(3)).toMatchObject({ "grpc-status": "0" });
 });
 
 test.each([
@@ -172,35 +172,35 @@ test.each([
   const serving = await serve();
   const client = await RawClient.connect(serving.port);
   client.send(call(1, "Echo"), headers(3, grpcHeaders("Stuck")));
-  await client.trailers(1);
+  await client.waitForTrailers(1);
   const frames = Buffer.concat(Array.from({ length: 12_000 }, flood));
   client.send(frames);
-  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too many frames without a request"]);
+  expect(await client.waitForGoAway()).toEqual(["enhanceYourCalm", "too many frames without a request"]);
   await expectServed(serving);
 });
 
 test("empty DATA frames that each end a call do not count as a flood", async () => {
   const client = await RawClient.connect((await serve()).port);
   const list = block(grpcHeaders("Echo"));
-  const ask = (id: number): Buffer =>
+  const makeRequest = (id: number): Buffer =>
     Buffer.concat([
       frame(FrameType.headers, FrameFlag.endHeaders, id, list),
       data(id, message(EMPTY), false),
       data(id, EMPTY),
     ]);
-  client.send(...Array.from({ length: 12_000 }, (_, at) => ask(odd(at))));
-  expect(await client.trailers(odd(11_999))).toMatchObject({ "grpc-status": "0" });
+  client.send(...Array.from({ length: 12_000 }, (_, at) => makeRequest(odd(at))));
+  expect(await client.waitForTrailers(odd(11_999))).toMatchObject({ "grpc-status": "0" });
 });
 
 test("a flood of pings is stopped as grpc-go stops it", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(...Array.from({ length: 10 }, () => frame(FrameType.ping, 0, 0, "0000000000000001")));
-  expect(await client.goAway()).toEqual(["enhanceYourCalm", "too_many_pings"]);
-  expect(client.of("ping")).toHaveLength(3);
+  expect(await client.waitForGoAway()).toEqual(["enhanceYourCalm", "too_many_pings"]);
+  expect(client.listFrames("ping")).toHaveLength(3);
 });
 
 /** Starts a server whose responses are a mebibyte each. */
-async function servingLarge(): Promise<Serving & { readonly begun: () => number }> {
+async function serveLargeResponses(): Promise<Serving & { readonly begun: () => number }> {
   let begun = 0;
   const large = new Uint8Array(MEBIBYTE);
   const methods: Methods = new Map([
@@ -218,47 +218,47 @@ async function servingLarge(): Promise<Serving & { readonly begun: () => number 
 }
 
 test("few responses are built for a client whose window stays closed", async () => {
-  const serving = await servingLarge();
+  const serving = await serveLargeResponses();
   const client = await RawClient.connect(serving.port);
   client.send(settings([Setting.initialWindowSize, 0]));
   for (let at = 0; at < 200; at++) client.send(call(odd(at), "Large"));
-  await client.settled();
+  await client.roundTrip();
   expect(serving.begun()).toBeLessThanOrEqual(17);
   await expectServed(serving);
   // A client that starts reading again is served.
   client.send(settings([Setting.initialWindowSize, 2 * MEBIBYTE]), windowUpdate(0, 2 ** 31 - 1 - 65_535));
-  expect(await client.trailers(odd(199))).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(odd(199))).toMatchObject({ "grpc-status": "0" });
   expect(serving.begun()).toBe(200);
 });
 
 test("queued calls that are reset before they start release their messages", async () => {
-  const serving = await servingLarge();
+  const serving = await serveLargeResponses();
   const client = await RawClient.connect(serving.port);
   client.send(settings([Setting.initialWindowSize, 0]));
   for (let at = 0; at < 20; at++) client.send(call(odd(at), "Large"));
-  await client.settled();
+  await client.roundTrip();
   const begun = serving.begun();
-  const before = await bufferBytes();
+  const before = await measureBufferBytes();
   const body = message(Buffer.alloc(4 * 16_000 - 5));
   const pieces = [0, 1, 2, 3].map((at) => body.subarray(at * 16_000, (at + 1) * 16_000));
   for (let at = 20; at < 3020; at++) {
     const id = odd(at);
     const frames = pieces.map((piece, n) => data(id, piece, n === 3));
     client.send(headers(id, grpcHeaders("Large")), ...frames, rstStream(id));
-    if (at % 50 === 0) await client.settled();
+    if (at % 50 === 0) await client.roundTrip();
   }
-  await client.settled();
+  await client.roundTrip();
   expect(serving.begun()).toBe(begun);
   // The responses total 180 MB.
-  expect((await bufferBytes()) - before).toBeLessThan(50 * MEBIBYTE);
+  expect((await measureBufferBytes()) - before).toBeLessThan(50 * MEBIBYTE);
 });
 
 test("few responses are built for a client that does not read its socket", async () => {
-  const serving = await servingLarge();
+  const serving = await serveLargeResponses();
   const client = await RawClient.connect(serving.port);
   const wide = settings([Setting.initialWindowSize, 2 ** 31 - 1]);
   client.send(wide, windowUpdate(0, 2 ** 31 - 1 - 65_535));
-  await client.settled();
+  await client.roundTrip();
   client.socket.pause();
   for (let at = 0; at < 300; at++) client.send(call(odd(at), "Large"));
   await expectServed(serving);
@@ -266,11 +266,11 @@ test("few responses are built for a client that does not read its socket", async
   // This allows for the kernel's buffers plus the bound.
   expect(serving.begun()).toBeLessThan(60);
   client.socket.resume();
-  expect(await client.trailers(odd(299))).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(odd(299))).toMatchObject({ "grpc-status": "0" });
 });
 
 test("a handler that keeps writing to a client that does not read is canceled", async () => {
-  const begun: Call[] = [];
+  const begun: ServerCall[] = [];
   let written = 0;
   const piece = new Uint8Array(MEBIBYTE);
   const methods: Methods = new Map([
@@ -287,35 +287,35 @@ test("a handler that keeps writing to a client that does not read is canceled", 
   ]);
   const client = await RawClient.connect((await serve({ methods })).port);
   client.send(settings([Setting.initialWindowSize, 0]), call(1, "Pour"));
-  expect(await client.reset(1)).toBe("enhanceYourCalm");
+  expect(await client.waitForReset(1)).toBe("enhanceYourCalm");
   expect(written).toBeLessThanOrEqual(66);
   expect(begun[0]?.isCanceled).toBe(true);
 });
 
 test("unread messages do not reopen the stream's window", async () => {
-  const serving = await servingCounted();
+  const serving = await serveAndCount();
   const client = await RawClient.connect(serving.port);
   client.send(headers(1, grpcHeaders("Stuck")));
   client.send(...Array.from({ length: 6 }, () => data(1, message(Buffer.alloc(10_000)), false)));
-  await client.settled();
-  expect(client.of("windowUpdate", 1)).toEqual([]);
+  await client.roundTrip();
+  expect(client.listFrames("windowUpdate", 1)).toEqual([]);
 });
 
 test("incomplete request bodies on one connection are limited to 72 MiB in total", async () => {
-  const serving = await servingCounted();
+  const serving = await serveAndCount();
   const client = await RawClient.connect(serving.port);
   const list = block(grpcHeaders("Stuck"));
   const part = Buffer.concat([message(Buffer.alloc(16_000)), Buffer.alloc(0)]);
-  let refused: number | undefined;
+  let rejected: number | undefined;
   // Four frames nearly fill a stream's window.
-  for (let at = 0; at < 1200 && refused === undefined; at++) {
+  for (let at = 0; at < 1200 && rejected === undefined; at++) {
     const body = Array.from({ length: 4 }, () => data(odd(at), part, false));
     client.send(frame(FrameType.headers, FrameFlag.endHeaders, odd(at), list), ...body);
     if (client.socket.writableNeedDrain) await once(client.socket, "drain");
-    refused = client.of("rstStream")[0]?.streamId;
+    rejected = client.listFrames("rstStream")[0]?.streamId;
   }
-  const first = await client.until(({ type }) => type === "rstStream");
-  expect(first.payload.readUInt32BE()).toBe(ErrorCode.refusedStream);
+  const first = await client.waitForFrame(({ type }) => type === "rstStream");
+  expect(first.payload.readUInt32BE()).toBe(Http2ErrorCode.refusedStream);
   expect(first.streamId).toBe(odd(Math.floor((72 * MEBIBYTE) / (4 * 16_000))));
   await expectServed(serving);
 });
@@ -326,19 +326,19 @@ test("a message sent in one-byte DATA frames is reassembled", async () => {
   const whole = message(Buffer.alloc(20_000, 5));
   const bytes = Array.from(whole, (_, at) => data(1, whole.subarray(at, at + 1), at === whole.length - 1));
   client.send(headers(1, grpcHeaders("Echo")), ...bytes);
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
-  const answer = Buffer.concat(client.of("data", 1).map(({ payload }) => payload));
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
+  const answer = Buffer.concat(client.listFrames("data", 1).map(({ payload }) => payload));
   expect(answer.equals(whole)).toBe(true);
 });
 
 test("a message with an oversized length prefix is rejected before its body arrives", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(headers(1, grpcHeaders("Echo")), data(1, Buffer.from("00ffffffff", "hex"), false));
-  expect(await client.trailers(1)).toMatchObject({
+  expect(await client.waitForTrailers(1)).toMatchObject({
     "grpc-status": "8",
     "grpc-message": `grpc: received message larger than max (4294967295 vs. ${RECEIVE_BYTES_MAX})`,
   });
-  expect(client.of("windowUpdate", 1)).toEqual([]);
+  expect(client.listFrames("windowUpdate", 1)).toEqual([]);
 });
 
 test("a decompression bomb is rejected at the message size limit", async () => {
@@ -349,7 +349,7 @@ test("a decompression bomb is rejected at the message size limit", async () => {
   for (let at = 0; at < body.length; at += 16_000) {
     client.send(data(1, body.subarray(at, at + 16_000), at + 16_000 >= body.length));
   }
-  expect(await client.trailers(1)).toMatchObject({
+  expect(await client.waitForTrailers(1)).toMatchObject({
     "grpc-status": "8",
     "grpc-message": expect.stringContaining("after decompression larger than max") as string,
   });
@@ -365,7 +365,7 @@ test("silent and stalled connections do not block other clients", async () => {
   // Half-closing the connection cancels the call.
   half.socket.end();
   await once(half.socket, "close");
-  expect(half.of("headers")).toEqual([]);
+  expect(half.listFrames("headers")).toEqual([]);
 });
 
 test("concurrent requests that are not gRPC are limited", async () => {
@@ -380,13 +380,13 @@ test("concurrent requests that are not gRPC are limited", async () => {
     ":authority",
     "test",
   ]);
-  const ask = (at: number): Buffer =>
+  const makeRequest = (at: number): Buffer =>
     frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.endStream, odd(at), list);
-  client.send(...Array.from({ length: 1000 }, (_, at) => ask(at)));
-  await client.settled();
-  expect(client.of("headers")).toEqual([]);
-  client.send(ask(1000));
-  expect(await client.trailers(odd(1000))).toEqual({ ":status": "503" });
+  client.send(...Array.from({ length: 1000 }, (_, at) => makeRequest(at)));
+  await client.roundTrip();
+  expect(client.listFrames("headers")).toEqual([]);
+  client.send(makeRequest(1000));
+  expect(await client.waitForTrailers(odd(1000))).toEqual({ ":status": "503" });
 });
 
 test("a call is canceled when its client resets the stream or disconnects", async () => {
@@ -402,7 +402,7 @@ test("a call is canceled when its client resets the stream or disconnects", asyn
   ]);
   const client = await RawClient.connect((await serve({ methods })).port);
   client.send(headers(1, grpcHeaders("Watch")), headers(3, grpcHeaders("Watch")));
-  await client.until(({ streamId }) => streamId === 3);
+  await client.waitForFrame(({ streamId }) => streamId === 3);
   client.send(rstStream(1));
   await expect.poll(() => lost).toEqual(["context canceled"]);
   client.socket.destroy();
@@ -420,7 +420,7 @@ test("HTTP requests that are reset at once are never started", async () => {
   const client = await RawClient.connect(port);
   const pairs = Array.from({ length: 200 }, (_, at) => [get(odd(at), "/reset"), rstStream(odd(at))]);
   client.send(...pairs.flat(), get(odd(200), "/wanted"));
-  await client.until(({ streamId, isLast }) => streamId === odd(200) && isLast);
+  await client.waitForFrame(({ streamId, isLast }) => streamId === odd(200) && isLast);
   expect(paths).toEqual(["/wanted"]);
   expect(started).toHaveBeenCalledOnce();
 });
@@ -445,7 +445,7 @@ test("connections full of waiting HTTP requests do not lock out another connecti
   }
   const client = await RawClient.connect(port);
   client.send(get(1, "/health"));
-  const response = await client.until(({ type }) => type === "headers");
+  const response = await client.waitForFrame(({ type }) => type === "headers");
   expect(response.headers.slice(0, 2)).toEqual([":status", "200"]);
 });
 
@@ -454,7 +454,7 @@ test("an HTTP request overtakes the backlog of another connection", async () => 
   const { port } = await serve({ fallback: ({ url }, outgoing) => url === "/wait" || outgoing.end() });
   const greedy = await RawClient.connect(port);
   const client = await RawClient.connect(port);
-  await client.settled();
+  await client.roundTrip();
   const { request } = http;
   let started = 0;
   let startedBefore = Number.NaN;
@@ -466,7 +466,7 @@ test("an HTTP request overtakes the backlog of another connection", async () => 
     return request(options as RequestOptions);
   });
   greedy.send(WAITS);
-  await client.until(({ type }) => type === "headers");
+  await client.waitForFrame(({ type }) => type === "headers");
   expect(startedBefore).toBeLessThan(500);
 });
 
@@ -474,6 +474,6 @@ test("unread empty messages do not reopen the stream's window", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(headers(1, grpcHeaders("Stuck")));
   client.send(...Array.from({ length: 6 }, () => data(1, Buffer.alloc(10_000), false)));
-  await client.settled();
-  expect(client.of("windowUpdate", 1)).toEqual([]);
+  await client.roundTrip();
+  expect(client.listFrames("windowUpdate", 1)).toEqual([]);
 });

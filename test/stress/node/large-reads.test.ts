@@ -3,10 +3,10 @@ import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { turns } from "#test/node/api/v3/support/calls.ts";
+import { waitTurns } from "#test/node/api/v3/support/calls.ts";
 import { RANGE } from "#test/node/api/v3/support/methods.ts";
 import { bytes, openApi } from "#test/node/api/v3/support/open.ts";
-import { grpcCalls } from "#test/system/attacks/traffic.ts";
+import { encodeGrpcCalls } from "#test/system/attacks/traffic.ts";
 import {
   data,
   headers,
@@ -77,10 +77,10 @@ test.each([
 ])("responses to %s are not built until the client reads", async (_name, method, request, calls, keys) => {
   const { port, builtBytes } = await serveKeys(keys);
   const client = await RawClient.connect(port);
-  client.send(settings([Setting.initialWindowSize, 0]), grpcCalls(calls, method, request));
-  await client.settled();
+  client.send(settings([Setting.initialWindowSize, 0]), encodeGrpcCalls(calls, method, request));
+  await client.roundTrip();
   await expect.poll(builtBytes).toBeGreaterThan(10 * MB);
-  await turns(100);
+  await waitTurns(100);
   expect(builtBytes()).toBeLessThan(35 * MB);
   client.send(settings([Setting.initialWindowSize, 4 * MB]), windowUpdate(0, 100 * MB));
   await expect.poll(() => client.socket.bytesRead).toBeGreaterThan(calls * keys * MB);
@@ -92,20 +92,20 @@ const open = (id: number, method: string): Buffer =>
 /** Connects a client that leaves `count` responses of 17 MB unread. */
 async function leaveUnread(count: number): Promise<RawClient> {
   const client = await RawClient.connect((await serveKeys(17)).port);
-  client.send(windowUpdate(0, MB), grpcCalls(count, "KV/Range", rpc.encodeRangeRequest(ALL)));
-  await expect.poll(() => client.of("headers").length).toBe(count);
+  client.send(windowUpdate(0, MB), encodeGrpcCalls(count, "KV/Range", rpc.encodeRangeRequest(ALL)));
+  await expect.poll(() => client.listFrames("headers").length).toBe(count);
   return client;
 }
 
 test("one large response does not delay the other calls of its connection", async () => {
   const client = await leaveUnread(1);
   client.send(open(9, "KV/Put"), data(9, message(rpc.encodePutRequest(rpc.newPutRequest({ key: ONE.key })))));
-  expect(await client.trailers(9)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(9)).toMatchObject({ "grpc-status": "0" });
 });
 
 test("keep-alives are answered beside several large responses", async () => {
   const client = await leaveUnread(2);
   const renewal = message(rpc.encodeLeaseKeepAliveRequest({ id: 1n }));
   client.send(open(9, "Lease/LeaseKeepAlive"), data(9, Buffer.concat([renewal, renewal])));
-  expect(await client.trailers(9)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(9)).toMatchObject({ "grpc-status": "0" });
 });

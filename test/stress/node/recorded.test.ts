@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { parseMembers } from "#etcd/members/member-json.ts";
 import { must } from "#lib/assert.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import { MessageDecoder } from "#node/peer/streams/message-stream.ts";
@@ -14,20 +14,20 @@ import { MsgAppDecoder } from "#node/peer/streams/msgapp-stream.ts";
 import type { StreamDecoder } from "#node/peer/streams/stream-codec.ts";
 import type { Message } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
-import { Lab, neverAsked, type Place, until, write } from "#test/node/member/running.ts";
+import { failIfBootstrapped, Lab, type MemberSlot, waitUntil, write } from "#test/node/member/running.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 
 let lab: Lab;
-let place: Place;
+let place: MemberSlot;
 beforeEach(async () => {
   lab = new Lab();
-  place = await lab.place("leader");
+  place = await lab.reserveSlot("leader");
 });
 afterEach(() => lab.end());
 
-const answer = async (path: string): Promise<string> => (await fetch(place.peerUrl + path)).text();
+const fetchText = async (path: string): Promise<string> => (await fetch(place.peerUrl + path)).text();
 
-function* messagesIn(frames: Uint8Array, decoder: StreamDecoder): Generator<Message> {
+function* decodeMessages(frames: Uint8Array, decoder: StreamDecoder): Generator<Message> {
   decoder.push(frames);
   for (let m = decoder.next(); m !== undefined; m = decoder.next()) if (m.to !== 0n) yield m;
 }
@@ -37,12 +37,12 @@ describe.for([
   ["3.7.1", "3.6"],
 ] as const)("etcd %s", ([version, previous]) => {
   const folder = join(import.meta.dirname, "recorded", version);
-  const recorded = (name: string): Buffer => gunzipSync(readFileSync(join(folder, `${name}.gz`)));
-  const numberOf = (name: string): string =>
-    new RegExp(`"${name}":(\\d+)`).exec(String(recorded("hashkv.json")))?.[1] ?? "";
-  const clusterId = BigInt(numberOf("cluster_id"));
-  const leaderId = BigInt(numberOf("member_id"));
-  const members = parseMembers(String(recorded("members.json"))) ?? [];
+  const readRecorded = (name: string): Buffer => gunzipSync(readFileSync(join(folder, `${name}.gz`)));
+  const readRecordedNumber = (name: string): string =>
+    new RegExp(`"${name}":(\\d+)`).exec(String(readRecorded("hashkv.json")))?.[1] ?? "";
+  const clusterId = BigInt(readRecordedNumber("cluster_id"));
+  const leaderId = BigInt(readRecordedNumber("member_id"));
+  const members = parseMembers(String(readRecorded("members.json"))) ?? [];
   const learnerId = must(
     members.find(({ isLearner }) => isLearner),
     () => "no learner was recorded",
@@ -51,21 +51,21 @@ describe.for([
   function unpack(dataDir: string): void {
     for (const name of globSync("member/*/*", { cwd: folder }).map((path) => path.replace(/\.gz$/, ""))) {
       mkdirSync(dirname(join(dataDir, name)), { recursive: true });
-      writeFileSync(join(dataDir, name), recorded(name));
+      writeFileSync(join(dataDir, name), readRecorded(name));
     }
   }
 
   async function expectRecordedState({ v3 }: RunningNode): Promise<void> {
-    await until(() => v3.node.machine.kv.revision === Number(numberOf("revision")));
+    await waitUntil(() => v3.node.machine.kv.revision === Number(readRecordedNumber("revision")));
     const hash = await getHashKv(place.peerUrl, 0, clusterId, { tls: undefined, timeoutMs: 60_000 });
-    expect(hash).toMatchObject({ hash: Number(numberOf("hash")) });
-    expect(await answer("/version")).toBe(String(recorded("version.json")));
+    expect(hash).toMatchObject({ hash: Number(readRecordedNumber("hash")) });
+    expect(await fetchText("/version")).toBe(String(readRecorded("version.json")));
     expect(v3.node.serverVersion).toBe(version);
   }
 
   test("a member starts from etcd's recorded data directory, and leads a downgrade", async () => {
     unpack(place.dataDir);
-    const node = await lab.start(place, neverAsked, ["--experimental-downgrade-check-time=50ms"]);
+    const node = await lab.start(place, failIfBootstrapped, ["--experimental-downgrade-check-time=50ms"]);
     await node.ready;
     await expectRecordedState(node);
     await expect(write(node, "key", "value")).rejects.toThrow(`acts as etcd ${version}`);
@@ -74,9 +74,9 @@ describe.for([
     const { downgrades } = node.v3;
     expect(await downgrades.downgrade(DowngradeAction.cancel, "")).toBe(version.slice(0, 3));
     await downgrades.downgrade(DowngradeAction.enable, previous);
-    await expect.poll(() => answer("/downgrade/enabled")).toBe("false");
+    await expect.poll(() => fetchText("/downgrade/enabled")).toBe("false");
     await node.stop();
-    const older = await lab.start(place, neverAsked, [`--cluster-version=${previous}`]);
+    const older = await lab.start(place, failIfBootstrapped, [`--cluster-version=${previous}`]);
     await older.ready;
     expect(older.port.clusterVersion).toBe(`${previous}.0`);
   });
@@ -90,25 +90,25 @@ describe.for([
     };
     const post = async (path: string, body: Uint8Array): Promise<void> =>
       expect((await fetch(place.peerUrl + path, { method: "POST", headers, body })).status).toBe(204);
-    await post("/raft/snapshot", recorded("snapshot"));
+    await post("/raft/snapshot", readRecorded("snapshot"));
     for (const m of [
-      ...messagesIn(recorded("msgapp"), new MsgAppDecoder(learnerId, leaderId, 2 ** 20)),
-      ...messagesIn(recorded("message"), new MessageDecoder(2 ** 20)),
+      ...decodeMessages(readRecorded("msgapp"), new MsgAppDecoder(learnerId, leaderId, 2 ** 20)),
+      ...decodeMessages(readRecorded("message"), new MessageDecoder(2 ** 20)),
     ])
       await post("/raft", encodeMessage(m));
     await expectRecordedState(node);
-    expect(await answer("/members")).toBe(String(recorded("members.json")));
+    expect(await fetchText("/members")).toBe(String(readRecorded("members.json")));
     await expect(write(node, "key", "value")).rejects.toThrow(`runs etcd ${version}`);
 
     unpack(lab.dir);
     const theirs = BboltReader.open(join(lab.dir, "member/snap/db"));
     for (const bucket of ["members", "cluster", "meta"] as const) {
       const ours = (): unknown =>
-        node.v3.node.machine.backend.entries(bucket).map(([key, value]) => [key, latin1Of(value)]);
+        node.v3.node.machine.backend.entries(bucket).map(([key, value]) => [key, decodeLatin1(value)]);
       await expect
         .poll(ours)
         .toEqual(
-          [...theirs.items(bucket)].map(({ key, value }) => [key, value].map((bytes) => latin1Of(bytes))),
+          [...theirs.items(bucket)].map(({ key, value }) => [key, value].map((bytes) => decodeLatin1(bytes))),
         );
     }
     theirs.close();

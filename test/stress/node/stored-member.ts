@@ -5,7 +5,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { openWal } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
@@ -29,9 +29,9 @@ import {
   V3Model,
   type V3State,
 } from "#test/node/state/support/v3-model.ts";
-import { nodeConfig } from "#test/support/node-config.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { copyOf, openV3, V3_OPTIONS } from "#test/support/v3-state.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { copyBackend, openV3, V3_OPTIONS } from "#test/support/v3-state.ts";
 import {
   decodeInternalRaftRequest,
   encodeInternalRaftRequest,
@@ -46,7 +46,7 @@ const ignore = (): void => {};
 
 /** Opens a data directory as `quorate node` does, and applies the log. */
 export async function openMember(dataDir: string, ...flags: string[]): Promise<MemberData> {
-  const config = nodeConfig(`--data-dir=${dataDir}`, "--unsafe-no-fsync", ...flags);
+  const config = buildNodeConfig(`--data-dir=${dataDir}`, "--unsafe-no-fsync", ...flags);
   hasMemberData(config);
   const data = await openData({
     config,
@@ -100,7 +100,7 @@ export async function readMember(dataDir: string, ...flags: string[]): Promise<V
 }
 
 async function convertToSqlite(bbolt: Uint8Array): Promise<Uint8Array> {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   writeFileSync(join(folder, "bbolt"), bbolt);
   await importBbolt(join(folder, "bbolt"), join(folder, "sqlite"));
   return readFileSync(join(folder, "sqlite"));
@@ -119,7 +119,7 @@ export class StoredMember {
   static async found(dataDir: string): Promise<StoredMember> {
     const data = await openMember(dataDir);
     await data.wal.close();
-    const directory = dataPaths({ dataDir, walDir: "" }).wal;
+    const directory = getDataPaths({ dataDir, walDir: "" }).wal;
     const options = { directory, logger: silentLogger, segmentBytes: 1, unsafeNoFsync: true };
     const { wal } = await openWal(options, { index: 0, term: 0 });
     return new StoredMember({ ...data, wal });
@@ -130,9 +130,9 @@ export class StoredMember {
     this.machine = data.v3;
     this.#index = data.v3.backend.consistentIndex;
     this.#queue = new WriteQueue(data.wal, data.snapshots, (index) => data.databases.install(index), {
-      written: (_write, installed) => this.#operation.resolve(installed),
-      saved: () => this.#operation.resolve(undefined),
-      failed: (error) => this.#operation.reject(error),
+      onWritten: (_write, installed) => this.#operation.resolve(installed),
+      onSaved: () => this.#operation.resolve(undefined),
+      onFailed: (error) => this.#operation.reject(error),
     });
   }
 
@@ -163,7 +163,7 @@ export class StoredMember {
 
   /** Installs the snapshot of a leader that has also applied `requests`, and then run some slices of a compaction. */
   async receiveSnapshot(requests: readonly Request[], slices: number, format: DatabaseFormat): Promise<void> {
-    const leader = openV3(copyOf(this.machine.backend));
+    const leader = openV3(copyBackend(this.machine.backend));
     for (const request of requests) {
       this.#index += 1;
       applyEntry(leader, request, this.#index);

@@ -3,18 +3,18 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { SegmentFile } from "#etcd/wal/segment-file.ts";
 import { must } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import { asRpc } from "#node/api/v3/as-rpc.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Engine } from "#node/member/engine.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import {
-  joining,
+  failIfBootstrapped,
+  joinCluster,
   Lab,
   LONG_ELECTION_TIMEOUT,
-  neverAsked,
+  type MemberSlot,
   newCluster,
-  type Place,
-  until,
+  waitUntil,
 } from "#test/node/member/running.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import {
@@ -34,8 +34,8 @@ afterEach(async () => {
   await lab.end();
 });
 
-async function oneMember(flags: readonly string[] = []): Promise<RunningNode> {
-  const place = await lab.place("a");
+async function startOneMember(flags: readonly string[] = []): Promise<RunningNode> {
+  const place = await lab.reserveSlot("a");
   const node = await lab.start(place, newCluster([place]), flags);
   await node.ready;
   return node;
@@ -44,36 +44,37 @@ async function oneMember(flags: readonly string[] = []): Promise<RunningNode> {
 interface Three {
   readonly leader: RunningNode;
   readonly followers: readonly RunningNode[];
-  readonly placeOf: (node: RunningNode) => Place;
+  readonly getPlace: (node: RunningNode) => MemberSlot;
 }
 
-async function threeMembers(flags: readonly string[] = []): Promise<Three> {
-  const places = [await lab.place("a"), await lab.place("b"), await lab.place("c")];
+async function startThreeMembers(flags: readonly string[] = []): Promise<Three> {
+  const places = [await lab.reserveSlot("a"), await lab.reserveSlot("b"), await lab.reserveSlot("c")];
   const nodes = await Promise.all(places.map((place) => lab.start(place, newCluster(places), flags)));
   await Promise.all(nodes.map(({ ready }) => ready));
   const leader = nodes.find(({ v3 }) => v3.node.isLeader);
   if (leader === undefined) throw new Error("nobody leads");
-  await until(() => nodes.every(({ v3 }) => v3.node.clusterVersion === "3.5.0"));
-  const placeOf = (node: RunningNode): Place => must(places[nodes.indexOf(node)], () => "it has no place");
-  return { leader, followers: nodes.filter((node) => node !== leader), placeOf };
+  await waitUntil(() => nodes.every(({ v3 }) => v3.node.clusterVersion === "3.5.0"));
+  const getPlace = (node: RunningNode): MemberSlot =>
+    must(places[nodes.indexOf(node)], () => "it has no place");
+  return { leader, followers: nodes.filter((node) => node !== leader), getPlace };
 }
 
 async function put({ v3 }: RunningNode, key: string, value: string, lease = 0n): Promise<number> {
-  const request = newPutRequest({ key: bytesOfLatin1(key), value: bytesOfLatin1(value), lease });
+  const request = newPutRequest({ key: encodeLatin1(key), value: encodeLatin1(value), lease });
   const { header } = await v3.node.propose("put", request);
   return header?.revision ?? 0;
 }
 
 const range = ({ v3 }: RunningNode, key: string): RangeResponse =>
-  v3.node.machine.kv.range(newRangeRequest({ key: bytesOfLatin1(key) }));
+  v3.node.machine.kv.range(newRangeRequest({ key: encodeLatin1(key) }));
 
 describe("one member", () => {
   test("syncs on the main thread for a lone writer, but not while a client reads or holds a lease", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     // With a stopped clock, every flush counts as fast.
     stopClock();
     const blocking = vi.spyOn(SegmentFile.prototype, "writeBlocking");
-    const blocksIn = async (between: () => unknown): Promise<boolean> => {
+    const isBlockingWith = async (between: () => unknown): Promise<boolean> => {
       blocking.mockClear();
       for (let count = 0; count < 150; count += 1) {
         between();
@@ -81,15 +82,15 @@ describe("one member", () => {
       }
       return blocking.mock.calls.length > 0;
     };
-    expect(await blocksIn(() => range(node, "k"))).toBe(false);
-    expect(await blocksIn(() => node.port.store.get("/", false, false, 0n))).toBe(false);
-    expect(await blocksIn(() => node.port.store.get("/2/enabled", false, false, 0n))).toBe(true);
+    expect(await isBlockingWith(() => range(node, "k"))).toBe(false);
+    expect(await isBlockingWith(() => node.port.store.get("/", false, false, 0n))).toBe(false);
+    expect(await isBlockingWith(() => node.port.store.get("/2/enabled", false, false, 0n))).toBe(true);
     await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 100 });
-    expect(await blocksIn(() => undefined)).toBe(false);
+    expect(await isBlockingWith(() => undefined)).toBe(false);
   });
 
   test("keeps its v3 keys and leases across a restart", async () => {
-    const place = await lab.place("a");
+    const place = await lab.reserveSlot("a");
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
     for (let at = 0; at < 20; at += 1) await put(node, `k${at % 3}`, `v${at}`);
@@ -98,43 +99,43 @@ describe("one member", () => {
     const { revision } = node.v3.node.machine.kv;
     const { hash } = await node.v3.database.hashKv(0);
     await node.stop();
-    const again = await lab.start(place, neverAsked);
+    const again = await lab.start(place, failIfBootstrapped);
     await again.ready;
     await again.v3.node.linearize();
     expect(again.v3.node.machine.kv.revision).toBe(revision);
     expect((await again.v3.database.hashKv(0)).hash).toBe(hash);
-    expect(again.v3.node.machine.lessor.keysOf(7n)).toEqual(["leased"]);
+    expect(again.v3.node.machine.lessor.listKeys(7n)).toEqual(["leased"]);
     expect(await again.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });
 
   test("commits the backend after the batch interval, and at the batch limit", async () => {
-    const node = await oneMember(["--backend-batch-interval=50ms", "--backend-batch-limit=5"]);
+    const node = await startOneMember(["--backend-batch-interval=50ms", "--backend-batch-limit=5"]);
     const { backend } = node.v3.node.machine;
     await put(node, "k", "v");
-    await until(() => backend.changes === 0);
+    await waitUntil(() => backend.changes === 0);
     await Promise.all(Array.from({ length: 20 }, (_, at) => put(node, `k${at}`, "v")));
     expect(backend.changes).toBeLessThan(20);
   });
 
   test("delivers both past and new events to a watcher", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     const seen: number[] = [];
     const receiver = {
       isReady: true,
-      events: (_: unknown, { events }: { readonly events: readonly { readonly modRevision: number }[] }) =>
+      onEvents: (_: unknown, { events }: { readonly events: readonly { readonly modRevision: number }[] }) =>
         void seen.push(...events.map(({ modRevision }) => modRevision)),
-      compacted: () => undefined,
+      onCompacted: () => undefined,
     };
     const first = await put(node, "k", "1");
     const options = { key: "k", rangeEnd: "", noPut: false, noDelete: false, prevKv: false };
     node.v3.node.watches.watch({ ...options, startRevision: first }, receiver);
     const second = await put(node, "k", "2");
-    await until(() => seen.length === 2);
+    await waitUntil(() => seen.length === 2);
     expect(seen).toEqual([first, second]);
   });
 
   test("compacts in the background and signals when it has finished", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     for (let at = 0; at < 50; at += 1) await put(node, "k", `v${at}`);
     const before = [...node.v3.node.machine.backend.revisions(0)].length;
     await node.v3.node.propose("compaction", { revision: 40, physical: true });
@@ -148,15 +149,15 @@ describe("one member", () => {
   });
 
   test("compacts automatically with a periodic retention", async () => {
-    const node = await oneMember(["--auto-compaction-retention=300ms"]);
+    const node = await startOneMember(["--auto-compaction-retention=300ms"]);
     for (let at = 0; at < 5; at += 1) await put(node, "k", `v${at}`);
     const { kv } = node.v3.node.machine;
-    await until(() => kv.compactRevision > 0);
+    await waitUntil(() => kv.compactRevision > 0);
     expect(kv.compactRevision).toBeLessThanOrEqual(kv.revision);
   });
 
   test("exports its database as a bbolt snapshot", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     await put(node, "k", "v");
     const { size, chunks } = await node.v3.database.snapshot();
     const pieces: Uint8Array[] = [];
@@ -170,7 +171,7 @@ describe("one member", () => {
   });
 
   test("serves many hash and snapshot requests concurrently", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     await put(node, "k", "v");
     const { v3 } = node;
     // A client may read its copy arbitrarily slowly.
@@ -188,7 +189,7 @@ describe("one member", () => {
   });
 
   test("accepts writes during defragmentation", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     for (let at = 0; at < 200; at += 1) await put(node, "k", "v".repeat(1_000));
     await node.v3.node.propose("compaction", { revision: 200, physical: true });
     await node.v3.database.waitCompacted(200);
@@ -202,7 +203,7 @@ describe("one member", () => {
   });
 
   test("rejects an oversized request, and requests after it has stopped", async () => {
-    const node = await oneMember(["--max-request-bytes=1000"]);
+    const node = await startOneMember(["--max-request-bytes=1000"]);
     await expect(put(node, "k", "v".repeat(1_000))).rejects.toBe(RPC_ERRORS.requestTooLarge);
     await node.stop();
     await expect(put(node, "k", "v")).rejects.toBe(RPC_ERRORS.stopped);
@@ -210,25 +211,25 @@ describe("one member", () => {
   });
 
   test("rejects v2 membership changes while auth is enabled, because they carry no user", async () => {
-    const node = await oneMember();
+    const node = await startOneMember();
     const { v3, port } = node;
     const root = { username: "root", authRevision: 0 };
     await v3.node.propose("authUserAdd", newAuthUserAddRequest({ name: "root", password: "secret" }));
     await v3.node.propose("authUserGrantRole", { user: "root", role: "root" });
     await v3.node.propose("authEnable", {});
-    const refusal = "auth: user name is empty";
-    await expect(port.addMember(["http://127.0.0.1:1"], false)).rejects.toThrow(refusal);
-    await expect(port.updateMember(port.memberId, ["http://127.0.0.1:1"])).rejects.toThrow(refusal);
-    await expect(port.removeMember(port.memberId)).rejects.toThrow(refusal);
+    const rejection = "auth: user name is empty";
+    await expect(port.addMember(["http://127.0.0.1:1"], false)).rejects.toThrow(rejection);
+    await expect(port.updateMember(port.memberId, ["http://127.0.0.1:1"])).rejects.toThrow(rejection);
+    await expect(port.removeMember(port.memberId)).rejects.toThrow(rejection);
     await v3.node.propose("authDisable", {}, root);
     await port.addMember(["http://127.0.0.1:1"], false);
     expect(port.members).toHaveLength(2);
   });
 
   test("validates, enables and cancels a downgrade", async () => {
-    const node = await oneMember(["--experimental-downgrade-check-time=0"]);
+    const node = await startOneMember(["--experimental-downgrade-check-time=0"]);
     const { v3 } = node;
-    await until(() => v3.node.clusterVersion === "3.5.0");
+    await waitUntil(() => v3.node.clusterVersion === "3.5.0");
     const { validate, enable, cancel } = DowngradeAction;
     await expect(v3.downgrades.downgrade(validate, "x")).rejects.toBe(RPC_ERRORS.wrongDowngradeVersionFormat);
     await expect(v3.downgrades.downgrade(validate, "3.3.0")).rejects.toBe(
@@ -247,7 +248,7 @@ describe("one member", () => {
 
 describe("three members", () => {
   test("reach the same state, whichever member receives a write", async () => {
-    const { leader, followers } = await threeMembers();
+    const { leader, followers } = await startThreeMembers();
     const nodes = [leader, ...followers];
     let revision = 0;
     for (let at = 0; at < 30; at += 1) revision = await put(nodes[at % 3] ?? leader, `k${at}`, `v${at}`);
@@ -262,7 +263,7 @@ describe("three members", () => {
   });
 
   test("forward lease renewals to the leader, which does not confirm them once it is replaced", async () => {
-    const { leader, followers, placeOf } = await threeMembers();
+    const { leader, followers, getPlace } = await startThreeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await follower.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
@@ -274,20 +275,20 @@ describe("three members", () => {
       expect(await node.v3.leases.leaseKeepAlive(8n)).toBe(0);
       const { ttl, ...lease } = await node.v3.leases.leaseTimeToLive(7n, true);
       expect(ttl).toBeGreaterThan(30);
-      expect(lease).toEqual({ grantedTtl: 60, keys: [bytesOfLatin1("leased")] });
+      expect(lease).toEqual({ grantedTtl: 60, keys: [encodeLatin1("leased")] });
       expect(await node.v3.leases.leaseTimeToLive(8n, true)).toEqual({ ttl: -1, grantedTtl: 0, keys: [] });
     }
     const isReplaced = (): boolean => followers.some(({ v3 }) => v3.node.isLeader);
-    lab.isolate(placeOf(leader), leader);
+    lab.isolate(getPlace(leader), leader);
     // It still acts as the leader for a while. A failed renewal is as correct as one by the next leader.
     const isAnsweredInTime = leader.v3.leases.leaseKeepAlive(7n).then(isReplaced, () => true);
-    await until(isReplaced);
+    await waitUntil(isReplaced);
     lab.rejoin();
     expect(await isAnsweredInTime).toBe(true);
   });
 
   test("transfer leadership to the requested member", async () => {
-    const { leader, followers } = await threeMembers([LONG_ELECTION_TIMEOUT]);
+    const { leader, followers } = await startThreeMembers([LONG_ELECTION_TIMEOUT]);
     const [next, other] = followers;
     if (next === undefined || other === undefined) throw new Error("no followers");
     await expect(
@@ -304,17 +305,17 @@ describe("three members", () => {
   });
 
   test("a learner catches up, and can be promoted through a follower", async () => {
-    const { leader, followers } = await threeMembers(["--strict-reconfig-check=false"]);
+    const { leader, followers } = await startThreeMembers(["--strict-reconfig-check=false"]);
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     for (let at = 0; at < 20; at += 1) await put(leader, `k${at}`, `v${at}`);
-    const place = await lab.place("d");
+    const place = await lab.reserveSlot("d");
     const added = await follower.v3.cluster.addMember([place.peerUrl], true);
     // The leader drops a membership change until it has applied the previous one, which a follower may do earlier.
     await leader.v3.node.linearize();
-    await expect(asRpc(follower.v3.cluster.addMember([place.peerUrl, "http://x:1"], true))).rejects.toBe(
-      RPC_ERRORS.peerUrlExists,
-    );
+    await expect(
+      withRpcErrors(follower.v3.cluster.addMember([place.peerUrl, "http://x:1"], true)),
+    ).rejects.toBe(RPC_ERRORS.peerUrlExists);
     await leader.v3.node.linearize();
     expect(leader.port.members).toHaveLength(4);
     await expect(follower.v3.cluster.promoteMember(added.id)).rejects.toBe(RPC_ERRORS.learnerNotReady);
@@ -322,34 +323,34 @@ describe("three members", () => {
     await expect(leader.v3.cluster.promoteMember(leader.v3.node.memberId)).rejects.toBe(
       RPC_ERRORS.memberNotLearner,
     );
-    const learner = await lab.start(place, joining(leader));
+    const learner = await lab.start(place, joinCluster(leader));
     await learner.ready;
     expect(learner.v3.node.isLearner).toBe(true);
-    await until(() => learner.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
+    await waitUntil(() => learner.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
     await follower.v3.cluster.promoteMember(added.id);
-    await until(() => !learner.v3.node.isLearner);
+    await waitUntil(() => !learner.v3.node.isLearner);
     await put(learner, "k", "v");
     await follower.v3.cluster.updateMember(added.id, [place.peerUrl]);
     await leader.v3.node.linearize();
-    await expect(asRpc(follower.v3.cluster.removeMember(1n))).rejects.toBe(RPC_ERRORS.memberNotFound);
+    await expect(withRpcErrors(follower.v3.cluster.removeMember(1n))).rejects.toBe(RPC_ERRORS.memberNotFound);
   });
 
   test("a member that restarts far behind receives the keyspace in a snapshot", async () => {
     const flags = ["--snapshot-count=10", "--experimental-snapshot-catchup-entries=5"];
-    const { leader, followers, placeOf } = await threeMembers(flags);
+    const { leader, followers, getPlace } = await startThreeMembers(flags);
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await follower.stop();
     await leader.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
     for (let at = 0; at < 60; at += 1) await put(leader, `k${at % 9}`, `v${at}`, 7n);
-    const again = await lab.start(placeOf(follower), neverAsked, flags);
+    const again = await lab.start(getPlace(follower), failIfBootstrapped, flags);
     await again.ready;
     await again.v3.node.linearize();
     expect(await again.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
-    expect(again.v3.node.machine.lessor.keysOf(7n)).toHaveLength(9);
+    expect(again.v3.node.machine.lessor.listKeys(7n)).toHaveLength(9);
     await put(again, "k", "v");
     await again.stop();
-    const third = await lab.start(placeOf(follower), neverAsked, flags);
+    const third = await lab.start(getPlace(follower), failIfBootstrapped, flags);
     await third.ready;
     await third.v3.node.linearize();
     await leader.v3.node.linearize();
@@ -358,54 +359,54 @@ describe("three members", () => {
 
   test("a partitioned member catches up from a snapshot, swaps its database and keeps its watches", async () => {
     const flags = ["--snapshot-count=10", "--experimental-snapshot-catchup-entries=5"];
-    const { leader, followers, placeOf } = await threeMembers(flags);
+    const { leader, followers, getPlace } = await startThreeMembers(flags);
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     const first = await put(leader, "k", "0");
-    await until(() => follower.v3.node.machine.kv.revision === first);
+    await waitUntil(() => follower.v3.node.machine.kv.revision === first);
     const seen: number[] = [];
     follower.v3.node.watches.watch(
       { key: "k", rangeEnd: "", startRevision: 0, noPut: false, noDelete: false, prevKv: false },
       {
         isReady: true,
-        events: (_, { events }) => void seen.push(...events.map(({ modRevision }) => modRevision)),
-        compacted: () => undefined,
+        onEvents: (_, { events }) => void seen.push(...events.map(({ modRevision }) => modRevision)),
+        onCompacted: () => undefined,
       },
     );
     const second = await put(leader, "k", "1");
-    await until(() => seen.length === 1);
+    await waitUntil(() => seen.length === 1);
     const { machine } = follower.v3.node;
-    lab.isolate(placeOf(follower), follower);
+    lab.isolate(getPlace(follower), follower);
     for (let at = 0; at < 60; at += 1) await put(leader, "k", `v${at}`);
     lab.rejoin();
-    await until(() => seen.length === 61);
+    await waitUntil(() => seen.length === 61);
     expect(seen).toEqual(Array.from({ length: 61 }, (_, at) => second + at));
     expect(follower.v3.node.machine).not.toBe(machine);
     await put(follower, "k", "last");
-    await until(() => seen.length === 62);
+    await waitUntil(() => seen.length === 62);
     await leader.v3.node.linearize();
     expect(await follower.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
     await follower.stop();
-    const again = await lab.start(placeOf(follower), neverAsked, flags);
+    const again = await lab.start(getPlace(follower), failIfBootstrapped, flags);
     await again.ready;
     await again.v3.node.linearize();
     expect(await again.v3.database.hashKv(0)).toEqual(await leader.v3.database.hashKv(0));
   });
 
   test("a member with diverged data refuses to start if the initial corruption check is enabled", async () => {
-    const { leader, followers, placeOf } = await threeMembers();
+    const { leader, followers, getPlace } = await startThreeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await put(leader, "k", "v");
-    await until(() => follower.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
-    const place = placeOf(follower);
+    await waitUntil(() => follower.v3.node.machine.kv.revision === leader.v3.node.machine.kv.revision);
+    const place = getPlace(follower);
     // Corrupt the follower with a write that bypasses Raft.
     follower.v3.node.machine.backend.putRevision(2, 9, false, new Uint8Array([10, 1, 120]));
     await follower.stop();
-    await expect(lab.start(place, neverAsked, ["--experimental-initial-corrupt-check"])).rejects.toThrow(
-      "found data inconsistency with peers",
-    );
-    const again = await lab.start(place, neverAsked);
+    await expect(
+      lab.start(place, failIfBootstrapped, ["--experimental-initial-corrupt-check"]),
+    ).rejects.toThrow("found data inconsistency with peers");
+    const again = await lab.start(place, failIfBootstrapped);
     await again.ready;
   });
 });

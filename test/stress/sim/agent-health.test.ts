@@ -1,8 +1,8 @@
 /** These rules take many minutes to have an effect, which is longer than the cluster of a random seed lives. */
 import { describe, expect, test } from "vitest";
-import { story } from "#test/sim/agent/script.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 import type { World } from "#test/sim/agent/world.ts";
-import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/judge-health.ts";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 
 const MINUTE_MS = 60_000;
 /**
@@ -28,7 +28,7 @@ async function readDuring(world: World, ms: number): Promise<readonly string[]> 
 describe("a token", () => {
   test(
     "gets only the regular reports of a quiet cluster whose database grows",
-    story(async ({ world }) => {
+    scenario(async ({ world }) => {
       world.service.reportCount = 0;
       expect(await readDuring(world, 20 * MINUTE_MS)).toEqual(["healthy"]);
       expect([3, 4]).toContain(world.service.reportCount);
@@ -37,7 +37,7 @@ describe("a token", () => {
 
   test(
     "shows the majority's view while a member is cut off",
-    story(
+    scenario(
       async ({ world, m1 }) => {
         const heal = world.network.partition(m1);
         await world.time.sleep(AT_ONCE_MS + MINUTE_MS);
@@ -50,7 +50,7 @@ describe("a token", () => {
 
   test(
     "shows a lost quorum, and is not created again without one",
-    story(async ({ world, m1, m2 }) => {
+    scenario(async ({ world, m1, m2 }) => {
       for (const host of [m1, m2]) host.powerOff();
       await world.time.sleep(AT_ONCE_MS);
       expect(await readDuring(world, SILENT_AFTER_MS)).toEqual(["degraded quorum"]);
@@ -62,7 +62,7 @@ describe("a token", () => {
 
   test(
     "turns silent if all members are down",
-    story(async ({ world }) => {
+    scenario(async ({ world }) => {
       for (const host of world.hosts) host.powerOff();
       expect(await readAfter(world, SILENT_AFTER_MS)).toBe("silent silent");
       for (const host of world.hosts) host.powerOn();
@@ -71,7 +71,7 @@ describe("a token", () => {
 
   test(
     "shows an alarm while it lasts",
-    story(async ({ world, getLeader }, cluster) => {
+    scenario(async ({ world, getLeader }, cluster) => {
       cluster.alarms = [{ member: getLeader().id, type: "NOSPACE" }];
       expect(await readAfter(world, AT_ONCE_MS)).toBe("degraded alarm");
       cluster.alarms = [];
@@ -81,7 +81,7 @@ describe("a token", () => {
 
   test(
     "shows a failed backup, but gets no report for each good one",
-    story(
+    scenario(
       async ({ world }) => {
         for (const host of world.hosts) host.conditions.add("bucketReadOnly");
         expect(await readAfter(world, MINUTE_MS + AT_ONCE_MS)).toBe("degraded backup");
@@ -97,7 +97,7 @@ describe("a token", () => {
 
   test(
     "shows each outage of a flapping member, without a flood of reports",
-    story(async ({ world, m3, wait }) => {
+    scenario(async ({ world, m3, wait }) => {
       for (let count = 0; count < 60; count++) {
         if (count === 30) world.service.reportCount = 0;
         m3.powerOff();
@@ -111,7 +111,7 @@ describe("a token", () => {
 
   test(
     "gets reports from a follower if the leader sends none",
-    story(async ({ world, m1, m2, m3 }) => {
+    scenario(async ({ world, m1, m2, m3 }) => {
       m1.conditions.add("noReporter");
       await world.time.sleep(AT_LAST_MS);
       const other = world.service.report?.health?.by === m2.member?.id ? m3 : m2;

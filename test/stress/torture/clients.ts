@@ -33,17 +33,17 @@ export async function actOnce(
   const what = random.below(10);
   if (token === undefined || what < 3) {
     const size = 1 + random.below(7);
-    ledger.created(await service.create(size), size);
+    ledger.recordCreation(await service.create(size), size);
   } else if (what < 8) {
     const { id, value } = nodes.next();
     const createdIndex = await service.register(token, id, value);
     must(createdIndex !== undefined, `the first registration of ${id} was refused`);
-    ledger.registered(token, id, createdIndex);
+    ledger.recordRegistration(token, id, createdIndex);
     if (!random.chance(0.2)) return;
     // Repeat the registration. Until the token is complete, and always for a proxy, it succeeds with the same index.
     // Otherwise it is rejected.
     const again = await service.register(token, id, value);
-    if (again !== undefined) ledger.registered(token, id, again);
+    if (again !== undefined) ledger.recordRegistration(token, id, again);
   } else {
     await ledger.list(service, token);
   }

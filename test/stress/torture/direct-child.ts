@@ -6,7 +6,7 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import type { Listing } from "./service-under-test.ts";
+import type { TokenListing } from "./service-under-test.ts";
 
 export type Call =
   | { readonly type: "create"; readonly size: number }
@@ -14,12 +14,12 @@ export type Call =
   | { readonly type: "list"; readonly token: string }
   | { readonly type: "wait"; readonly token: string; readonly waitIndex: number };
 
-export interface Asked {
+export interface ChildRequest {
   readonly number: number;
   readonly call: Call;
 }
 
-export interface Answered {
+export interface ChildResponse {
   readonly number: number;
   readonly result: unknown;
 }
@@ -31,12 +31,14 @@ const discovery = await createDiscovery({
 // This program is killed, so it would otherwise strip its types again at every start.
 flushCompileCache();
 
-process.on("message", ({ number, call }: Asked) => {
-  void answer(discovery, call).then((result) => process.send?.({ number, result } satisfies Answered));
+process.on("message", ({ number, call }: ChildRequest) => {
+  void handleCall(discovery, call).then((result) =>
+    process.send?.({ number, result } satisfies ChildResponse),
+  );
 });
-process.send?.({ number: 0, result: "ready" } satisfies Answered);
+process.send?.({ number: 0, result: "ready" } satisfies ChildResponse);
 
-async function answer(service: Discovery, call: Call): Promise<unknown> {
+async function handleCall(service: Discovery, call: Call): Promise<unknown> {
   switch (call.type) {
     case "create":
       return (await service.create({ size: call.size, baseUrl: "http://quorate.example" })).token;
@@ -83,7 +85,7 @@ async function register(
   }
 }
 
-async function list(service: Discovery, token: Token): Promise<Listing | undefined> {
+async function list(service: Discovery, token: Token): Promise<TokenListing | undefined> {
   const found = await service.find(token);
   if (found.type !== "live") return undefined;
   const { size, members } = found.cluster;

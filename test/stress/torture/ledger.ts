@@ -1,12 +1,12 @@
 /** Records every response. Later responses must be consistent with them, whatever happens to the service. */
 
-import { byStore } from "#test/support/test-store.ts";
-import type { Listing, ServiceUnderTest } from "./service-under-test.ts";
+import { selectByStore } from "#test/support/test-store.ts";
+import type { ServiceUnderTest, TokenListing } from "./service-under-test.ts";
 
 interface TokenRecord {
   readonly size: number;
   /** The longest listing seen so far. */
-  members: Listing["members"];
+  members: TokenListing["members"];
   /** Acknowledged registrations: id to createdIndex. */
   readonly acknowledged: Map<string, number>;
   /** The highest index in any response about this token. */
@@ -25,21 +25,21 @@ export class Ledger {
   }
 
   get registrations(): number {
-    return this.tokens.reduce((sum, token) => sum + this.#record(token).acknowledged.size, 0);
+    return this.tokens.reduce((sum, token) => sum + this.#getRecord(token).acknowledged.size, 0);
   }
 
-  sizeOf(token: string): number {
-    return this.#record(token).size;
+  getSize(token: string): number {
+    return this.#getRecord(token).size;
   }
 
-  created(token: string, size: number): void {
+  recordCreation(token: string, size: number): void {
     must(/^[0-9a-f]{32}$/.test(token), `${token} is no token`);
     must(!this.#tokens.has(token), `token ${token} was given twice`);
     this.#tokens.set(token, { size, members: [], acknowledged: new Map(), index: 0 });
   }
 
-  registered(token: string, id: string, createdIndex: number): void {
-    const record = this.#record(token);
+  recordRegistration(token: string, id: string, createdIndex: number): void {
+    const record = this.#getRecord(token);
     const before = record.acknowledged.get(id);
     must(before === undefined || before === createdIndex, `${id} had index ${before}, now ${createdIndex}`);
     record.acknowledged.set(id, createdIndex);
@@ -50,8 +50,8 @@ export class Ledger {
    * Reads a token, and checks the result against everything that any client was told before the request was sent.
    * Responses to concurrent requests may arrive in any order.
    */
-  async list(service: ServiceUnderTest, token: string): Promise<Listing> {
-    const record = this.#record(token);
+  async list(service: ServiceUnderTest, token: string): Promise<TokenListing> {
+    const record = this.#getRecord(token);
     const { index: indexBefore, members: membersBefore } = record;
     const acknowledged = [...record.acknowledged];
     const listing = await service.list(token);
@@ -84,25 +84,25 @@ export class Ledger {
     }
     record.index = Math.max(record.index, index);
     if (members.length > record.members.length) record.members = members;
-    this.#saw(token, index);
+    this.#noteIndex(token, index);
     return listing;
   }
 
   /** Checks that after a restart, the index is not lower than any index that a client has seen. */
-  restarted(token: string, listing: Listing): void {
-    const highest = this.#highest.get(sequenceOf(token)) ?? 0;
+  checkAfterRestart(token: string, listing: TokenListing): void {
+    const highest = this.#highest.get(getSequence(token)) ?? 0;
     must(
       listing.index >= highest,
       `X-Etcd-Index went back over a restart from ${highest} to ${listing.index}`,
     );
   }
 
-  #saw(token: string, index: number): void {
-    const sequence = sequenceOf(token);
+  #noteIndex(token: string, index: number): void {
+    const sequence = getSequence(token);
     this.#highest.set(sequence, Math.max(this.#highest.get(sequence) ?? 0, index));
   }
 
-  #record(token: string): TokenRecord {
+  #getRecord(token: string): TokenRecord {
     const record = this.#tokens.get(token);
     must(record !== undefined, `token ${token} is not in the ledger`);
     return record;
@@ -110,20 +110,20 @@ export class Ledger {
 
   #claim(token: string, id: string, createdIndex: number): void {
     const holder = `${token}/${id}`;
-    const key = `${sequenceOf(token)} ${createdIndex}`;
+    const key = `${getSequence(token)} ${createdIndex}`;
     const before = this.#indexes.get(key);
     must(
       before === undefined || before === holder,
       `index ${createdIndex} was given to ${before} and ${holder}`,
     );
     this.#indexes.set(key, holder);
-    this.#saw(token, createdIndex);
+    this.#noteIndex(token, createdIndex);
   }
 }
 
 /** Names the sequence from which a token takes its indexes. */
-function sequenceOf(token: string): string {
-  return byStore({ sqlite: "all", etcd: token });
+function getSequence(token: string): string {
+  return selectByStore({ sqlite: "all", etcd: token });
 }
 
 export function must(condition: boolean, what: string): asserts condition {

@@ -4,12 +4,17 @@ import { once } from "node:events";
 import { Agent, request } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { storeFlags } from "#test/support/test-store.ts";
-import { Died, type Listing, type ServiceUnderTest, type Start } from "./service-under-test.ts";
+import { getStoreFlags } from "#test/support/test-store.ts";
+import {
+  ServiceDiedError,
+  type ServiceUnderTest,
+  type StartService,
+  type TokenListing,
+} from "./service-under-test.ts";
 
 const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
-interface Answer {
+interface HttpResponse {
   readonly status: number;
   readonly index: number;
   readonly body: string;
@@ -22,12 +27,12 @@ interface Node {
   readonly nodes?: readonly Node[];
 }
 
-export const startOverHttp: Start = (folder) => {
+export const startOverHttp: StartService = (folder) => {
   const flags = [
     "--listen-http=http://127.0.0.1:0",
     "--listen-dns=",
     "--rate-limit=0",
-    ...storeFlags(folder),
+    ...getStoreFlags(folder),
   ];
   const child = spawn(QUORATE, ["serve", ...flags], { stdio: ["ignore", "ignore", "pipe"] });
   const exited = once(child, "exit");
@@ -39,7 +44,11 @@ export const startOverHttp: Start = (folder) => {
       if (address !== undefined) resolve(address);
     });
     child.on("close", (code) => {
-      reject(code === null ? new Died("killed") : new Error(`quorate ended by itself:\n${said.join("\n")}`));
+      reject(
+        code === null
+          ? new ServiceDiedError("killed")
+          : new Error(`quorate ended by itself:\n${said.join("\n")}`),
+      );
     });
   });
   const kill = async (): Promise<void> => {
@@ -47,14 +56,14 @@ export const startOverHttp: Start = (folder) => {
     child.kill("SIGKILL");
     await exited;
   };
-  return { ready: ready.then((address) => overHttp(address, kill)), kill };
+  return { ready: ready.then((address) => connectOverHttp(address, kill)), kill };
 };
 
-function overHttp(address: string, kill: () => Promise<void>): ServiceUnderTest {
+function connectOverHttp(address: string, kill: () => Promise<void>): ServiceUnderTest {
   const agent = new Agent({ keepAlive: true });
-  const ask = (method: string, path: string, form?: string): Promise<Answer> =>
+  const send = (method: string, path: string, form?: string): Promise<HttpResponse> =>
     new Promise((resolve, reject) => {
-      const died = (error: Error): void => reject(new Died(error.message));
+      const onError = (error: Error): void => reject(new ServiceDiedError(error.message));
       const headers = form === undefined ? {} : { "Content-Type": "application/x-www-form-urlencoded" };
       const outgoing = request(`${address}${path}`, { method, agent, headers }, (incoming) => {
         let body = "";
@@ -66,45 +75,45 @@ function overHttp(address: string, kill: () => Promise<void>): ServiceUnderTest 
           const index = Number(incoming.headers["x-etcd-index"] ?? 0);
           if (incoming.complete) resolve({ status: incoming.statusCode ?? 0, index, body });
         });
-        incoming.on("error", died);
-        incoming.on("close", () => died(new Error("cut off")));
+        incoming.on("error", onError);
+        incoming.on("close", () => onError(new Error("cut off")));
       });
-      outgoing.on("error", died);
+      outgoing.on("error", onError);
       outgoing.end(form);
     });
-  const nodeOf = (body: string): Node => (JSON.parse(body) as { node: Node }).node;
-  const idOf = (key: string): string => key.split("/").at(-1) ?? "";
+  const parseNode = (body: string): Node => (JSON.parse(body) as { node: Node }).node;
+  const getMemberId = (key: string): string => key.split("/").at(-1) ?? "";
   return {
     async create(size) {
-      const { status, body } = await ask("GET", `/new?size=${size}`);
+      const { status, body } = await send("GET", `/new?size=${size}`);
       if (status !== 200) throw new Error(`/new: ${status} ${body}`);
-      return idOf(body);
+      return getMemberId(body);
     },
     async register(token, id, value) {
-      const { status, body } = await ask(
+      const { status, body } = await send(
         "PUT",
         `/${token}/${id}?prevExist=false`,
         `value=${encodeURIComponent(value)}`,
       );
-      if (status === 201 || status === 200) return nodeOf(body).createdIndex;
+      if (status === 201 || status === 200) return parseNode(body).createdIndex;
       if (status === 412) return undefined;
       throw new Error(`registration: ${status} ${body}`);
     },
-    async list(token): Promise<Listing | undefined> {
-      const size = await ask("GET", `/${token}/_config/size`);
-      const { status, index, body } = await ask("GET", `/${token}`);
+    async list(token): Promise<TokenListing | undefined> {
+      const size = await send("GET", `/${token}/_config/size`);
+      const { status, index, body } = await send("GET", `/${token}`);
       if (status === 404) return undefined;
-      const members = (nodeOf(body).nodes ?? []).map(({ key, createdIndex }) => ({
-        id: idOf(key),
+      const members = (parseNode(body).nodes ?? []).map(({ key, createdIndex }) => ({
+        id: getMemberId(key),
         createdIndex,
       }));
-      return { size: Number(nodeOf(size.body).value), index, members };
+      return { size: Number(parseNode(size.body).value), index, members };
     },
     async wait(token, waitIndex) {
-      const { body } = await ask("GET", `/${token}?recursive=true&wait=true&waitIndex=${waitIndex}`);
+      const { body } = await send("GET", `/${token}?recursive=true&wait=true&waitIndex=${waitIndex}`);
       if (body === "") return undefined;
-      const { key, createdIndex } = nodeOf(body);
-      return { id: idOf(key), createdIndex };
+      const { key, createdIndex } = parseNode(body);
+      return { id: getMemberId(key), createdIndex };
     },
     async kill() {
       await kill();

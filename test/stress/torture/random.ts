@@ -6,7 +6,7 @@ export interface Random {
 }
 
 /** Tommy Ettinger's mulberry32: 32 bits of state, plenty for choices in a test. */
-export function seededRandom(seed: number): Random {
+export function createSeededRandom(seed: number): Random {
   let state = seed >>> 0;
   const next = (): number => {
     state = (state + 0x6d_2b_79_f5) >>> 0;

@@ -1,5 +1,5 @@
 /** The operations of the load, independent of transport. A call throws `ServiceDiedError` if the service dies first. */
-export interface Listing {
+export interface TokenListing {
   readonly size: number;
   /** The `X-Etcd-Index` of the response. */
   readonly index: number;
@@ -12,7 +12,7 @@ export interface ServiceUnderTest {
   /** Registers a member. Returns its createdIndex, or undefined if it was rejected. */
   register(token: string, id: string, value: string): Promise<number | undefined>;
   /** Lists a token's members. Returns undefined for an unknown token. */
-  list(token: string): Promise<Listing | undefined>;
+  list(token: string): Promise<TokenListing | undefined>;
   /** Waits for the next event. Returns its createdIndex, or undefined if the long poll timed out. */
   wait(
     token: string,
@@ -25,7 +25,10 @@ export interface ServiceUnderTest {
 /**
  * Starts the service on a folder. `ready` rejects with `ServiceDiedError` if the service is killed before it is ready.
  */
-export type Start = (folder: string) => { readonly ready: Promise<ServiceUnderTest>; kill(): Promise<void> };
+export type StartService = (folder: string) => {
+  readonly ready: Promise<ServiceUnderTest>;
+  kill(): Promise<void>;
+};
 
 /** The service was killed before it responded, so the request may or may not have taken effect. */
-export class Died extends Error {}
+export class ServiceDiedError extends Error {}

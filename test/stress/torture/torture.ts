@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { actOnce, Nodes, Waiter } from "./clients.ts";
 import { Ledger, must } from "./ledger.ts";
-import { seededRandom } from "./random.ts";
-import { Died, type ServiceUnderTest, type Start } from "./service-under-test.ts";
+import { createSeededRandom } from "./random.ts";
+import { ServiceDiedError, type ServiceUnderTest, type StartService } from "./service-under-test.ts";
 
 export interface TortureOptions {
-  readonly start: Start;
+  readonly start: StartService;
   readonly seed: number;
   /** The number of kills. */
   readonly rounds: number;
@@ -30,7 +30,7 @@ const KILL_WITHIN_MS = 250;
 /** Each round waits for this many registrations, so that a slow machine also has something to lose. */
 const REGISTRATIONS_MIN = 3;
 /** How many tokens of earlier rounds are checked after each restart. At the end, all of them are checked. */
-const LOOKED_BACK = 40;
+const RECHECKED_TOKENS = 40;
 /** How long waiters may take to finish once their cluster is complete. A slow machine needs a moment to notify them. */
 const WAITERS_END_WITHIN_MS = 30_000;
 /** One round out of this number kills the service during startup. */
@@ -41,25 +41,25 @@ const KILL_AT_START = 8;
  * @throws Error with the seed, the round and the violation.
  */
 export async function torture({ start, seed, rounds, onRound }: TortureOptions): Promise<TortureSummary> {
-  const random = seededRandom(seed);
+  const random = createSeededRandom(seed);
   const ledger = new Ledger();
   const nodes = new Nodes();
   const waiters: Waiter[] = [];
   const folder = await mkdtemp(join(tmpdir(), "quorate-torture-"));
   let round = 0;
-  let running: ReturnType<Start> | undefined;
+  let running: ReturnType<StartService> | undefined;
   try {
     for (; round < rounds; round++) {
       running = start(folder);
       if (random.below(KILL_AT_START) === 0) {
-        const early = untilDeath(running.ready);
+        const early = runUntilKilled(running.ready);
         await delay(random.below(KILL_WITHIN_MS));
         await running.kill();
         await early;
         continue;
       }
       const service = await running.ready;
-      await lookBack(service, ledger, ledger.tokens.slice(-LOOKED_BACK));
+      await checkAfterRestart(service, ledger, ledger.tokens.slice(-RECHECKED_TOKENS));
       const registeredBefore = ledger.registrations;
       const underLoad = Promise.withResolvers<void>();
       const load = Array.from({ length: CLIENTS }, async () => {
@@ -69,18 +69,18 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
         for (;;) await actOnce(service, ledger, random, nodes);
       });
       const following = waiters.filter(({ complete }) => !complete).map((waiter) => waiter.follow(service));
-      const ended = Promise.all([...load, ...following].map((work) => untilDeath(work)));
+      const ended = Promise.all([...load, ...following].map((work) => runUntilKilled(work)));
       // The first violation ends the run.
       await Promise.race([underLoad.promise, ended]);
       await Promise.race([delay(random.below(KILL_WITHIN_MS)), ended]);
       await service.kill();
       await ended;
-      for (const token of ledger.tokens.slice(-2)) waiters.push(new Waiter(token, ledger.sizeOf(token)));
+      for (const token of ledger.tokens.slice(-2)) waiters.push(new Waiter(token, ledger.getSize(token)));
       onRound?.(round, ledger);
     }
     running = start(folder);
     const service = await running.ready;
-    await lookBack(service, ledger, ledger.tokens);
+    await checkAfterRestart(service, ledger, ledger.tokens);
     await completeAll(service, ledger, nodes, waiters);
     return {
       kills: rounds,
@@ -101,18 +101,22 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
 }
 
 /** Checks right after a restart that nothing acknowledged is missing, and that no index has gone back. */
-async function lookBack(service: ServiceUnderTest, ledger: Ledger, tokens: readonly string[]): Promise<void> {
+async function checkAfterRestart(
+  service: ServiceUnderTest,
+  ledger: Ledger,
+  tokens: readonly string[],
+): Promise<void> {
   const listings = await Promise.all(
     tokens.map(async (token) => [token, await ledger.list(service, token)] as const),
   );
-  for (const [token, listing] of listings) ledger.restarted(token, listing);
+  for (const [token, listing] of listings) ledger.checkAfterRestart(token, listing);
 }
 
-async function untilDeath(work: Promise<unknown>): Promise<void> {
+async function runUntilKilled(work: Promise<unknown>): Promise<void> {
   try {
     await work;
   } catch (error) {
-    if (!(error instanceof Died)) throw error;
+    if (!(error instanceof ServiceDiedError)) throw error;
   }
 }
 
@@ -129,7 +133,7 @@ async function completeAll(
     while (listing.members.length < listing.size) {
       const { id, value } = nodes.next();
       const createdIndex = await service.register(token, id, value);
-      if (createdIndex !== undefined) ledger.registered(token, id, createdIndex);
+      if (createdIndex !== undefined) ledger.recordRegistration(token, id, createdIndex);
       listing = await ledger.list(service, token);
     }
   }

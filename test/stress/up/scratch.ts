@@ -16,7 +16,7 @@ export function useScratch(): string {
 }
 
 /** The files in the directory, and the command lines of the processes that name it. */
-export function leftIn(path: string): readonly string[] {
+export function listLeftovers(path: string): readonly string[] {
   const commands = readdirSync("/proc").flatMap((pid) => {
     try {
       return /^\d+$/.test(pid) ? [readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ")] : [];

@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { Etcd3 } from "etcd3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ROOT, run, serveHttp } from "#test/cli/support/command.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { type Cluster, type ClusterOptions, startCluster } from "#tools/up/start-cluster.ts";
 import { startService } from "#tools/up/start-service.ts";
-import { leftIn, useScratch } from "./scratch.ts";
+import { listLeftovers, useScratch } from "./scratch.ts";
 
 const IMPORT = `const { startCluster } = await import(${JSON.stringify(join(ROOT, "src/tools/up/start-cluster.ts"))});`;
 
-async function started(options?: ClusterOptions): Promise<Cluster> {
+async function startTestCluster(options?: ClusterOptions): Promise<Cluster> {
   const cluster = await startCluster(options);
   onTestFinished(() => cluster.stop());
   return cluster;
@@ -33,27 +33,27 @@ async function kv(url: string | undefined, method: string, request: object): Pro
 describe.runIf(process.platform === "linux")("startCluster", () => {
   test("survives a killed and a paused leader, and stop leaves nothing behind", async () => {
     const scratch = useScratch();
-    const cluster = await started({ size: 3, extra: 1 });
-    const urlOf = (name: string) => cluster.members.find((member) => member.name === name)?.clientUrl;
+    const cluster = await startTestCluster({ size: 3, extra: 1 });
+    const getClientUrl = (name: string) => cluster.members.find((member) => member.name === name)?.clientUrl;
     expect(cluster.members.map(({ isProxy }) => isProxy)).toEqual([false, false, false, true]);
     expect(await (await fetch(`${cluster.url}?status`)).json()).toMatchObject({ state: "complete", size: 3 });
     const client = new Etcd3({ hosts: cluster.endpoints });
     await client.put("a").value("1");
     client.close();
-    expect(await kv(urlOf("infra4"), "range", {})).toMatchObject({ kvs: [{ value: btoa("1") }] });
+    expect(await kv(getClientUrl("infra4"), "range", {})).toMatchObject({ kvs: [{ value: btoa("1") }] });
 
     const killed = await cluster.kill("leader");
     const next = await cluster.leader();
     expect(next).not.toBe(killed);
-    await kv(urlOf(next), "put", { value: btoa("2") });
+    await kv(getClientUrl(next), "put", { value: btoa("2") });
     expect(await cluster.start(killed)).toBe(killed);
     const local = { serializable: true };
-    expect(await kv(urlOf(killed), "range", local)).toMatchObject({ kvs: [{ value: btoa("2") }] });
+    expect(await kv(getClientUrl(killed), "range", local)).toMatchObject({ kvs: [{ value: btoa("2") }] });
 
     const paused = await cluster.pause("leader");
-    await kv(urlOf(await cluster.leader()), "put", { value: btoa("3") });
+    await kv(getClientUrl(await cluster.leader()), "put", { value: btoa("3") });
     await cluster.resume(paused);
-    expect(await kv(urlOf(paused), "range", local)).toMatchObject({ kvs: [{ value: btoa("3") }] });
+    expect(await kv(getClientUrl(paused), "range", local)).toMatchObject({ kvs: [{ value: btoa("3") }] });
 
     await expect(cluster.start(paused)).rejects.toThrow(`${paused} is running: nothing to start`);
     await expect(cluster.kill("infra7")).rejects.toThrow('unknown name "infra7"; expected one of leader, ');
@@ -64,24 +64,24 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     await cluster.kill("infra1");
     await expect(cluster.leader()).rejects.toThrow("no leader: 0 of 3 members running, quorum is 2");
     for (const name of names) await cluster.start(name);
-    expect(await kv(urlOf("infra1"), "range", local)).toMatchObject({ kvs: [{ value: btoa("3") }] });
+    expect(await kv(getClientUrl("infra1"), "range", local)).toMatchObject({ kvs: [{ value: btoa("3") }] });
 
     await cluster.pause("infra2");
     await Promise.all([cluster.stop(), cluster[Symbol.asyncDispose]()]);
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
     await expect(cluster.start("infra1")).rejects.toMatchObject({ code: "not_running" });
   });
 
   test("bootstraps through DNS, and resumes the cluster of a dataDir", async () => {
     const dataDir = join(useScratch(), "kept");
-    const first = await started({ dns: true, dataDir });
+    const first = await startTestCluster({ dns: true, dataDir });
     const resolver = new Resolver();
     resolver.setServers([first.dns?.server ?? ""]);
     expect(await resolver.resolveSrv(`_etcd-server._tcp.${first.dns?.domain}`)).toHaveLength(1);
     await kv(first.endpoints[0], "put", { value: btoa("1") });
     await expect(startCluster({ dataDir })).rejects.toMatchObject({ code: "port_taken" });
     await first.stop();
-    const second = await started({ dataDir });
+    const second = await startTestCluster({ dataDir });
     expect(second.endpoints).toEqual(first.endpoints);
     expect(await kv(second.endpoints[0], "range", {})).toMatchObject({ kvs: [{ value: btoa("1") }] });
   });
@@ -101,11 +101,11 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     const failed = startCluster(options as ClusterOptions);
     await expect(failed).rejects.toThrow(message);
     await expect(failed).rejects.toMatchObject({ code });
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
   });
 
   test("times out under a test's fake timers, and names the endpoints that it waited for", async () => {
-    const flags = [`--listen-client-urls=http://127.0.0.1:${await freePort()}`];
+    const flags = [`--listen-client-urls=http://127.0.0.1:${await getFreePort()}`];
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     // On a busy machine, the service may be the one that is late.
@@ -131,7 +131,7 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     const script = `${IMPORT} await (await startCluster()).pause("leader"); process.kill(0, "SIGKILL");`;
     const child = spawn(process.execPath, ["--input-type=module", "-e", script], { detached: true });
     expect(await once(child, "exit")).toEqual([null, "SIGKILL"]);
-    await expect.poll(() => leftIn(scratch)).toEqual([]);
+    await expect.poll(() => listLeftovers(scratch)).toEqual([]);
   });
 
   test("lets a caller that forgets stop() exit, prints nothing and handles no signal", async () => {
@@ -139,7 +139,7 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     const script = `${IMPORT} await startCluster(); console.log(process.eventNames().join().includes("SIG"));`;
     const outcome = await run(process.execPath, ["--input-type=module", "-e", script], { env: { PATH: "" } });
     expect(outcome).toEqual({ code: 0, signal: null, stdout: "false\n", stderr: "" });
-    await expect.poll(() => leftIn(scratch)).toEqual([]);
+    await expect.poll(() => listLeftovers(scratch)).toEqual([]);
   });
 
   test("never removes a dataDir that holds other files", async () => {
@@ -154,7 +154,7 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
 describe.runIf(process.platform === "linux")("startService", () => {
   test("takes flags, and keeps its tokens in a dataDir", async () => {
     const scratch = useScratch();
-    const options = { dataDir: join(scratch, "kept"), port: await freePort(), flags: ["--max-size=2"] };
+    const options = { dataDir: join(scratch, "kept"), port: await getFreePort(), flags: ["--max-size=2"] };
     const first = await startService(options);
     onTestFinished(() => first.stop());
     expect((await fetch(`${first.url}/new?size=3`)).status).toBe(400);
@@ -164,7 +164,7 @@ describe.runIf(process.platform === "linux")("startService", () => {
     onTestFinished(() => second.stop());
     expect(await (await fetch(`${url}?status`)).json()).toMatchObject({ size: 2 });
     await second.stop();
-    expect(leftIn(scratch)).toEqual(["kept"]);
+    expect(listLeftovers(scratch)).toEqual(["kept"]);
   });
 
   test("does not mistake another server on its port for its own", async () => {
@@ -175,6 +175,6 @@ describe.runIf(process.platform === "linux")("startService", () => {
     await expect(startService({ port })).rejects.toThrow(
       /^discovery exited \(exit code 1\): .*port is in use/,
     );
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
   });
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { QUORATE, quorate, run } from "#test/cli/support/command.ts";
-import { leftIn, useScratch } from "./scratch.ts";
+import { listLeftovers, useScratch } from "./scratch.ts";
 
 const UP = ["up", "--size=1", "--port=0"];
 
@@ -22,7 +22,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
       const url = String.raw`http://127\.0\.0\.1:\d+/[0-9a-f]{32}`;
       expect(stdout).toMatch(new RegExp(`^OK\ninfra1 killed\ninfra1 started\n${3 + at}\n${url}\n$`));
     }
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
   });
 
   test("--exec forwards SIGTERM to the shell's programs, lets them finish, and exits with 143", async () => {
@@ -36,7 +36,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
       },
     );
     expect({ code, stdout }).toEqual({ code: 143, stdout: "OK\n" });
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
   });
 
   test("--json prints one line, and --kill finds the temporary cluster of its working directory", async () => {
@@ -55,7 +55,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     up.kill("SIGINT");
     expect(await once(up, "close")).toEqual([0, null]);
     expect(lines).toHaveLength(1);
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
   });
 
   test("--rm deletes only the cluster's own files from a --data-dir, whatever its name", async () => {
@@ -75,7 +75,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     const scratch = useScratch();
     const outcome = await run("sh", ["-c", '"$@" | head -1', "sh", QUORATE, ...UP, "--rm"]);
     expect(outcome.stderr).toBe("");
-    expect(leftIn(scratch)).toEqual([]);
+    expect(listLeftovers(scratch)).toEqual([]);
   });
 
   test.for([

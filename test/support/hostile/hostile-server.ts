@@ -5,22 +5,22 @@ import { type AddressInfo, createServer as createListener, type Server } from "n
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { Random } from "#test/sim/random.ts";
-import type { Envelope, Message } from "#wire/signed/messages.ts";
+import type { Envelope, SignedMessage } from "#wire/signed/messages.ts";
 import { CHALLENGE_HEADER } from "#wire/signed/messages.ts";
 import { SEED } from "../seed.ts";
-import { HostileService, type Lie, read, type ServiceAnswer } from "./hostile-service.ts";
+import { HostileService, type Lie, read, type ServiceResponse } from "./hostile-service.ts";
 
 type HttpLie = "redirect" | "endlessBody" | "slowBody" | "cutOff";
 
 export class HostileServer {
   /** Chooses the lie for each request. Undefined passes on the real service's response. */
-  lie: (posted: Message | undefined) => Lie | HttpLie | undefined = () => undefined;
+  lie: (posted: SignedMessage | undefined) => Lie | HttpLie | undefined = () => undefined;
   /** The URL, headers and body of every request. */
   readonly requests: string[] = [];
   /** The number of connections to the trap, an address that only this service names. */
   trapped = 0;
   readonly #http = createServer((request, response) => {
-    this.#answer(request, response).catch(() => response.destroy());
+    this.#respond(request, response).catch(() => response.destroy());
   });
   readonly #trap = createListener((socket) => {
     this.trapped++;
@@ -42,7 +42,7 @@ export class HostileServer {
   }
 
   get url(): string {
-    return urlOf(this.#http);
+    return getServerUrl(this.#http);
   }
 
   close(): void {
@@ -50,28 +50,28 @@ export class HostileServer {
     this.#http.close().closeAllConnections();
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { url = "", method, rawHeaders } = request;
     const posted = method === "POST" ? await text(request) : undefined;
     this.requests.push([url, ...rawHeaders, posted].join("\n"));
-    const trap = urlOf(this.#trap);
+    const trap = getServerUrl(this.#trap);
     const lie = this.lie(posted === undefined ? undefined : read(JSON.parse(posted) as Envelope));
     if (lie === "redirect") {
       response.writeHead(this.#random.pick([301, 302, 303, 307, 308]), { location: trap + url }).end();
-    } else if (lie === "endlessBody") Readable.from(spaces()).pipe(response);
+    } else if (lie === "endlessBody") Readable.from(generateSpaces()).pipe(response);
     else if (lie === "slowBody") response.write("{");
     else if (lie === "cutOff") response.write('{"registrations":[]}', () => response.destroy());
     else {
       this.#service ??= new HostileService(this.#random, trap);
       // The path tells the machines apart, because all of them have the same address.
-      const { status, headers, body } = await this.#service.answer(lie, url, posted, (sent) =>
+      const { status, headers, body } = await this.#service.respond(lie, url, posted, (sent) =>
         this.#forward(url.slice(url.lastIndexOf("/")), sent),
       );
       response.writeHead(status, headers).end(body);
     }
   }
 
-  async #forward(path: string, body: string | undefined): Promise<ServiceAnswer> {
+  async #forward(path: string, body: string | undefined): Promise<ServiceResponse> {
     const headers = { "content-type": "application/json" };
     const response = await fetch(
       this.#upstream + path,
@@ -82,8 +82,8 @@ export class HostileServer {
   }
 }
 
-const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+const getServerUrl = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
-function* spaces(): Generator<string> {
+function* generateSpaces(): Generator<string> {
   for (;;) yield " ".repeat(65_536);
 }

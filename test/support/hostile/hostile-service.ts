@@ -5,18 +5,24 @@
  */
 import { generateKeyPairSync, sign } from "node:crypto";
 import type { Random } from "#test/sim/random.ts";
-import type { Envelope, Message, MessageOf, Purpose, SignedState } from "#wire/signed/messages.ts";
+import type {
+  Envelope,
+  MessageByPurpose,
+  Purpose,
+  SignedMessage,
+  SignedState,
+} from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { SIGNATURE_CONTEXT } from "#wire/signed/verify-message.ts";
 
-export interface ServiceAnswer {
+export interface ServiceResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
 
 /** Sends a GET, or a POST of `body`, to the honest service. */
-export type Upstream = (body?: string) => Promise<ServiceAnswer>;
+export type Upstream = (body?: string) => Promise<ServiceResponse>;
 
 export const LIES = [
   "openToken",
@@ -55,7 +61,7 @@ export class HostileService {
   readonly #random: Random;
   readonly #trap: string;
   /** The messages seen so far, by signature, oldest first. */
-  readonly #heard = new Map<string, { readonly envelope: Envelope; readonly message: Message }>();
+  readonly #seen = new Map<string, { readonly envelope: Envelope; readonly message: SignedMessage }>();
   /** The last registration of each client. */
   readonly #offers = new Map<string, Envelope>();
 
@@ -70,19 +76,19 @@ export class HostileService {
    * @param lie Undefined for an honest response.
    * @param body Undefined for a GET.
    */
-  async answer(
+  async respond(
     lie: Lie | undefined,
     client: string,
     body: string | undefined,
     upstream: Upstream,
-  ): Promise<ServiceAnswer> {
+  ): Promise<ServiceResponse> {
     const posted = body === undefined ? undefined : (JSON.parse(body) as Envelope);
-    if (this.#hear(posted) === "registration" && posted !== undefined) this.#offers.set(client, posted);
-    if (lie === "replayedUpstream" && this.#heard.size > 0)
-      await upstream(JSON.stringify(this.#random.pick([...this.#heard.values()]).envelope));
+    if (this.#remember(posted) === "registration" && posted !== undefined) this.#offers.set(client, posted);
+    if (lie === "replayedUpstream" && this.#seen.size > 0)
+      await upstream(JSON.stringify(this.#random.pick([...this.#seen.values()]).envelope));
     const truth = await upstream(lie === "swallowed" ? undefined : body);
     const state = truth.status === 200 ? (JSON.parse(truth.body) as SignedState) : { registrations: [] };
-    for (const envelope of [state.descriptor, ...state.registrations, state.report]) this.#hear(envelope);
+    for (const envelope of [state.descriptor, ...state.registrations, state.report]) this.#remember(envelope);
     if (lie === undefined || lie === "replayedUpstream" || lie === "swallowed") return truth;
     const random = this.#random;
     if (lie === "wrongDate")
@@ -110,10 +116,10 @@ export class HostileService {
   ): unknown {
     const random = this.#random;
     const trap = [this.#trap];
-    const descriptor = this.#all("descriptor").at(-1);
+    const descriptor = this.#listSeen("descriptor").at(-1);
     const size = descriptor === undefined ? 1 : read<"descriptor">(descriptor).size;
     const own = [this.#offers.get(client) ?? []].flat();
-    const others = this.#all("registration").filter((each) => !own.some((it) => isTwin(it, each)));
+    const others = this.#listSeen("registration").filter((each) => !own.some((it) => isTwin(it, each)));
     /**
      * Returns the client's registration together with partners for it. For most reads the result is empty, so that the
      * client registers first.
@@ -124,7 +130,7 @@ export class HostileService {
         : [...own, ...partners]
             .filter((a, at, all) => all.findIndex((b) => isTwin(a, b)) === at)
             .slice(0, count);
-    const report = this.#all("report").at(-1);
+    const report = this.#listSeen("report").at(-1);
     const member = { id: "bad", name: "trap", peerUrls: trap, clientUrls: trap, isLearner: false };
     /** Lets the trap be a founder or the cluster's only member, through messages that `seal` makes look signed. */
     const lure = (seal: (envelope: Envelope, changes: object) => Envelope): SignedState => {
@@ -168,9 +174,9 @@ export class HostileService {
         return { ...fields, descriptor: pad(truth.descriptor), registrations, report: pad(truth.report) };
       }
       case "oldReport":
-        return { ...truth, report: report && random.pick(this.#all("report")) };
+        return { ...truth, report: report && random.pick(this.#listSeen("report")) };
       case "oldFounders":
-        return { descriptor, registrations: this.#all("registration").slice(0, size) };
+        return { descriptor, registrations: this.#listSeen("registration").slice(0, size) };
       case "oldPartners":
         return { descriptor, registrations: group(size, others) };
       case "split": {
@@ -196,21 +202,21 @@ export class HostileService {
     }
   }
 
-  #hear(envelope: Envelope | undefined): Purpose | undefined {
+  #remember(envelope: Envelope | undefined): Purpose | undefined {
     if (envelope === undefined) return undefined;
-    const heard = this.#heard.get(envelope.signature) ?? { envelope, message: read(envelope) };
-    this.#heard.set(envelope.signature, heard);
+    const heard = this.#seen.get(envelope.signature) ?? { envelope, message: read(envelope) };
+    this.#seen.set(envelope.signature, heard);
     return heard.message.purpose;
   }
 
-  #all(purpose: Purpose): Envelope[] {
-    return [...this.#heard.values()].flatMap((it) => (it.message.purpose === purpose ? it.envelope : []));
+  #listSeen(purpose: Purpose): Envelope[] {
+    return [...this.#seen.values()].flatMap((it) => (it.message.purpose === purpose ? it.envelope : []));
   }
 }
 
 /** Reads a message without checking its signature. */
-export function read<P extends Purpose>({ message }: Envelope): MessageOf<P> {
-  return JSON.parse(message) as MessageOf<P>;
+export function read<P extends Purpose>({ message }: Envelope): MessageByPurpose<P> {
+  return JSON.parse(message) as MessageByPurpose<P>;
 }
 
 /** Whether two registrations are for the same address. */

@@ -23,7 +23,7 @@ export const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 const CACHE = join(import.meta.dirname, "../../../.cache");
 /** Debian installs servers in sbin, which may not be on the PATH. */
-const PLACES = [
+const SEARCH_FOLDERS = [
   ...(process.env["PATH"] ?? "").split(delimiter),
   "/usr/local/sbin",
   "/usr/sbin",
@@ -32,9 +32,9 @@ const PLACES = [
 ];
 
 /** The absolute path of a program. */
-export function findProgram(name: string, places: readonly string[] = PLACES): Found<string> {
-  for (const place of places) {
-    const file = join(place, name);
+export function findProgram(name: string, folders: readonly string[] = SEARCH_FOLDERS): Found<string> {
+  for (const candidate of folders) {
+    const file = join(candidate, name);
     try {
       accessSync(file, constants.X_OK);
       return { type: "found", value: file };
@@ -45,9 +45,9 @@ export function findProgram(name: string, places: readonly string[] = PLACES): F
   return { type: "missing", reason: `${name} is not installed` };
 }
 
-function findEtcd(minor: string, places: readonly string[], hint: string): Found<EtcdBinaries> {
-  const etcd = findProgram("etcd", places);
-  const etcdctl = findProgram("etcdctl", places);
+function findEtcd(minor: string, folders: readonly string[], hint: string): Found<EtcdBinaries> {
+  const etcd = findProgram("etcd", folders);
+  const etcdctl = findProgram("etcdctl", folders);
   if (etcd.type === "missing" || etcdctl.type === "missing")
     return { type: "missing", reason: `etcd ${minor} is not here: ${hint}` };
   const asked = spawnSync(etcd.value, ["--version"], { encoding: "utf8" });
@@ -59,20 +59,28 @@ function findEtcd(minor: string, places: readonly string[], hint: string): Found
   return { type: "found", value: { version, etcd: etcd.value, etcdctl: etcdctl.value } };
 }
 
-export const etcd34 = findEtcd("3.4", PLACES, "apt-get install etcd-server etcd-client");
-export const etcd35 = findEtcd("3.5", [join(CACHE, "etcd-3.5/bin"), ...PLACES], "run scripts/fetch-etcd.sh");
+export const etcd34 = findEtcd("3.4", SEARCH_FOLDERS, "apt-get install etcd-server etcd-client");
+export const etcd35 = findEtcd(
+  "3.5",
+  [join(CACHE, "etcd-3.5/bin"), ...SEARCH_FOLDERS],
+  "run scripts/fetch-etcd.sh",
+);
 /** Whether an etcd 3.5 has at least this patch release. Newer releases fix some differences. */
 export function hasPatch({ version }: EtcdBinaries, patch: number): boolean {
   return Number(version.split(".")[2]) >= patch;
 }
 /** etcdutl ships with etcd. It does not run on machines where etcd needs its own C library. */
-export const etcdutl = findProgram("etcdutl", [join(CACHE, "etcd-3.5/root/usr/bin"), ...PLACES]);
+export const etcdutl = findProgram("etcdutl", [join(CACHE, "etcd-3.5/root/usr/bin"), ...SEARCH_FOLDERS]);
 
 /** Debian does not have these releases yet, so CI skips their tests. */
 function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
   const path = process.env[variable] ?? process.env[`TEST_${variable}`] ?? join(CACHE, `etcd-${minor}/bin`);
   const folder = findProgram("etcd", [path]).type === "found" ? path : dirname(path);
-  return findEtcd(minor, [folder, ...PLACES], `set ${variable} to its etcd binary, with etcdctl next to it`);
+  return findEtcd(
+    minor,
+    [folder, ...SEARCH_FOLDERS],
+    `set ${variable} to its etcd binary, with etcdctl next to it`,
+  );
 }
 export const etcd36 = findNewEtcd("3.6", "ETCD_36");
 export const etcd37 = findNewEtcd("3.7", "ETCD_37");
@@ -105,14 +113,14 @@ export const ETCDS: readonly (readonly [name: string, found: Found<EtcdBinaries>
 ];
 
 /** This checkout's node, pinned to a version of etcd. */
-export function quorateAs(minor: string): Found<EtcdBinaries> {
+export function pinQuorateTo(minor: string): Found<EtcdBinaries> {
   if (quorateNode.type === "missing") return quorateNode;
   const command = ["node", `--cluster-version=${minor}`];
   return { type: "found", value: { ...quorateNode.value, version: `${minor}.quorate`, command } };
 }
 
 /** Combines two requirements. */
-export function both<A, B>(a: Found<A>, b: Found<B>): Found<readonly [A, B]> {
+export function requireBoth<A, B>(a: Found<A>, b: Found<B>): Found<readonly [A, B]> {
   if (a.type === "missing") return a;
   if (b.type === "missing") return b;
   return { type: "found", value: [a.value, b.value] };

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
-import { freePort } from "../ports.ts";
+import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { READY, startMember } from "./etcd.ts";
 import { eventually } from "./eventually.ts";
@@ -13,7 +13,7 @@ import type { Program } from "./program.ts";
 import type { SmallDisk } from "./small-disk.ts";
 
 /** A member takes at most 7 s to respond. */
-const ANSWER_TIMEOUT_MS = 10_000;
+const RESPONSE_TIMEOUT_MS = 10_000;
 const FILL_KEYS = 50;
 /** Long timeouts keep a busy machine from causing elections. */
 export const STEADY: readonly string[] = ["--election-timeout=3000", "--heartbeat-interval=300"];
@@ -44,7 +44,7 @@ export interface ClusterMember {
   id: string;
 }
 
-interface Listed {
+interface ListedMember {
   readonly id: string;
   readonly name: string;
   readonly peerURLs: readonly string[];
@@ -54,17 +54,21 @@ interface Listed {
  * Whether this is etcd 3.6 or 3.7. Without the v2 API, this class can only found such a cluster and ask for its leader.
  */
 const lacksV2 = ({ version }: EtcdBinaries): boolean => /^3\.[67]\./.test(version);
-const hexId = (decimal = "0"): string => BigInt(decimal).toString(16);
+const toHexId = (decimal = "0"): string => BigInt(decimal).toString(16);
 
-async function askV3<T>(clientUrl: string, path: string): Promise<T> {
-  return (await (await ask(`${clientUrl}/v3/${path}`, { method: "POST" })).json()) as T;
+async function callV3<T>(clientUrl: string, path: string): Promise<T> {
+  return (await (await fetchWithTimeout(`${clientUrl}/v3/${path}`, { method: "POST" })).json()) as T;
 }
 
-async function membersAt({ clientUrl, kind }: ClusterMember): Promise<readonly Listed[]> {
+async function listMembersAt({ clientUrl, kind }: ClusterMember): Promise<readonly ListedMember[]> {
   if (!lacksV2(kind))
-    return ((await (await ask(`${clientUrl}/v2/members`)).json()) as { members: Listed[] }).members;
-  const { members } = await askV3<{ members: (Listed & { ID: string })[] }>(clientUrl, "cluster/member/list");
-  return members.map(({ ID, name, peerURLs }) => ({ id: hexId(ID), name, peerURLs }));
+    return ((await (await fetchWithTimeout(`${clientUrl}/v2/members`)).json()) as { members: ListedMember[] })
+      .members;
+  const { members } = await callV3<{ members: (ListedMember & { ID: string })[] }>(
+    clientUrl,
+    "cluster/member/list",
+  );
+  return members.map(({ ID, name, peerURLs }) => ({ id: toHexId(ID), name, peerURLs }));
 }
 
 export class Cluster {
@@ -90,11 +94,13 @@ export class Cluster {
   ): Promise<Cluster> {
     const cluster = new Cluster(lab, options);
     const places = await Promise.all(
-      kinds.map(async (kind, at) => cluster.#place(kind, at === 0 ? options.disk : undefined)),
+      kinds.map(async (kind, at) => cluster.#allocateMember(kind, at === 0 ? options.disk : undefined)),
     );
-    const bootstrap = options.bootstrap ?? ["--initial-cluster", listOf(places)];
-    cluster.#members = await Promise.all(places.map(async (place) => cluster.#start(place, bootstrap)));
-    await Promise.all(cluster.#members.map(async ({ program }) => program.says(READY)));
+    const bootstrap = options.bootstrap ?? ["--initial-cluster", formatInitialCluster(places)];
+    cluster.#members = await Promise.all(
+      places.map(async (allocation) => cluster.#start(allocation, bootstrap)),
+    );
+    await Promise.all(cluster.#members.map(async ({ program }) => program.waitForOutput(READY)));
     await cluster.#learnIds();
     return cluster;
   }
@@ -107,7 +113,7 @@ export class Cluster {
     return this.#members.filter(({ program }) => program.running);
   }
 
-  ofKind(kind: EtcdBinaries): readonly ClusterMember[] {
+  filterByKind(kind: EtcdBinaries): readonly ClusterMember[] {
     return this.#members.filter((member) => member.kind === kind);
   }
 
@@ -117,8 +123,10 @@ export class Cluster {
       const named = await Promise.all(
         this.running.map(async ({ clientUrl, kind }) => {
           if (lacksV2(kind))
-            return hexId((await askV3<{ leader?: string }>(clientUrl, "maintenance/status")).leader);
-          const { id } = (await (await ask(`${clientUrl}/v2/members/leader`)).json()) as { id?: string };
+            return toHexId((await callV3<{ leader?: string }>(clientUrl, "maintenance/status")).leader);
+          const { id } = (await (await fetchWithTimeout(`${clientUrl}/v2/members/leader`)).json()) as {
+            id?: string;
+          };
           return id;
         }),
       );
@@ -133,7 +141,7 @@ export class Cluster {
     await member.program.stop("SIGKILL");
     const { program } = await this.#start(member, []);
     member.program = program;
-    await member.program.says(READY);
+    await member.program.waitForOutput(READY);
     await this.afterRestart?.();
   }
 
@@ -148,7 +156,7 @@ export class Cluster {
   ): Promise<number | null> {
     await dismiss();
     this.#members = this.#members.filter((other) => other !== member);
-    const { code } = await member.program.ends();
+    const { code } = await member.program.waitForExit();
     await this.leader();
     return code;
   }
@@ -161,23 +169,25 @@ export class Cluster {
     kind: EtcdBinaries,
     announce = (peerUrl: string): Promise<unknown> => this.#announce(peerUrl),
   ): Promise<ClusterMember> {
-    const place = await this.#place(kind);
-    await announce(place.peerUrl);
+    const allocation = await this.#allocateMember(kind);
+    await announce(allocation.peerUrl);
     // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
     for (const peer of this.running)
-      await eventually(`${peer.name} lists ${place.name}`, async () => {
-        const listed = await (await ask(`http://127.0.0.1:${peer.listenPeerPort}/members`)).text();
-        return listed.includes(`"${place.peerUrl}"`) || undefined;
+      await eventually(`${peer.name} lists ${allocation.name}`, async () => {
+        const listed = await (
+          await fetchWithTimeout(`http://127.0.0.1:${peer.listenPeerPort}/members`)
+        ).text();
+        return listed.includes(`"${allocation.peerUrl}"`) || undefined;
       });
-    const all = listOf([...this.#members, place]);
-    const member = await this.#start(place, [
+    const all = formatInitialCluster([...this.#members, allocation]);
+    const member = await this.#start(allocation, [
       "--initial-cluster",
       all,
       "--initial-cluster-state",
       "existing",
     ]);
     this.#members = [...this.#members, member];
-    await member.program.says(READY);
+    await member.program.waitForOutput(READY);
     await this.#learnIds();
     return member;
   }
@@ -208,16 +218,16 @@ export class Cluster {
    * Returns the tree and member list on which all running members agree once they have caught up.
    * @throws Error if they keep differing. A single mismatch can come from a member's own writes.
    */
-  async agreedTree(): Promise<string> {
-    return eventually("all members have the same tree", () => this.#sameTree());
+  async waitForSameTree(): Promise<string> {
+    return eventually("all members have the same tree", () => this.#readSameTree());
   }
 
-  async #sameTree(): Promise<string> {
+  async #readSameTree(): Promise<string> {
     const views = await Promise.all(
       this.running.map(async (member) => {
-        await expectStatus(ask(`${member.clientUrl}/v2/keys/?quorum=true`), 200);
-        const tree = await ask(`${member.clientUrl}/v2/keys/?recursive=true&sorted=true`);
-        const members = await ask(`${member.clientUrl}/v2/members`);
+        await expectStatus(fetchWithTimeout(`${member.clientUrl}/v2/keys/?quorum=true`), 200);
+        const tree = await fetchWithTimeout(`${member.clientUrl}/v2/keys/?recursive=true&sorted=true`);
+        const members = await fetchWithTimeout(`${member.clientUrl}/v2/members`);
         return {
           member,
           text: await tree.text(),
@@ -240,10 +250,10 @@ export class Cluster {
     return first.text;
   }
 
-  async #place(kind: EtcdBinaries, disk?: SmallDisk): Promise<Omit<ClusterMember, "program">> {
+  async #allocateMember(kind: EtcdBinaries, disk?: SmallDisk): Promise<Omit<ClusterMember, "program">> {
     const name = `${kind.version.replaceAll(".", "-")}-${++this.#numbers}`;
-    const clientPort = await freePort();
-    const listenPeerPort = await freePort();
+    const clientPort = await getFreePort();
+    const listenPeerPort = await getFreePort();
     const peerPort = await this.links.advertise(name, listenPeerPort);
     return {
       name,
@@ -260,34 +270,43 @@ export class Cluster {
     };
   }
 
-  async #start(place: Omit<ClusterMember, "program">, bootstrap: readonly string[]): Promise<ClusterMember> {
+  async #start(
+    allocation: Omit<ClusterMember, "program">,
+    bootstrap: readonly string[],
+  ): Promise<ClusterMember> {
     const { flags: given = STEADY } = this.#options;
-    const flags = [...bootstrap, ...(typeof given === "function" ? given(place.kind) : given)];
-    const { program } = await startMember(this.#lab, place.kind, { ...place, flags });
-    return { ...place, program };
+    const flags = [...bootstrap, ...(typeof given === "function" ? given(allocation.kind) : given)];
+    const { program } = await startMember(this.#lab, allocation.kind, { ...allocation, flags });
+    return { ...allocation, program };
   }
 
   async #dismiss(member: ClusterMember): Promise<void> {
     const by = this.running.find((other) => other !== member);
-    await expectStatus(ask(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }), 204);
+    await expectStatus(
+      fetchWithTimeout(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }),
+      204,
+    );
   }
 
   async #announce(peerUrl: string): Promise<void> {
     const [by] = this.running;
     const body = JSON.stringify({ peerURLs: [peerUrl] });
     const headers = { "Content-Type": "application/json" };
-    await expectStatus(ask(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }), 201);
+    await expectStatus(
+      fetchWithTimeout(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }),
+      201,
+    );
   }
 
   async #learnIds(): Promise<void> {
     const [first] = this.running;
     // The queried member may be the last to learn of a new one.
     await eventually("all members are listed", async () => {
-      for (const { id, peerURLs } of first === undefined ? [] : await membersAt(first)) {
+      for (const { id, peerURLs } of first === undefined ? [] : await listMembersAt(first)) {
         const member = this.#members.find(({ peerUrl }) => peerURLs.includes(peerUrl));
         if (member === undefined) continue;
         member.id = id;
-        this.links.know(member.name, id);
+        this.links.registerId(member.name, id);
       }
       return this.#members.every(({ id }) => id !== "") || undefined;
     });
@@ -303,8 +322,8 @@ async function expectStatus(
   if (!wanted.includes(response.status)) throw new Error(`answered with ${response.status}: ${text}`);
 }
 
-function ask(url: string, options: RequestInit = {}): Promise<Response> {
-  return fetch(url, { ...options, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
+function fetchWithTimeout(url: string, options: RequestInit = {}): Promise<Response> {
+  return fetch(url, { ...options, signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
 }
 
 /**
@@ -315,14 +334,14 @@ async function putValue(url: string, value: string): Promise<Pick<Response, "sta
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const headers = { "Content-Type": "application/x-www-form-urlencoded" };
     const outgoing = request(url, { method: "PUT", headers }, resolve);
-    outgoing.setTimeout(ANSWER_TIMEOUT_MS, () => outgoing.destroy(new Error(`no response from ${url}`)));
+    outgoing.setTimeout(RESPONSE_TIMEOUT_MS, () => outgoing.destroy(new Error(`no response from ${url}`)));
     outgoing.on("error", reject).end(new URLSearchParams({ value }).toString());
   });
   const body = await readText(response);
   return { status: response.statusCode ?? 0, text: () => Promise.resolve(body) };
 }
 
-function listOf(members: readonly Omit<ClusterMember, "program">[]): string {
+function formatInitialCluster(members: readonly Omit<ClusterMember, "program">[]): string {
   return members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
 }
 

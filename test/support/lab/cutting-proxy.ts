@@ -5,7 +5,7 @@ import type { Lab } from "./lab.ts";
 export interface CuttingProxy {
   readonly url: string;
   /** Forwards the next request of `method`, and breaks the connection instead of delivering the response. */
-  dropAnswer(method: string): Promise<void>;
+  dropResponse(method: string): Promise<void>;
   /**
    * Forwards the next request of `method`, and breaks the connection at once.
    * @param before Called just before the request is forwarded.
@@ -14,7 +14,7 @@ export interface CuttingProxy {
 }
 
 /** The fault planned for the next request of a method. `done` is called after it. */
-interface Order {
+interface PlannedFault {
   readonly method: string;
   readonly before: (() => void) | undefined;
   readonly done: () => void;
@@ -25,11 +25,11 @@ interface Order {
  * @param target The destination port on 127.0.0.1.
  */
 export async function startCuttingProxy(lab: Lab, target: number, port: number): Promise<CuttingProxy> {
-  let order: Order | undefined;
+  let planned: PlannedFault | undefined;
   const sockets = new Set<Socket>();
   const server: Server = createServer((client) => {
     const service = connect(target, "127.0.0.1");
-    let carriedOut: Order | undefined;
+    let carriedOut: PlannedFault | undefined;
     const cut = (): void => {
       client.destroy();
       service.destroy();
@@ -44,9 +44,9 @@ export async function startCuttingProxy(lab: Lab, target: number, port: number):
       });
     }
     client.on("data", (bytes) => {
-      if (order !== undefined && bytes.toString("latin1").startsWith(`${order.method} `)) {
-        carriedOut = order;
-        order = undefined;
+      if (planned !== undefined && bytes.toString("latin1").startsWith(`${planned.method} `)) {
+        carriedOut = planned;
+        planned = undefined;
         carriedOut.before?.();
       }
       service.write(bytes, () => {
@@ -65,13 +65,13 @@ export async function startCuttingProxy(lab: Lab, target: number, port: number):
   await new Promise<void>((resolve) => {
     server.listen(port, "127.0.0.1", resolve);
   });
-  const give = (method: string, before: (() => void) | undefined): Promise<void> =>
+  const planFault = (method: string, before: (() => void) | undefined): Promise<void> =>
     new Promise((done) => {
-      order = { method, before, done };
+      planned = { method, before, done };
     });
   return {
     url: `http://127.0.0.1:${port}`,
-    dropAnswer: (method) => give(method, undefined),
-    breakAfter: (method, before) => give(method, before),
+    dropResponse: (method) => planFault(method, undefined),
+    breakAfter: (method, before) => planFault(method, before),
   };
 }

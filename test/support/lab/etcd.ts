@@ -1,8 +1,8 @@
 /** Runs etcd and etcdctl as their users do. */
 
 import { join } from "node:path";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { freePort } from "../ports.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
@@ -58,14 +58,14 @@ export async function startMember(
   options: MemberOptions,
 ): Promise<Member> {
   const { name, host = "127.0.0.1", scheme = "http", place, env = {}, flags } = options;
-  const clientPort = options.clientPort ?? (await freePort());
-  const peerPort = options.peerPort ?? (await freePort());
+  const clientPort = options.clientPort ?? (await getFreePort());
+  const peerPort = options.peerPort ?? (await getFreePort());
   const dataDir = options.dataDir ?? join(lab.dir, `${name}-${peerPort}`);
   const { advertised = host } = options;
   const clientUrl = `${scheme}://${advertised}:${clientPort}`;
   const peerUrl = `${scheme}://${advertised}:${peerPort}`;
   const args = [...(etcd.command ?? []), "--name", name, "--data-dir", dataDir];
-  const agentPort = etcd.hasAgent ? (options.agentPort ?? (await freePort())) : undefined;
+  const agentPort = etcd.hasAgent ? (options.agentPort ?? (await getFreePort())) : undefined;
   if (agentPort !== undefined) args.splice(args.indexOf("--"), 0, `--agent-port=${agentPort}`);
   if (!/^3\.[67]\./.test(etcd.version)) args.push("--enable-v2=true");
   args.push(
@@ -81,7 +81,7 @@ export async function startMember(
 }
 
 /** Waits for the cluster version. Setting it is a write, which could otherwise come after the test's first one. */
-export async function agreedVersion(clientUrl: string): Promise<string> {
+export async function waitForClusterVersion(clientUrl: string): Promise<string> {
   return eventually("a version is agreed on", async () => {
     const { etcdcluster, storage = etcdcluster } = (await (
       await fetch(`${clientUrl}/version`)
@@ -91,12 +91,12 @@ export async function agreedVersion(clientUrl: string): Promise<string> {
 }
 
 /** Starts a single-member cluster, with the cheapest password hashes. */
-export async function startLoner(lab: Lab, etcd: EtcdBinaries, name: string): Promise<Member> {
-  const peerPort = await freePort();
+export async function startSingleMember(lab: Lab, etcd: EtcdBinaries, name: string): Promise<Member> {
+  const peerPort = await getFreePort();
   const flags = ["--initial-cluster", `${name}=http://127.0.0.1:${peerPort}`, "--bcrypt-cost=4"];
   const member = await startMember(lab, etcd, { name, peerPort, flags });
-  await member.program.says(READY);
-  await agreedVersion(member.clientUrl);
+  await member.program.waitForOutput(READY);
+  await waitForClusterVersion(member.clientUrl);
   return member;
 }
 
@@ -113,12 +113,12 @@ export async function startAgain(
 }
 
 /** Waits until all of them serve. */
-export async function allReady(members: readonly Member[]): Promise<void> {
-  await Promise.all(members.map(async (member) => member.program.says(READY)));
+export async function waitUntilReady(members: readonly Member[]): Promise<void> {
+  await Promise.all(members.map(async (member) => member.program.waitForOutput(READY)));
 }
 
 /** Waits until each member answers a linearizable read. A write that is sent to a dead leader would be lost. */
-export async function allHealthy(members: readonly Pick<Member, "clientUrl">[]): Promise<void> {
+export async function waitUntilHealthy(members: readonly Pick<Member, "clientUrl">[]): Promise<void> {
   for (const { clientUrl } of members)
     await eventually(`${clientUrl} is healthy`, async () => {
       const health = await (await fetch(`${clientUrl}/health`)).text();
@@ -146,12 +146,12 @@ export async function etcdctl(
   ...args: readonly string[]
 ): Promise<string> {
   // Newer versions of etcdctl warn about this variable.
-  const env = isAtLeast(etcd.version, "3.6") ? {} : { ETCDCTL_API: api };
+  const env = isVersionAtLeast(etcd.version, "3.6") ? {} : { ETCDCTL_API: api };
   return lab.ok(etcd.etcdctl, [`--endpoints=${endpoints.join(",")}`, ...PATIENT[api], ...args], { env });
 }
 
 /** Puts a value through the first member and gets it from the last, over both APIs. Throws if the values differ. */
-export async function dataGoesInAndOut(
+export async function checkPutAndGet(
   lab: Lab,
   etcd: EtcdBinaries,
   members: readonly Member[],
@@ -160,7 +160,7 @@ export async function dataGoesInAndOut(
   const last = members.at(-1)?.clientUrl ?? "";
   const value = `written through ${first}`;
   // The caller may just have killed the leader.
-  await allHealthy(members);
+  await waitUntilHealthy(members);
   await etcdctl(lab, etcd, [first], "3", "put", "in-v3", value);
   await etcdctl(lab, etcd, [first], "2", "set", "/in-v2", value);
   const got = [
@@ -171,7 +171,7 @@ export async function dataGoesInAndOut(
 }
 
 /** The names in the member list as this member knows it, sorted. */
-export async function memberNames(lab: Lab, etcd: EtcdBinaries, member: Member): Promise<string[]> {
+export async function listMemberNames(lab: Lab, etcd: EtcdBinaries, member: Member): Promise<string[]> {
   const text = await etcdctl(lab, etcd, [member.clientUrl], "3", "member", "list", "-w", "json");
   const list = JSON.parse(text) as { members: { name: string }[] };
   return list.members.map(({ name }) => name).toSorted();

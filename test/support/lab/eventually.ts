@@ -1,6 +1,6 @@
 /** Polling for conditions that have no event. */
 import { setTimeout as pause } from "node:timers/promises";
-import { PATIENCE_MS } from "./program.ts";
+import { WAIT_TIMEOUT_MS } from "./program.ts";
 
 /** The pause grows with each attempt, because frequent polling takes CPU time from the programs under test. */
 const PAUSE_STEPS = 8;
@@ -15,15 +15,15 @@ export const SLOW_POLL_MS = 1600;
  */
 export async function eventually<T>(
   what: string,
-  ask: () => Promise<T | undefined>,
+  poll: () => Promise<T | undefined>,
   pauseMaxMs = POLL_MS,
-  patienceMs = PATIENCE_MS,
+  patienceMs = WAIT_TIMEOUT_MS,
 ): Promise<T> {
   const deadline = Date.now() + patienceMs;
   for (let attempt = 1; ; attempt++) {
     let cause: unknown;
     try {
-      const answer = await ask();
+      const answer = await poll();
       if (answer !== undefined) return answer;
     } catch (error) {
       cause = error;
@@ -39,8 +39,8 @@ export async function eventually<T>(
  * @param notYet Matches the rejection for that case, which proves that nothing has changed. Any other error is thrown
  * at once.
  */
-export async function onceAccepted<T>(notYet: RegExp, change: () => Promise<T>): Promise<T> {
-  const deadline = Date.now() + PATIENCE_MS;
+export async function retryUntilAccepted<T>(notYet: RegExp, change: () => Promise<T>): Promise<T> {
+  const deadline = Date.now() + WAIT_TIMEOUT_MS;
   for (;;) {
     try {
       return await change();

@@ -9,7 +9,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 
 const disk = process.argv[2] ?? "";
 const directory = join(disk, "wal");
-const codeOf = (error: unknown): unknown =>
+const describeError = (error: unknown): unknown =>
   error instanceof EnvironmentError ? [error.code, error.message] : error;
 
 const wal = await createWal({ directory, logger: silentLogger }, { nodeId: 1n, clusterId: 2n });
@@ -21,7 +21,7 @@ while (failure === undefined) {
     await wal.append([{ entries: [entry], hardState: { term: 1, vote: 1n, commit: acknowledged } }], true);
     acknowledged += 1;
   } catch (error) {
-    failure = codeOf(error);
+    failure = describeError(error);
   }
 }
 await wal.close();
@@ -31,7 +31,7 @@ mkdirSync(snap);
 const folder = await SnapshotFolder.open(snap, silentLogger);
 const confState = { voters: [1n], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 const data = new Uint8Array(1_000_000).fill(7);
-const snapshot = await folder.save({ index: 1, term: 1, confState, data }).catch(codeOf);
+const snapshot = await folder.save({ index: 1, term: 1, confState, data }).catch(describeError);
 
 const { entries } = readContents(directory, { index: 0, term: 0 }).contents;
 const left = readdirSync(snap);

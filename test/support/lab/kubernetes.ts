@@ -1,7 +1,7 @@
 /** Kubernetes without nodes: the API server on a quorate cluster, and the controllers that create pods. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { both, type Found, findProgram } from "./binaries.ts";
+import { type Found, findProgram, requireBoth } from "./binaries.ts";
 import { eventually, SLOW_POLL_MS } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 
@@ -15,8 +15,8 @@ export interface Kubernetes {
 }
 
 function find(): Found<Kubernetes> {
-  const servers = both(findProgram("kube-apiserver"), findProgram("kube-controller-manager"));
-  const all = both(servers, findProgram("kubectl"));
+  const servers = requireBoth(findProgram("kube-apiserver"), findProgram("kube-controller-manager"));
+  const all = requireBoth(servers, findProgram("kubectl"));
   if (all.type === "missing") return all;
   const [[apiServer, controllerManager], kubectl] = all.value;
   return { type: "found", value: { apiServer, controllerManager, kubectl } };

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
 import type { Found } from "./binaries.ts";
-import { type Exit, LONG_PATIENCE_MS, PATIENCE_MS, Program } from "./program.ts";
+import { type Exit, LONG_WAIT_TIMEOUT_MS, Program, WAIT_TIMEOUT_MS } from "./program.ts";
 
 /** The limit on a program's name within the name of its output file. A name can be a whole command line. */
 const FILE_NAME_LENGTH = 80;
@@ -41,7 +41,7 @@ export class Lab {
     const program = new Program(name, file, argv, {
       env: { ...process.env, ...options.env },
       cwd: this.dir,
-      patienceMs: options.patienceMs ?? PATIENCE_MS,
+      patienceMs: options.patienceMs ?? WAIT_TIMEOUT_MS,
     });
     this.#programs.push(program);
     return program;
@@ -50,7 +50,7 @@ export class Lab {
   /** Runs a program to its end. */
   async run(command: string, args: readonly string[], options: StartOptions = {}): Promise<Finished> {
     const program = this.start(`${command} ${args.join(" ")}`, command, args, options);
-    const exit = await program.ends();
+    const exit = await program.waitForExit();
     this.#programs.splice(this.#programs.indexOf(program), 1);
     return { ...exit, output: program.output };
   }
@@ -68,12 +68,12 @@ export class Lab {
   }
 
   /** Includes the programs of a shared lab in `formatTails`. */
-  includeTailsOf(other: Lab): void {
+  includeTailsFrom(other: Lab): void {
     this.#shared.add(other);
   }
 
   /** Returns the last output of each program. */
-  tails(): string {
+  formatTails(): string {
     return [...this.#shared, this]
       .flatMap((lab) => lab.#programs.map((program) => program.tail()))
       .join("\n");
@@ -104,8 +104,8 @@ export class Lab {
 export function openLab<T>(context: TestContext, needed: Found<T>): readonly [lab: Lab, needed: T] {
   if (needed.type === "missing") return context.skip(needed.reason);
   const lab = new Lab();
-  context.onTestFailed(() => console.error(lab.tails()));
+  context.onTestFailed(() => console.error(lab.formatTails()));
   // On a busy disk, deleting a clone with its node_modules can take longer than the usual limit for a hook.
-  context.onTestFinished(() => lab.close(), LONG_PATIENCE_MS);
+  context.onTestFinished(() => lab.close(), LONG_WAIT_TIMEOUT_MS);
   return [lab, needed.value];
 }

@@ -60,7 +60,7 @@ export class Machine implements Place {
     const inHub = { place: this.#hub };
     const hold = ["--net", "sh", "-c", "echo ready; exec sleep infinity"];
     this.#holder = this.#lab.start(`machine ${this.name}`, "unshare", hold, inHub);
-    await this.#holder.says(/^ready/);
+    await this.#holder.waitForOutput(/^ready/);
     const cable = `ip link add ${this.name} type veth peer name eth0 netns ${this.#holder.pid}
 ip link set ${this.name} master hub up`;
     await this.#lab.ok("sh", ["-ec", cable], inHub);
@@ -74,13 +74,13 @@ ip address add ${this.address}/16 dev eth0; ip link set lo up; ip link set eth0 
   }
 
   /** The IDs of the processes that run on this machine. */
-  processes(): readonly number[] {
+  listProcesses(): readonly number[] {
     const holder = this.#holder?.running === true ? this.#holder.pid : undefined;
-    const network = holder === undefined ? undefined : networkOf(holder);
+    const network = holder === undefined ? undefined : readNetworkNamespace(holder);
     if (network === undefined) return [];
     return readdirSync("/proc")
       .map(Number)
-      .filter((pid) => pid !== holder && networkOf(pid) === network);
+      .filter((pid) => pid !== holder && readNetworkNamespace(pid) === network);
   }
 
   /** Removes the machine without closing its connections, as a power failure does. */
@@ -101,7 +101,7 @@ ip address add ${this.address}/16 dev eth0; ip link set lo up; ip link set eth0 
   }
 }
 
-function networkOf(pid: number): string | undefined {
+function readNetworkNamespace(pid: number): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/ns/net`);
   } catch {

@@ -2,7 +2,7 @@
 import { Client, credentials } from "@grpc/grpc-js";
 
 /** Maintenance.Hash: the hash of a member's whole database. */
-export async function maintenanceHash(clientUrl: string): Promise<number> {
+export async function fetchMaintenanceHash(clientUrl: string): Promise<number> {
   const client = new Client(new URL(clientUrl).host, credentials.createInsecure());
   try {
     const answer = await new Promise<Buffer>((resolve, reject) => {
@@ -14,14 +14,14 @@ export async function maintenanceHash(clientUrl: string): Promise<number> {
         (error, bytes) => (error === null && bytes !== undefined ? resolve(bytes) : reject(error)),
       );
     });
-    return uint32In(answer, 2);
+    return readUint32Field(answer, 2);
   } finally {
     client.close();
   }
 }
 
 /** Reads a numeric field from a protobuf message whose other fields are all messages. */
-function uint32In(message: Buffer, field: number): number {
+function readUint32Field(message: Buffer, field: number): number {
   for (let at = 0; at < message.length; ) {
     const tag = message[at] ?? 0;
     let value = 0;

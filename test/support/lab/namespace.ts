@@ -47,7 +47,7 @@ export async function openNamespace(lab: Lab, options: NamespaceOptions): Promis
   const holder = lab.start("namespace", "unshare", [...UNSHARE, "sh", "-c", SETUP], {
     env: { FILES: lab.dir, ADDRESSES: (options.addresses ?? []).join(" ") },
   });
-  await holder.says(/the namespace is ready/);
+  await holder.waitForOutput(/the namespace is ready/);
   // Entering a mount namespace escapes any chroot that the tests run in. `--root` returns to it.
   const enter = ["--target", String(holder.pid), "--net", "--mount", "--root"];
   if (AS_ROOT.length > 0) enter.push("--user", "--preserve-credentials");

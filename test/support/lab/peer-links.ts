@@ -3,7 +3,7 @@
  * listener. The caller is identified by `X-Server-From` in a connection's first request.
  */
 import { connect, createServer, type Socket } from "node:net";
-import { freePort } from "../ports.ts";
+import { getFreePort } from "../ports.ts";
 import type { Lab } from "./lab.ts";
 
 /** The largest head that a request between members can have. */
@@ -33,7 +33,7 @@ export class PeerLinks {
 
   /** Opens a port that forwards to a member's `listenPort`, and returns it for the member to advertise. */
   async advertise(name: string, listenPort: number): Promise<number> {
-    const port = await freePort();
+    const port = await getFreePort();
     const server = createServer((caller) => this.#join(caller, connect(listenPort, "127.0.0.1"), name));
     this.#lab.onClose(() => {
       server.close();
@@ -46,7 +46,7 @@ export class PeerLinks {
   }
 
   /** Registers a member's ID. Its connections cannot be cut before that. */
-  know(name: string, id: string): void {
+  registerId(name: string, id: string): void {
     this.#names.set(id, name);
   }
 
@@ -58,7 +58,7 @@ export class PeerLinks {
   }
 
   /** Restores all links. Silenced connections resume. */
-  mend(): void {
+  heal(): void {
     this.#cuts.clear();
     for (const { sockets } of this.#wires) for (const socket of sockets) socket.resume();
   }
@@ -87,19 +87,19 @@ export class PeerLinks {
         if (!onto.destroyed && !onto.write(bytes)) {
           from.pause();
           onto.once("drain", () => {
-            if (this.#cutOf(wire) === undefined) from.resume();
+            if (this.#findCut(wire) === undefined) from.resume();
           });
         }
       });
     }
   }
 
-  #cutOf({ from, to }: Wire): CutKind | undefined {
+  #findCut({ from, to }: Wire): CutKind | undefined {
     return from === undefined ? undefined : this.#cuts.get(`${this.#names.get(from)} ${to}`);
   }
 
   #enforce(wire: Wire): void {
-    const kind = this.#cutOf(wire);
+    const kind = this.#findCut(wire);
     if (kind === undefined) return;
     for (const socket of wire.sockets) {
       if (kind === "broken") socket.destroy();

@@ -8,9 +8,9 @@ export interface Exit {
 }
 
 /** The default time limit for expected output or an exit. */
-export const PATIENCE_MS = 60_000;
+export const WAIT_TIMEOUT_MS = 60_000;
 /** The time limit for a program that downloads, builds or computes. */
-export const LONG_PATIENCE_MS = 240_000;
+export const LONG_WAIT_TIMEOUT_MS = 240_000;
 /** The time between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 10_000;
 /** The number of output lines in a failure message. */
@@ -88,7 +88,7 @@ export class Program {
    * Waits until the output matches `pattern`. @param from The offset at which to start (see `mark`).
    * @throws Error if the program exits or its time limit passes first.
    */
-  async says(pattern: RegExp, from = 0): Promise<RegExpExecArray> {
+  async waitForOutput(pattern: RegExp, from = 0): Promise<RegExpExecArray> {
     const deadline = AbortSignal.timeout(this.#patienceMs);
     for (;;) {
       const found = pattern.exec(this.output.slice(from));
@@ -96,7 +96,7 @@ export class Program {
       if (this.#exit !== undefined) throw new Error(`${this.name} ended without ${pattern}\n${this.tail()}`);
       if (deadline.aborted)
         throw new Error(`${this.name} did not say ${pattern} in ${this.#patienceMs} ms\n${this.tail()}`);
-      await this.#change(deadline);
+      await this.#waitForChange(deadline);
     }
   }
 
@@ -114,12 +114,12 @@ export class Program {
    * Waits for the program to exit.
    * @throws Error if the time limit passes first.
    */
-  async ends(): Promise<Exit> {
+  async waitForExit(): Promise<Exit> {
     const deadline = AbortSignal.timeout(this.#patienceMs);
     while (this.#exit === undefined) {
       if (deadline.aborted)
         throw new Error(`${this.name} did not end in ${this.#patienceMs} ms\n${this.tail()}`);
-      await this.#change(deadline);
+      await this.#waitForChange(deadline);
     }
     return this.#exit;
   }
@@ -142,7 +142,7 @@ export class Program {
   }
 
   /** Resolves with the next output, the end, or the deadline. */
-  async #change(deadline: AbortSignal): Promise<void> {
+  async #waitForChange(deadline: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => {
       const wake = (): void => {
         this.#waiting.delete(wake);

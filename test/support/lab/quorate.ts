@@ -1,8 +1,8 @@
 /** `quorate serve` as a process of its own, on a registry that outlives it. */
 import { join } from "node:path";
 import { toPageUrl } from "#client/signed/join-url.ts";
-import { freePort } from "../ports.ts";
-import { byStore, storeFlags } from "../test-store.ts";
+import { getFreePort } from "../ports.ts";
+import { getStoreFlags, selectByStore } from "../test-store.ts";
 import { ETCDS, QUORATE } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
@@ -15,7 +15,7 @@ const SERVING = /ready to serve discovery requests/;
  * The etcd versions that register with the service. They differ in ways that the store never sees, so only the SQLite
  * run uses all of them.
  */
-export const CLIENT_ETCDS = byStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
+export const CLIENT_ETCDS = selectByStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
 
 export interface QuorateOptions {
   /** Another version of quorate. */
@@ -56,11 +56,11 @@ export class Quorate {
   }
 
   static async start(lab: Lab, options: QuorateOptions = {}): Promise<Quorate> {
-    const { host = "127.0.0.1", port = await freePort(), tls } = options;
+    const { host = "127.0.0.1", port = await getFreePort(), tls } = options;
     const scheme = tls === undefined ? "http" : "https";
-    const dns = options.dns ?? `127.0.0.1:${await freePort()}`;
+    const dns = options.dns ?? `127.0.0.1:${await getFreePort()}`;
     const service = new Quorate(lab, options, `${scheme}://${host}:${port}`, dns);
-    await service.#program.says(SERVING);
+    await service.#program.waitForOutput(SERVING);
     return service;
   }
 
@@ -72,7 +72,7 @@ export class Quorate {
   async restart(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     await this.#program.stop(signal);
     this.#program = this.#start();
-    await this.#program.says(SERVING);
+    await this.#program.waitForOutput(SERVING);
   }
 
   /** Restarts the service with an empty registry. */
@@ -96,7 +96,7 @@ export class Quorate {
   }
 
   /** Prepares a token of the caller's choice, as etcd guides do with another etcd. @returns the discovery URL. */
-  async customToken(name: string, size: number): Promise<string> {
+  async createCustomToken(name: string, size: number): Promise<string> {
     return prepareCustomToken(this.#lab, this.url, name, size);
   }
 
@@ -109,7 +109,7 @@ export class Quorate {
   }
 
   /** `GET /TOKEN?domain`. */
-  async domain(discoveryUrl: string): Promise<string> {
+  async fetchDomain(discoveryUrl: string): Promise<string> {
     return this.curl("--fail-with-body", `${toPageUrl(discoveryUrl)}?domain`);
   }
 
@@ -130,7 +130,7 @@ export class Quorate {
 
   #start(): Program {
     const data = join(this.#lab.dir, this.#registry);
-    const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...storeFlags(data)];
+    const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...getStoreFlags(data)];
     const { binary = QUORATE, flags = [], place, tls } = this.#options;
     if (this.#options.dns === undefined) args.push("--dns-threads=0");
     args.push(...flags);

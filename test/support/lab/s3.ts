@@ -1,7 +1,7 @@
 /** A real S3 server: SeaweedFS, from `.ci/install`. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../ports.ts";
+import { getFreePort } from "../ports.ts";
 import { findProgram } from "./binaries.ts";
 import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
@@ -40,14 +40,14 @@ export async function startS3(
   const credentials = [{ accessKey: ACCESS_KEY, secretKey: SECRET_KEY }];
   const identity = { name: "test", credentials, actions: ["Admin", "Read", "Write", "List"] };
   writeFileSync(join(dir, "s3.json"), JSON.stringify({ identities: [identity] }));
-  const port = await freePort();
+  const port = await getFreePort();
   const flags = [`-dir=${dir}`, "-ip=127.0.0.1", "-master.peers=none", "-master.telemetry=false"];
   flags.push("-master.volumeSizeLimitMB=1000", "-volume.max=100", "-volume.minFreeSpace=0");
   flags.push("-s3", `-s3.config=${dir}/s3.json`, `-s3.ip.bind=${host}`, "-s3.port.iceberg=0");
   flags.push(`-s3.localSocket=${dir}/s3.sock`, `-filer.localSocket=${dir}/filer.sock`);
   for (const part of ["master", "volume", "filer", "s3"]) {
-    const grpc = await freePort();
-    flags.push(`-${part}.port=${part === "s3" ? port : await freePort()}`, `-${part}.port.grpc=${grpc}`);
+    const grpc = await getFreePort();
+    flags.push(`-${part}.port=${part === "s3" ? port : await getFreePort()}`, `-${part}.port.grpc=${grpc}`);
     // No flag moves this socket.
     lab.onClose(() => rmSync(`/tmp/seaweedfs-${part}-grpc-${grpc}.sock`, { force: true }));
   }
@@ -72,7 +72,7 @@ export async function startS3(
       [...curl, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-X", method, url + path, ...more],
       { place },
     );
-  await program.says(/Start Seaweed S3 API Server/);
+  await program.waitForOutput(/Start Seaweed S3 API Server/);
   await eventually("the bucket accepts a write", async () => {
     await send("PUT", "/backups").catch(() => undefined);
     return send("PUT", "/backups/probe", "--data-binary", "probe");

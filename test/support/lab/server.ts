@@ -99,7 +99,7 @@ export async function bootServer(
   ];
   const options = { env: { CGROUP, DEBIAN }, place: machine };
   const program = lab.start(name, "sh", ["-c", ISOLATE, "isolate", ...boot], options);
-  await program.says(BOOTED);
+  await program.waitForOutput(BOOTED);
   const findInit = (): number =>
     Number.parseInt(readFileSync(join(CGROUP, "payload/init.scope/cgroup.procs"), "utf8"), 10);
   let init = findInit();
@@ -112,7 +112,7 @@ export async function bootServer(
       const mark = program.mark();
       // systemd takes this signal as Ctrl-Alt-Del.
       process.kill(init, "SIGINT");
-      await program.says(BOOTED, mark);
+      await program.waitForOutput(BOOTED, mark);
       init = findInit();
     },
     async destroy() {

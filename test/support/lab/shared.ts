@@ -6,13 +6,13 @@ import { Lab } from "./lab.ts";
  * Call this at the top level of a test file. Tests must not change anything that another test can observe.
  * @returns a function that calls `start` on first use. The programs run until the file's last test has ended.
  */
-export function shared<T>(start: (lab: Lab) => Promise<T>): (user: Lab) => Promise<T> {
+export function shareAcrossTests<T>(start: (lab: Lab) => Promise<T>): (user: Lab) => Promise<T> {
   let owner: Lab | undefined;
   let started: Promise<T> | undefined;
   afterAll(() => owner?.close());
   return (user) => {
     owner ??= new Lab();
-    user.includeTailsOf(owner);
+    user.includeTailsFrom(owner);
     return (started ??= start(owner));
   };
 }

@@ -5,7 +5,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import type { Lab, Place } from "./lab.ts";
-import { PATIENCE_MS } from "./program.ts";
+import { WAIT_TIMEOUT_MS } from "./program.ts";
 
 const DONE = "the-command-has-ended";
 /** Run this first if a command opens its outputs by path. Node provides sockets, which cannot be opened that way. */
@@ -14,7 +14,7 @@ export const PIPES = "exec > >(exec cat) 2>&1";
 export class Shell {
   readonly #child: ReturnType<typeof spawn>;
   #output = "";
-  #heard: () => void = () => {};
+  #onOutput: () => void = () => {};
 
   /** @param environment Added to this process's variables. */
   constructor(lab: Lab, place: Place, environment: Readonly<Record<string, string>>) {
@@ -24,13 +24,13 @@ export class Shell {
     // Entering a namespace resets the working directory. With two streams, a command's errors could be read after
     // its end, and count as output of the next command.
     this.#child.stdin?.write(`exec 2>&1; cd '${lab.dir}'\n`);
-    const hear = (chunk: Buffer): void => {
+    const onOutput = (chunk: Buffer): void => {
       this.#output += chunk.toString();
-      this.#heard();
+      this.#onOutput();
     };
-    this.#child.stdout?.on("data", hear);
-    this.#child.stderr?.on("data", hear);
-    const ended = once(this.#child, "exit").then(() => this.#heard());
+    this.#child.stdout?.on("data", onOutput);
+    this.#child.stderr?.on("data", onOutput);
+    const ended = once(this.#child, "exit").then(() => this.#onOutput());
     lab.onClose(async () => {
       const { pid } = this.#child;
       if (pid === undefined) return;
@@ -51,13 +51,13 @@ export class Shell {
   async run(command: string): Promise<string> {
     this.#output = "";
     this.#child.stdin?.write(`${command}\n{ echo; echo ${DONE}; } 2>&1\n`);
-    const slow = setTimeout(() => this.#reportSlow(command), PATIENCE_MS);
+    const slow = setTimeout(() => this.#reportSlow(command), WAIT_TIMEOUT_MS);
     try {
       while (!this.#output.includes(`\n${DONE}\n`)) {
         const end = this.#child.signalCode ?? this.#child.exitCode;
         if (end !== null) throw new Error(`the shell ended with ${end} during: ${command}\n${this.#output}`);
         await new Promise<void>((resolve) => {
-          this.#heard = resolve;
+          this.#onOutput = resolve;
         });
       }
     } finally {
@@ -72,6 +72,6 @@ export class Shell {
     const { stdout } = spawnSync("ps", ["--forest", `--sid=${this.#child.pid}`, columns], {
       encoding: "utf8",
     });
-    console.error(`still running after ${PATIENCE_MS} ms: ${command}\n${this.#output}\n${stdout ?? ""}`);
+    console.error(`still running after ${WAIT_TIMEOUT_MS} ms: ${command}\n${this.#output}\n${stdout ?? ""}`);
   }
 }

@@ -47,7 +47,7 @@ export async function openSmallDisk(lab: Lab, size: string): Promise<SmallDisk> 
   const holder = lab.start("disk", "unshare", [...UNSHARE, "sh", "-c", SETUP], {
     env: { SIZE: size, DIR: dir },
   });
-  await holder.says(/the disk is ready/);
+  await holder.waitForOutput(/the disk is ready/);
   const enter = ["--target", String(holder.pid), "--mount", "--root"];
   if (AS_ROOT.length > 0) enter.push("--user", "--preserve-credentials");
   const place: Place = { wrap: (command, args) => ["nsenter", [...enter, "--", command, ...args]] };

@@ -1,6 +1,6 @@
 /** A cluster whose members speak TLS to each other and to clients. */
 import { join } from "node:path";
-import { freePort } from "../ports.ts";
+import { getFreePort } from "../ports.ts";
 import type { Lab } from "./lab.ts";
 import type { Program } from "./program.ts";
 
@@ -9,7 +9,7 @@ export interface TlsMember {
   readonly port: number;
   readonly peerPort: number;
   /** Starts it again on its data, with other flags for TLS. */
-  readonly again: (flags: readonly string[]) => Promise<TlsMember>;
+  readonly restart: (flags: readonly string[]) => Promise<TlsMember>;
 }
 
 /** Starts members that serve https. Our nodes also serve http on the same address. @param flags Each member's TLS flags. */
@@ -18,7 +18,9 @@ export async function startTlsCluster(
   commands: readonly (readonly string[])[],
   flags: (at: number) => readonly string[],
 ): Promise<TlsMember[]> {
-  const ports = await Promise.all(commands.map(async () => [await freePort(), await freePort()] as const));
+  const ports = await Promise.all(
+    commands.map(async () => [await getFreePort(), await getFreePort()] as const),
+  );
   const all = ports.map(([, peerPort], at) => `m${at}=https://127.0.0.1:${peerPort}`).join(",");
   const start = (at: number, own: readonly string[]): TlsMember => {
     const [command = "", ...first] = commands[at] ?? [];
@@ -42,7 +44,7 @@ export async function startTlsCluster(
       await program.stop("SIGKILL");
       return start(at, others);
     };
-    return { program, port, peerPort, again };
+    return { program, port, peerPort, restart: again };
   };
   return commands.map((_command, at) => start(at, flags(at)));
 }

@@ -20,7 +20,7 @@ const CHANGE =
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
 
-export interface Typed {
+export interface DocumentCommand {
   readonly command: string;
   readonly expected: string;
   /**
@@ -30,17 +30,17 @@ export interface Typed {
 }
 
 /** Splits a block into commands. `$ ` begins a command and `> ` continues it. All other lines are its output. */
-function commandsOf(block: string): Typed[] {
+function parseCommands(block: string): DocumentCommand[] {
   return block.split(/^\$ /m).flatMap((part) => {
     if (part === "") return [];
     const lines = part.trimEnd().split("\n");
     const end = lines.findIndex((line, index) => index > 0 && !line.startsWith("> "));
     const command = lines.slice(0, end === -1 ? undefined : end).map((line) => line.replace(/^> /, ""));
-    return [toTyped(command.join("\n"), end === -1 ? "" : lines.slice(end).join("\n"))];
+    return [toDocumentCommand(command.join("\n"), end === -1 ? "" : lines.slice(end).join("\n"))];
   });
 }
 
-function toTyped(text: string, expected: string): Typed {
+function toDocumentCommand(text: string, expected: string): DocumentCommand {
   const command = text.replace(WAIT, "");
   const isWait = command !== text;
   if (isWait && CHANGE.test(command))
@@ -49,10 +49,10 @@ function toTyped(text: string, expected: string): Typed {
 }
 
 /** Turns commands for infra1 into those for infra2 and infra3. A line with `--initial-cluster` stays as it is. */
-function repeatForOtherMembers(block: string | undefined): Typed[] {
+function repeatForOtherMembers(block: string | undefined): DocumentCommand[] {
   if (block === undefined) throw new Error("<!-- test: repeat --> must follow a console block");
   return [2, 3].flatMap((n) =>
-    commandsOf(
+    parseCommands(
       block.replaceAll(/^(?!.*--initial-cluster ).+/gm, (line) =>
         line.replaceAll("infra1", `infra${n}`).replaceAll(":123", `:${n}23`),
       ),
@@ -60,8 +60,8 @@ function repeatForOtherMembers(block: string | undefined): Typed[] {
   );
 }
 
-function commandsOfDirective(directive: string): Typed[] {
-  if (directive.startsWith("$ ")) return commandsOf(directive);
+function parseDirective(directive: string): DocumentCommand[] {
+  if (directive.startsWith("$ ")) return parseCommands(directive);
   if (
     directive === "cluster ready" ||
     directive === "reset" ||
@@ -71,21 +71,21 @@ function commandsOfDirective(directive: string): Typed[] {
   if (directive !== "cluster") throw new Error(`unknown directive <!-- test: ${directive} -->`);
   const [setup = "", rest] = read(CLUSTER_PAGE).split(CLUSTER_READY);
   if (rest === undefined) throw new Error(`${CLUSTER_PAGE} needs the mark ${CLUSTER_READY}`);
-  return typedIn(sessionsIn(setup).at(-1) ?? "");
+  return extractCommands(splitSessions(setup).at(-1) ?? "");
 }
 
 /** Returns the commands of `console` blocks, file blocks and directives, in order. */
-export function typedIn(markdown: string): Typed[] {
+export function extractCommands(markdown: string): DocumentCommand[] {
   return [...markdown.matchAll(STEP)].flatMap(([, file, block = "", directive], at, steps) => {
     if (directive === "repeat") return repeatForOtherMembers(steps[at - 1]?.[2]);
-    if (directive !== undefined) return commandsOfDirective(directive);
-    if (file === undefined) return commandsOf(block);
+    if (directive !== undefined) return parseDirective(directive);
+    if (file === undefined) return parseCommands(block);
     return [{ command: `cat > ${file} << 'END OF FILE'\n${block}END OF FILE`, expected: "", isWait: false }];
   });
 }
 
 /** Splits a page into the parts that each run in their own shell. */
-function sessionsIn(markdown: string): string[] {
+function splitSessions(markdown: string): string[] {
   return markdown.split(/^<!-- test: reset -->$/m).filter((text) => /^```console$/m.test(text));
 }
 
@@ -99,7 +99,10 @@ export function findSessions(site?: (typeof SITES)[number]): ShellSession[] {
   return globSync("docs/**/*.md", { cwd: ROOT, exclude: [TERMINAL_PAGE] })
     .toSorted()
     .flatMap((file) =>
-      sessionsIn(read(file)).map((text, at) => ({ name: at === 0 ? file : `${file}, part ${at + 1}`, text })),
+      splitSessions(read(file)).map((text, at) => ({
+        name: at === 0 ? file : `${file}, part ${at + 1}`,
+        text,
+      })),
     )
     .filter(({ text }) => SITES.find((each) => text.includes(`<!-- test: on ${each} -->`)) === site);
 }

@@ -6,15 +6,15 @@ import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { TestContext } from "vitest";
-import { both, etcd34, etcd35, etcd36, etcd37, findProgram } from "./binaries.ts";
+import { etcd34, etcd35, etcd36, etcd37, findProgram, requireBoth } from "./binaries.ts";
 import { PATIENT_VARIABLES } from "./etcd.ts";
 import { kubernetes } from "./kubernetes.ts";
 import { type Lab, openLab } from "./lab.ts";
 import { namespaces, openNamespace } from "./namespace.ts";
 import { Print } from "./print.ts";
-import { PATIENCE_MS } from "./program.ts";
+import { WAIT_TIMEOUT_MS } from "./program.ts";
 import { Shell } from "./shell.ts";
-import { typedIn } from "./typed.ts";
+import { extractCommands } from "./typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const FAILED = "the command failed with exit code";
@@ -24,10 +24,10 @@ const ASSIGNMENT = /^\w+=\$\(.*\)$/;
 /** Runs the examples for etcd 3.6 and 3.7. Debian has neither, so the node stands in unless one is installed. */
 const NEWEST_ETCD = [etcd37, etcd36].find((each) => each.type === "found")?.value.etcd ?? "quorate node";
 
-const needed = namespaces.type === "missing" ? namespaces : both(etcd34, findProgram("dig"));
+const needed = namespaces.type === "missing" ? namespaces : requireBoth(etcd34, findProgram("dig"));
 
 /** Returns the nodes' last output, for a failure message. */
-function lastWords(lab: Lab): string {
+function readLogTails(lab: Lab): string {
   const logs = readdirSync(lab.dir).filter((name) => name.endsWith(".log"));
   return logs
     .map((name) => {
@@ -37,7 +37,7 @@ function lastWords(lab: Lab): string {
     .join("\n");
 }
 
-export interface Surprise {
+export interface Mismatch {
   readonly typed: string;
   readonly expected: string;
   readonly printed: string;
@@ -47,7 +47,7 @@ export interface Surprise {
 type TypedListener = (command: string, printed: string) => void;
 
 /** Runs the document's commands, and returns the first one whose output differs from the document, if any. */
-export async function typeDocument(context: TestContext, markdown: string): Promise<Surprise | undefined> {
+export async function typeDocument(context: TestContext, markdown: string): Promise<Mismatch | undefined> {
   const [lab, [etcd]] = openLab(context, needed);
   if (/^\$ kube-apiserver /m.test(markdown)) {
     if (kubernetes.type === "missing") return context.skip(kubernetes.reason);
@@ -75,7 +75,7 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   const path = [lab.dir, join(ROOT, "bin"), dirname(process.execPath), process.env["PATH"]];
   const shell = new Shell(lab, place, { ...PATIENT_VARIABLES, PATH: path.join(":"), NEWEST_ETCD });
   const surprise = await typeInto(shell, markdown);
-  if (surprise !== undefined) console.error(lastWords(lab));
+  if (surprise !== undefined) console.error(readLogTails(lab));
   return surprise;
 }
 
@@ -84,7 +84,7 @@ export function typeStrictly(
   shell: Shell,
   markdown: string,
   onTyped?: TypedListener,
-): Promise<Surprise | undefined> {
+): Promise<Mismatch | undefined> {
   // Programs such as apt would read the next commands from standard input.
   const run = (command: string) => shell.run(`{ ${command}\n} < /dev/null 2>&1 || echo ${FAILED} $?`);
   return typeInto({ run: async (command) => (await run(command)).replaceAll("\r", "") }, markdown, onTyped);
@@ -94,17 +94,17 @@ async function typeInto(
   shell: Pick<Shell, "run">,
   markdown: string,
   onTyped?: TypedListener,
-): Promise<Surprise | undefined> {
+): Promise<Mismatch | undefined> {
   const print = new Print();
   const matches = (output: string, page: string) => !output.includes(FAILED) && print.matches(output, page);
   // Some programs, such as vitest, colour their output even without a terminal.
   const run = async (command: string) => stripVTControlCharacters(await shell.run(command));
-  for (const { command, expected, isWait } of typedIn(markdown)) {
+  for (const { command, expected, isWait } of extractCommands(markdown)) {
     const typed = print
       .command(command)
       .replace(/# runs until Ctrl-C$/, ">> terminal.log 2>&1 &")
       .replace(ASSIGNMENT, (assignment) => `${assignment} || echo ${FAILED} $?`);
-    const deadline = Date.now() + PATIENCE_MS;
+    const deadline = Date.now() + WAIT_TIMEOUT_MS;
     let printed = await run(typed);
     for (let attempt = 1; !matches(printed, expected); attempt++) {
       if (!isWait || Date.now() >= deadline) return { typed, expected, printed };

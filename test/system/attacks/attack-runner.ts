@@ -4,12 +4,12 @@ import { on } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { cpuSeconds } from "#bench/processes.ts";
+import { readCpuSeconds } from "#bench/processes.ts";
 import { must } from "#lib/assert.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import type { Attack } from "./attack.ts";
-import type { Order, Outcome } from "./attacker.ts";
+import type { AttackOrder, AttackResult } from "./attacker.ts";
 import { ATTACKS } from "./attacks.ts";
 import type { Flood } from "./floods/flood.ts";
 import { FLOODS } from "./floods/floods.ts";
@@ -22,7 +22,7 @@ export interface Latency {
   readonly failures: readonly string[];
 }
 
-export interface Measurement extends Outcome {
+export interface Measurement extends AttackResult {
   readonly quiet: Latency;
   readonly attacked: Latency;
   readonly hadElection: boolean;
@@ -92,7 +92,7 @@ export class AttackRunner {
       const { victim } = isControl ? await startVictim(bystander, "default-service", this.#options) : session;
       const run = await this.#attack(session, { name: isControl ? CONTROL_FLOOD : name, victim, seconds });
       const isUnharmed = !run.hadElection && run.peakMegabytes < REUSED_MEGABYTES_MAX;
-      isReusable = isUnharmed && !needsOwnVictim(name) && (await settles(session.programs));
+      isReusable = isUnharmed && !needsOwnVictim(name) && (await waitUntilIdle(session.programs));
       return run;
     } finally {
       await bystander.close();
@@ -119,7 +119,7 @@ export class AttackRunner {
       // The limits of `--public` would reject that many requests.
       if (kind !== "service" && kind !== "filled-public") await warmUp(running.probe);
       const quietMs = Math.min(seconds, QUIET_SECONDS_MAX) * 1000;
-      await measureLatency(running.probe, Promise.all([sleep(quietMs / 4), settles(running.programs)]));
+      await measureLatency(running.probe, Promise.all([sleep(quietMs / 4), waitUntilIdle(running.programs)]));
       return { ...running, kind, lab, quiet: await measureLatency(running.probe, sleep(quietMs / 2)) };
     } catch (error) {
       await lab.close();
@@ -127,7 +127,7 @@ export class AttackRunner {
     }
   }
 
-  async #attack({ programs, probe, term, quiet }: Session, order: Order): Promise<Measurement> {
+  async #attack({ programs, probe, term, quiet }: Session, order: AttackOrder): Promise<Measurement> {
     const termBefore = await term();
     // This resets the peak of the resident memory (proc(5)).
     for (const { pid } of programs) writeFileSync(`/proc/${pid}/clear_refs`, "5");
@@ -136,8 +136,8 @@ export class AttackRunner {
     const outcome = this.#reply();
     const attacked = await measureLatency(probe, outcome);
     const hadElection = (await term().catch(() => termBefore)) !== termBefore;
-    const peakMegabytes = Math.max(...programs.map(peakMegabytesOf));
-    return { ...((await outcome) as Outcome), quiet, attacked, hadElection, peakMegabytes };
+    const peakMegabytes = Math.max(...programs.map(readPeakMegabytes));
+    return { ...((await outcome) as AttackResult), quiet, attacked, hadElection, peakMegabytes };
   }
 
   async #reply(): Promise<unknown> {
@@ -170,18 +170,18 @@ async function measureLatency(probe: Session["probe"], until: Promise<unknown>):
 }
 
 /** Waits for the programs to become idle, and returns whether they did so in time. */
-async function settles(programs: readonly Program[]): Promise<boolean> {
+async function waitUntilIdle(programs: readonly Program[]): Promise<boolean> {
   const pids = programs.flatMap(({ pid }) => pid ?? []);
   for (let waited = 0; waited < SETTLE_MS_MAX; waited += SETTLE_STEP_MS) {
-    const before = cpuSeconds(pids);
+    const before = readCpuSeconds(pids);
     await sleep(SETTLE_STEP_MS);
     if (!programs.every(({ running }) => running)) return false;
-    if ((cpuSeconds(pids) - before) * 1000 < IDLE_CPU_SHARE * SETTLE_STEP_MS * pids.length) return true;
+    if ((readCpuSeconds(pids) - before) * 1000 < IDLE_CPU_SHARE * SETTLE_STEP_MS * pids.length) return true;
   }
   return false;
 }
 
-function peakMegabytesOf({ pid, running }: Program): number {
+function readPeakMegabytes({ pid, running }: Program): number {
   const status = running ? readFileSync(`/proc/${pid}/status`, "utf8") : "";
   return (Number(/VmHWM:\s*(\d+)/.exec(status)?.[1]) * 1024) / 1e6;
 }

@@ -16,16 +16,16 @@ test.for(["filled-service", "filled-public", "filled-node"] as const)(
     const floods = Object.entries(FLOODS)
       .filter(([, { target }]) => target === kind)
       .toSorted(([, a], [, b]) => Number(a.needsOwnVictim ?? false) - Number(b.needsOwnVictim ?? false));
-    const refused: Record<string, unknown> = {};
+    const rejected: Record<string, unknown> = {};
     for (const [name, flood] of floods) {
       const tally = sendFlood(flood, victim, { connections: 1, depth: 1, requests: 1 });
-      const answered = (): number =>
+      const countResponses = (): number =>
         Object.values(tally.others).reduce((a, b) => a + b, tally.accepted + tally.shed);
-      await expect.poll(answered, { interval: 2, message: name }).toBeGreaterThan(0);
-      if (tally.accepted < answered()) refused[name] = structuredClone(tally);
+      await expect.poll(countResponses, { interval: 2, message: name }).toBeGreaterThan(0);
+      if (tally.accepted < countResponses()) rejected[name] = structuredClone(tally);
       stopTraffic();
     }
-    expect(refused).toEqual({});
+    expect(rejected).toEqual({});
     await probe(context.signal);
     expect(programs.filter(({ running }) => !running)).toEqual([]);
   },

@@ -24,7 +24,7 @@ let network = 0;
  * Returns the attacker's address. It is in a different /24 from the ordinary client's, because DNS rate limits apply to
  * networks.
  */
-export const attackerAddress = (): string => `127.${network}.1.2`;
+export const getAttackerAddress = (): string => `127.${network}.1.2`;
 
 export function onStop(stop: () => unknown): void {
   stoppers.push(stop);
@@ -37,14 +37,14 @@ export function stopTraffic(): void {
   network = (network + 1) % 255;
 }
 
-function untilStop(): AbortSignal {
+function createStopSignal(): AbortSignal {
   const controller = new AbortController();
   setMaxListeners(0, controller.signal);
   onStop(() => controller.abort());
   return controller.signal;
 }
 
-export function every(intervalMs: number, work: () => void): void {
+export function runEvery(intervalMs: number, work: () => void): void {
   const timer = setInterval(work, intervalMs);
   onStop(() => clearInterval(timer));
 }
@@ -74,34 +74,34 @@ export async function sendOk(options: RequestOptions, body?: string): Promise<st
 
 /** Sends the same request back to back, whatever the response is. */
 export async function repeat(options: RequestOptions, body?: Buffer): Promise<void> {
-  const signal = untilStop();
+  const signal = createStopSignal();
   while (!signal.aborted)
-    await send({ localAddress: attackerAddress(), signal, ...options }, body).catch(() =>
+    await send({ localAddress: getAttackerAddress(), signal, ...options }, body).catch(() =>
       sleep(RECONNECT_MS),
     );
 }
 
 /** A separate loopback address for each connection. */
-export const ownAddress = (index: number): string => `127.1.${index >> 7}.${1 + (index % 128)}`;
+export const getConnectionAddress = (index: number): string => `127.1.${index >> 7}.${1 + (index % 128)}`;
 
 /** A plain port, or a port with TLS and the protocol to negotiate. */
 export type Port = number | { readonly tlsPort: number; readonly protocol: "h2" | "http/1.1" };
 
 /** Keeps `count` connections open, and replaces each one that the server closes. */
-export function hold(
+export function holdConnections(
   to: Port,
   count: number,
   use: (socket: Socket, index: number) => void,
-  addressOf = (_index: number): string => attackerAddress(),
+  getLocalAddress = (_index: number): string => getAttackerAddress(),
 ): void {
-  const signal = untilStop();
+  const signal = createStopSignal();
   const port = typeof to === "number" ? to : to.tlsPort;
   const open = (index: number): void => {
     if (signal.aborted) return;
-    const socket = connect({ host: HOST, port, localAddress: addressOf(index), signal }, () =>
+    const socket = connect({ host: HOST, port, localAddress: getLocalAddress(index), signal }, () =>
       typeof to === "number"
         ? use(socket, index)
-        : overTls(socket, to.protocol, (secure) => use(secure, index)),
+        : upgradeToTls(socket, to.protocol, (secure) => use(secure, index)),
     );
     socket.on("error", () => undefined).on("close", () => setTimeout(open, RECONNECT_MS, index));
   };
@@ -109,7 +109,7 @@ export function hold(
 }
 
 /** Calls `use` after a TLS handshake on the socket. */
-function overTls(socket: Socket, protocol: string, use: (secure: Socket) => void): void {
+function upgradeToTls(socket: Socket, protocol: string, use: (secure: Socket) => void): void {
   const secure = connectTls({ socket, ALPNProtocols: [protocol], rejectUnauthorized: false }, () =>
     use(secure),
   );
@@ -117,7 +117,7 @@ function overTls(socket: Socket, protocol: string, use: (secure: Socket) => void
 }
 
 /** Writes a batch every `intervalMs` while the socket takes it. */
-export function pour(socket: Socket, intervalMs: number, batch: () => Uint8Array): void {
+export function writeRepeatedly(socket: Socket, intervalMs: number, batch: () => Uint8Array): void {
   const timer = setInterval(() => {
     if (!socket.writableNeedDrain) socket.write(batch());
   }, intervalMs);
@@ -125,7 +125,7 @@ export function pour(socket: Socket, intervalMs: number, batch: () => Uint8Array
 }
 
 /** The frames of `count` gRPC calls with the same message, on streams `firstId`, `firstId + 2` and so on. */
-export function grpcCalls(count: number, method: string, payload: Uint8Array, firstId = 1): Buffer {
+export function encodeGrpcCalls(count: number, method: string, payload: Uint8Array, firstId = 1): Buffer {
   const list = httpHeaders("POST", `/etcdserverpb.${method}`, "content-type", "application/grpc");
   const isUnary = method !== "Watch/Watch";
   const ids = Array.from({ length: count }, (_, at) => at * 2 + firstId);

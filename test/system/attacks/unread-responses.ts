@@ -4,7 +4,7 @@ import { HELLO, settings } from "#test/wire/grpc/support/frames.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import type { Attack } from "./attack.ts";
-import { FORM, grpcCalls, hold, ownAddress, sendOk } from "./traffic.ts";
+import { encodeGrpcCalls, FORM, getConnectionAddress, holdConnections, sendOk } from "./traffic.ts";
 
 const CLOSED_WINDOW = Buffer.concat([HELLO, settings([Setting.initialWindowSize, 0])]);
 const MEGABYTE = "v".repeat(1_000_000);
@@ -27,32 +27,36 @@ async function fill(port: number, megabytes: number): Promise<void> {
  * Returns an attack that stores `megabytes` of data, and then sends `calls` on each connection. If there are several
  * connections, each comes from its own address.
  */
-function unread(megabytes: number, connections: number, ...calls: Buffer[]): Attack {
+function createUnreadAttack(megabytes: number, connections: number, ...calls: Buffer[]): Attack {
   return {
     target: "node",
     async start({ port }) {
       await fill(port, megabytes);
       const bytes = Buffer.concat([CLOSED_WINDOW, ...calls]);
-      hold(port, connections, (socket) => socket.resume().write(bytes), ownAddress);
+      holdConnections(port, connections, (socket) => socket.resume().write(bytes), getConnectionAddress);
     },
   };
 }
 
 function leaveHttpUnread(port: number, target: string, body = ""): void {
   const request = `${target} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-  hold(port, 300, (socket) => socket.write(request.repeat(8)), ownAddress);
+  holdConnections(port, 300, (socket) => socket.write(request.repeat(8)), getConnectionAddress);
 }
 
 export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
-  "unread-previous-values": unread(1, 1, grpcCalls(900, "KV/Put", PREVIOUS)),
-  "unread-transactions": unread(1, 1, grpcCalls(900, "KV/Txn", txn(WRITE, READ))),
-  "unread-transactions-on-many-connections": unread(20, 300, grpcCalls(3, "KV/Txn", txn(WRITE, READ, READ))),
+  "unread-previous-values": createUnreadAttack(1, 1, encodeGrpcCalls(900, "KV/Put", PREVIOUS)),
+  "unread-transactions": createUnreadAttack(1, 1, encodeGrpcCalls(900, "KV/Txn", txn(WRITE, READ))),
+  "unread-transactions-on-many-connections": createUnreadAttack(
+    20,
+    300,
+    encodeGrpcCalls(3, "KV/Txn", txn(WRITE, READ, READ)),
+  ),
   "unread-huge-ranges-on-many-connections": {
-    ...unread(
+    ...createUnreadAttack(
       100,
       300,
-      grpcCalls(1, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(FOLDER))),
-      grpcCalls(1, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => READ)), 3),
+      encodeGrpcCalls(1, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(FOLDER))),
+      encodeGrpcCalls(1, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => READ)), 3),
     ),
     ownLimits: {
       extraWorstMs: 1000,
@@ -74,10 +78,15 @@ export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
         const key = Buffer.from(String(index));
         const put = rpc.encodePutRequest(rpc.newPutRequest({ key, value: new Uint8Array(16_000) }));
         const read = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
-        const reads = grpcCalls(30, "KV/Txn", txn(WRITE, ...Array.from({ length: 127 }, () => read)), 3);
-        socket.resume().write(Buffer.concat([CLOSED_WINDOW, grpcCalls(1, "KV/Put", put), reads]));
+        const reads = encodeGrpcCalls(
+          30,
+          "KV/Txn",
+          txn(WRITE, ...Array.from({ length: 127 }, () => read)),
+          3,
+        );
+        socket.resume().write(Buffer.concat([CLOSED_WINDOW, encodeGrpcCalls(1, "KV/Put", put), reads]));
       };
-      hold(port, 50, attack, ownAddress);
+      holdConnections(port, 50, attack, getConnectionAddress);
     },
   },
   "unread-lease-keys-on-many-connections": {
@@ -86,8 +95,8 @@ export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
       await post(port, "lease/grant", { ID: 1, TTL: 3600 });
       for (const name of "abcde") await post(port, "kv/put", { key: btoa(name + MEGABYTE), lease: 1 });
       const request = rpc.encodeLeaseTimeToLiveRequest({ id: 1n, keys: true });
-      const calls = Buffer.concat([CLOSED_WINDOW, grpcCalls(10, "Lease/LeaseTimeToLive", request)]);
-      hold(port, 100, (socket) => socket.resume().write(calls), ownAddress);
+      const calls = Buffer.concat([CLOSED_WINDOW, encodeGrpcCalls(10, "Lease/LeaseTimeToLive", request)]);
+      holdConnections(port, 100, (socket) => socket.resume().write(calls), getConnectionAddress);
     },
   },
   "unread-json-transactions-on-many-connections": {
@@ -110,8 +119,8 @@ export const UNREAD_RESPONSES: Readonly<Record<string, Attack>> = {
       await post(port, "kv/deleterange", { key: btoa("large/"), range_end: btoa("large0") });
       const createRequest = rpc.newWatchCreateRequest({ ...FOLDER, startRevision: 22, prevKv: true });
       const watch = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
-      const calls = Buffer.concat([CLOSED_WINDOW, grpcCalls(1, "Watch/Watch", watch)]);
-      hold(port, 300, (socket) => socket.resume().write(calls), ownAddress);
+      const calls = Buffer.concat([CLOSED_WINDOW, encodeGrpcCalls(1, "Watch/Watch", watch)]);
+      holdConnections(port, 300, (socket) => socket.resume().write(calls), getConnectionAddress);
     },
   },
   "unread-v2-values-on-many-connections": {

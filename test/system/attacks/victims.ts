@@ -6,10 +6,10 @@ import { join, resolve } from "node:path";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import { freePort } from "#test/support/ports.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 import type { Attack, Victim } from "./attack.ts";
-import { domainOf, newToken, srvQuery } from "./attacks.ts";
+import { buildSrvQuery, createToken, fetchDomain } from "./attacks.ts";
 import type { Flood } from "./floods/flood.ts";
 import { fillNode } from "./floods/node-floods.ts";
 import { ADMIN_KEY, fillService } from "./floods/service-floods.ts";
@@ -69,7 +69,7 @@ export async function startVictim(
 
 /** Each request uses a new connection from the next of 16,384 networks. */
 async function createNewcomerProbe({ port }: Victim): Promise<RunningVictim["probe"]> {
-  const path = `/${await newToken(port, 1)}`;
+  const path = `/${await createToken(port, 1)}`;
   let count = 0;
   return (signal) => {
     count = (count + 1) % 16_384;
@@ -87,13 +87,13 @@ async function copyPackage(lab: Lab, checkout: string): Promise<string> {
 
 /** The ordinary client reads its own token over HTTP and DNS. */
 async function startService(lab: Lab, quorate: string, flags: readonly string[]): Promise<RunningVictim> {
-  const port = await freePort();
-  const dnsPort = await freePort();
-  const listen = [`--listen-http=${urlOf(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
-  const tlsPort = await freePort();
-  const redirectPort = await freePort();
+  const port = await getFreePort();
+  const dnsPort = await getFreePort();
+  const listen = [`--listen-http=${toUrl(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
+  const tlsPort = await getFreePort();
+  const redirectPort = await getFreePort();
   if (flags.includes("--public")) {
-    const { certFile, keyFile } = await selfSigned(lab.dir, ["discovery.test"], 1, silentLogger);
+    const { certFile, keyFile } = await ensureSelfSigned(lab.dir, ["discovery.test"], 1, silentLogger);
     listen.push(
       `--listen-http=https://${HOST}:${tlsPort},http://0.0.0.0:${redirectPort}`,
       `--cert-file=${certFile}`,
@@ -102,17 +102,17 @@ async function startService(lab: Lab, quorate: string, flags: readonly string[])
   }
   writeFileSync(join(lab.dir, "keys"), `admin ${ADMIN_KEY}\n`, { mode: 0o600 });
   const program = lab.start("service", quorate, ["serve", ...listen, ...flags]);
-  await program.says(/ready to serve discovery requests/);
-  const token = await newToken(port, 1);
+  await program.waitForOutput(/ready to serve discovery requests/);
+  const token = await createToken(port, 1);
   await sendOk({ port, method: "PUT", path: `/${token}/1`, headers: FORM }, "value=a=http://a.test:2380");
-  const domain = await domainOf(port, token);
+  const domain = await fetchDomain(port, token);
   const replies = new EventEmitter().setMaxListeners(0);
   const socket = createSocket("udp4", (reply) => replies.emit(String(reply.readUInt16BE())));
   lab.onClose(() => socket.close());
   let id = 0;
   const probe = (signal: AbortSignal): Promise<unknown> => {
     id = (id + 1) % 65_536;
-    socket.send(srvQuery(domain, id), dnsPort, HOST);
+    socket.send(buildSrvQuery(domain, id), dnsPort, HOST);
     return Promise.all([once(replies, String(id), { signal }), sendOk({ port, path: `/${token}`, signal })]);
   };
   const victim = { ...NOTHING, port, tlsPort, redirectPort, dnsPort, installation: lab.dir };
@@ -129,25 +129,25 @@ async function startCluster(
   const members = await Promise.all(
     Array.from({ length: size }, async (_, at) => ({
       name: `n${at}`,
-      port: await freePort(),
-      peerPort: await freePort(),
-      metricsPort: await freePort(),
+      port: await getFreePort(),
+      peerPort: await getFreePort(),
+      metricsPort: await getFreePort(),
     })),
   );
   const programs = members.map(({ name, port, peerPort, metricsPort }) =>
     lab.start(name, quorate, [
       "node",
       `--name=${name}`,
-      `--listen-client-urls=${urlOf(port)}`,
-      `--advertise-client-urls=${urlOf(port)}`,
-      `--listen-peer-urls=${urlOf(peerPort)}`,
-      `--initial-advertise-peer-urls=${urlOf(peerPort)}`,
-      `--listen-metrics-urls=${urlOf(metricsPort)}`,
-      `--initial-cluster=${members.map((member) => `${member.name}=${urlOf(member.peerPort)}`).join(",")}`,
+      `--listen-client-urls=${toUrl(port)}`,
+      `--advertise-client-urls=${toUrl(port)}`,
+      `--listen-peer-urls=${toUrl(peerPort)}`,
+      `--initial-advertise-peer-urls=${toUrl(peerPort)}`,
+      `--listen-metrics-urls=${toUrl(metricsPort)}`,
+      `--initial-cluster=${members.map((member) => `${member.name}=${toUrl(member.peerPort)}`).join(",")}`,
       ...flags,
     ]),
   );
-  await Promise.all(programs.map((program) => program.says(/ready to serve client requests/)));
+  await Promise.all(programs.map((program) => program.waitForOutput(/ready to serve client requests/)));
   for (const member of members) {
     const { port } = member;
     if (!(await sendOk({ port, path: "/metrics" })).includes("\netcd_server_is_leader 1")) continue;
@@ -162,4 +162,4 @@ async function startCluster(
   throw new Error("the cluster has no leader");
 }
 
-const urlOf = (port: number): string => `http://${HOST}:${port}`;
+const toUrl = (port: number): string => `http://${HOST}:${port}`;

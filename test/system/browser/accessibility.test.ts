@@ -2,9 +2,9 @@
 import type { Page } from "playwright-core";
 import { afterAll, expect, type TestContext, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { both, quorateNode } from "#test/support/lab/binaries.ts";
+import { quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { violationsOf } from "./support/accessibility.ts";
+import { findViolations } from "./support/accessibility.ts";
 import { chromiumFound, closeBrowser, LOADED_BYTES, PAGE_BYTES_MAX, visit } from "./support/browser.ts";
 import { tourConsole } from "./support/console-tour.ts";
 import { tourNode } from "./support/node-tour.ts";
@@ -13,7 +13,7 @@ import type { Visitor } from "./support/tour.ts";
 
 afterAll(closeBrowser);
 
-function inspector(context: TestContext, findings: string[]): Visitor {
+function createInspector(context: TestContext, findings: string[]): Visitor {
   let opened: Page | undefined;
   return {
     async open(url) {
@@ -25,20 +25,20 @@ function inspector(context: TestContext, findings: string[]): Visitor {
       await page.waitForLoadState();
       const bytes = await page.evaluate<number>(LOADED_BYTES);
       if (bytes >= PAGE_BYTES_MAX) findings.push(`${name} loads ${bytes} bytes`);
-      findings.push(...(await violationsOf(page)).map((line) => `${name}, ${line}`));
+      findings.push(...(await findViolations(page)).map((line) => `${name}, ${line}`));
     },
   };
 }
 
 test("every page of the service is small, and axe-core finds nothing on it", async (context) => {
   const findings: string[] = [];
-  await tourService(inspector(context, findings));
+  await tourService(createInspector(context, findings));
   expect(findings).toEqual([]);
 });
 
 test("every page of the console is small, and axe-core finds nothing on it", async (context) => {
   const findings: string[] = [];
-  await tourConsole(inspector(context, findings));
+  await tourConsole(createInspector(context, findings));
   expect(findings).toEqual([]);
 });
 
@@ -52,8 +52,8 @@ test("an operator signs in, searches, extends, deletes, purges and signs out wit
 });
 
 test("every page of a node is small, and axe-core finds nothing on it", async (context) => {
-  const [lab, [, binary]] = openLab(context, both(chromiumFound, quorateNode));
+  const [lab, [, binary]] = openLab(context, requireBoth(chromiumFound, quorateNode));
   const findings: string[] = [];
-  await tourNode(inspector(context, findings), lab, binary);
+  await tourNode(createInspector(context, findings), lab, binary);
   expect(findings).toEqual([]);
 });

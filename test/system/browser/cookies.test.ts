@@ -6,9 +6,9 @@ import { expect, type TestContext, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { serveHttp } from "#test/cli/support/command.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { PATIENCE_MS } from "#test/support/lab/program.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
-import { chromiumFound, headline } from "./support/browser.ts";
+import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
+import { chromiumFound, waitForHeadline } from "./support/browser.ts";
 import { startService } from "./support/service.ts";
 
 const HOST = "discovery.example.com";
@@ -16,7 +16,7 @@ const HOST = "discovery.example.com";
 /** Starts a public service, an attacker's website, and a browser that trusts the service's certificate. */
 async function prepare(context: TestContext) {
   const [lab, executablePath] = openLab(context, chromiumFound);
-  const { certFile, keyFile } = await selfSigned(lab.dir, [HOST], 1, silentLogger);
+  const { certFile, keyFile } = await ensureSelfSigned(lab.dir, [HOST], 1, silentLogger);
   const service = await startService([
     `--public=${HOST}`,
     "--listen-http=https://127.0.0.1:0",
@@ -24,8 +24,8 @@ async function prepare(context: TestContext) {
     `--key-file=${keyFile}`,
   ]);
   lab.onClose(() => service.close());
-  const stranger = await serveHttp((_request, response) => response.end("a stranger's page"));
-  lab.onClose(stranger.close);
+  const attacker = await serveHttp((_request, response) => response.end("a stranger's page"));
+  lab.onClose(attacker.close);
   // A browser ignores HSTS and Clear-Site-Data after a certificate error, unless this flag names the key.
   const key = new X509Certificate(readFileSync(certFile)).publicKey.export({ type: "spki", format: "der" });
   const browser = await chromium.launch({
@@ -40,14 +40,14 @@ async function prepare(context: TestContext) {
   });
   lab.onClose(() => browser.close());
   const page = await browser.newPage();
-  page.setDefaultTimeout(PATIENCE_MS);
-  const strangerUrl = stranger.url.replace("127.0.0.1", `stranger.d.${HOST}`);
+  page.setDefaultTimeout(WAIT_TIMEOUT_MS);
+  const attackerUrl = attacker.url.replace("127.0.0.1", `stranger.d.${HOST}`);
   return {
     page,
-    strangerUrl,
+    attackerUrl,
     consoleUrl: `${service.url.replace("127.0.0.1", HOST)}/admin`,
     receiveCookies: async (count: number, bytes: number): Promise<void> => {
-      await page.goto(strangerUrl);
+      await page.goto(attackerUrl);
       // HPACK cannot compress this character.
       await page.evaluate(
         `for (let n = 0; n < ${count}; n++) document.cookie = "c" + n + "=" + "~".repeat(${bytes}) + "; domain=${HOST}"`,
@@ -65,13 +65,13 @@ test.for([
 ] as const)(
   "the console opens after an attacker has set %i cookies of %i bytes",
   async ([count, bytes], context) => {
-    const { page, consoleUrl, strangerUrl, receiveCookies } = await prepare(context);
+    const { page, consoleUrl, attackerUrl, receiveCookies } = await prepare(context);
     await receiveCookies(count, bytes);
     await page.goto(consoleUrl);
-    await headline(page, "Admin console");
+    await waitForHeadline(page, "Admin console");
     expect(await page.context().cookies()).toEqual([]);
     // HSTS now makes the browser ask for TLS, which the attacker cannot offer.
-    await expect(page.goto(strangerUrl)).rejects.toThrow("ERR_SSL_PROTOCOL_ERROR");
+    await expect(page.goto(attackerUrl)).rejects.toThrow("ERR_SSL_PROTOCOL_ERROR");
   },
 );
 

@@ -2,8 +2,8 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { violationsOf } from "./support/accessibility.ts";
-import { closeBrowser, headline, visit } from "./support/browser.ts";
+import { findViolations } from "./support/accessibility.ts";
+import { closeBrowser, visit, waitForHeadline } from "./support/browser.ts";
 import { SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
 
@@ -70,7 +70,7 @@ test.for([
   ["a search without results", "search?q=xyzzyxyzzy"],
   ["the 404 page", "no/such/page"],
 ])("axe-core finds nothing in the documentation: %s", async ([, name], context) => {
-  expect(await violationsOf(await visit(context, `${service.url}/docs/${name}`))).toEqual([]);
+  expect(await findViolations(await visit(context, `${service.url}/docs/${name}`))).toEqual([]);
 });
 
 test("on a phone, the keyboard alone searches for a flag and reaches its whole description", async (context) => {
@@ -80,10 +80,10 @@ test("on a phone, the keyboard alone searches for a flag and reaches its whole d
   });
   await page.getByRole("searchbox").fill("--storage-limit");
   await page.keyboard.press("Enter");
-  await headline(page, "Search results");
+  await waitForHeadline(page, "Search results");
   await page.getByRole("button", { name: "Search" }).press("Tab");
   await page.keyboard.press("Enter");
-  await headline(page, "quorate serve");
+  await waitForHeadline(page, "quorate serve");
   const box = await page.locator("tr:target td", { hasText: "MiB" }).boundingBox();
   expect(box?.y).toBeLessThan(SMALL.height);
   expect((box?.x ?? Infinity) + (box?.width ?? 0)).toBeLessThan(SMALL.width);

@@ -3,14 +3,14 @@
 import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { descriptor, report } from "#test/discovery/support/signed-messages.ts";
-import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { paste } from "#test/support/lab/paste.ts";
-import { freePort } from "#test/support/ports.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { chromiumFound, closeBrowser, headline, visit } from "./support/browser.ts";
-import { legibilityOf, SMALL } from "./support/legibility.ts";
+import { chromiumFound, closeBrowser, visit, waitForHeadline } from "./support/browser.ts";
+import { measureLegibility, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
 
 let service: Service;
@@ -23,23 +23,23 @@ afterAll(async () => {
 });
 
 test("the token page's commands start a cluster, and the page shows each registration live", async (context) => {
-  const [lab] = openLab(context, both(chromiumFound, both(etcd34, quorateNode)));
-  const page = await visit(context, await service.newToken("size=2"));
+  const [lab] = openLab(context, requireBoth(chromiumFound, requireBoth(etcd34, quorateNode)));
+  const page = await visit(context, await service.createToken("size=2"));
   // Starts only the first missing member, on ports that no other test uses.
   const start = async (program: string): Promise<void> => {
     await page.getByRole("radio", { name: program }).check();
     const text = (await page.locator("#start pre:visible").textContent()) ?? "";
-    const urls = `http://127.0.0.1:${await freePort()} http://127.0.0.1:${await freePort()}`;
+    const urls = `http://127.0.0.1:${await getFreePort()} http://127.0.0.1:${await getFreePort()}`;
     paste(lab, text.replace(/start 2 .*/, "").replace(/(?<=start 1 \w+ ).*/, urls));
   };
   await page.evaluate("window.isSameDocument = true");
   expect(await page.locator(".missing").count()).toBe(2);
 
   await start("etcd 3.5 and older");
-  await headline(page, "1 of 2 members registered");
+  await waitForHeadline(page, "1 of 2 members registered");
   expect(await page.locator(".here b").allTextContents()).toEqual(["local1"]);
   await start("quorate node");
-  await headline(page, "Complete: 2 of 2 members registered");
+  await waitForHeadline(page, "Complete: 2 of 2 members registered");
   expect(await page.locator("#result code").last().textContent()).toMatch(
     /^local1=http:\/\/127\.0\.0\.1:\d+,local2=http:\/\/127\.0\.0\.1:\d+$/,
   );
@@ -55,9 +55,9 @@ test("the page of a signed token follows the reports, and shows the one line", a
   await post(descriptor(Date.now()));
   const page = await visit(context, service.url);
   await page.goto(url);
-  await headline(page, "Waiting for founders");
+  await waitForHeadline(page, "Waiting for founders");
   await post(report(Date.now(), 1));
-  await headline(page, "The cluster is silent");
+  await waitForHeadline(page, "The cluster is silent");
   expect(await page.locator("#start pre:visible").textContent()).toMatch(/SECRET@\S+ quorate join$/);
 });
 
@@ -65,10 +65,10 @@ test("a user creates a token and reads its page without JavaScript", async (cont
   const page = await visit(context, service.url, { javaScriptEnabled: false });
   await page.getByLabel("5 2 can fail").check();
   await page.getByRole("button", { name: "Create token" }).click();
-  await headline(page, "0 of 5 members registered");
+  await waitForHeadline(page, "0 of 5 members registered");
   await service.register(page.url(), "infra1", 1);
   await page.getByRole("link", { name: "Reload" }).click();
-  await headline(page, "1 of 5 members registered");
+  await waitForHeadline(page, "1 of 5 members registered");
   await page.getByRole("radio", { name: "quorate node" }).check();
   expect(await page.getByText("quorate node --name $(hostname)").isVisible()).toBe(true);
   expect(await page.getByRole("button", { name: "Copy" }).count()).toBe(0);
@@ -76,14 +76,14 @@ test("a user creates a token and reads its page without JavaScript", async (cont
 
 test("the pages work with the keyboard alone, and a live update keeps the focus", async (context) => {
   const page = await visit(context, service.url, { permissions: ["clipboard-read"] });
-  const focused = (): Promise<string> =>
+  const getFocusedName = (): Promise<string> =>
     page.evaluate(
       "document.activeElement.ariaLabel ?? (document.activeElement.labels?.[0] ?? document.activeElement).innerText ?? ''",
     );
   const tabTo = async (name: string): Promise<void> => {
-    for (let presses = 0; presses < 30 && (await focused()) !== name; presses++)
+    for (let presses = 0; presses < 30 && (await getFocusedName()) !== name; presses++)
       await page.keyboard.press("Tab");
-    expect(await focused()).toBe(name);
+    expect(await getFocusedName()).toBe(name);
     expect(await page.evaluate("getComputedStyle(document.activeElement).outlineStyle")).toBe("solid");
   };
   while (!(await page.evaluate<boolean>("document.activeElement.name === 'size'")))
@@ -91,11 +91,11 @@ test("the pages work with the keyboard alone, and a live update keeps the focus"
   // Change the size from the default 3 to 1.
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.press("Enter");
-  await headline(page, "0 of 1 member registered");
+  await waitForHeadline(page, "0 of 1 member registered");
   await tabTo("quorate node");
   await page.keyboard.press("ArrowRight");
   await tabTo("Copy the command for etcd 3.5 and older");
-  await service.register(await service.newToken("size=1"), "elsewhere", 1);
+  await service.register(await service.createToken("size=1"), "elsewhere", 1);
   await page.keyboard.press("Enter");
   await page.getByRole("status").getByText("Copied").waitFor();
   expect(await page.evaluate("navigator.clipboard.readText()")).toContain(
@@ -104,13 +104,13 @@ test("the pages work with the keyboard alone, and a live update keeps the focus"
 
   await tabTo("Copy the discovery URL");
   await service.register(page.url(), "infra1", 1);
-  await headline(page, "Complete");
-  expect(await focused()).toBe("Copy the discovery URL");
+  await waitForHeadline(page, "Complete");
+  expect(await getFocusedName()).toBe("Copy the discovery URL");
   await page.getByRole("status").getByText("Complete: 1 of 1 member registered").waitFor();
 });
 
 test("the token page has landmarks, headings and lists for a screen reader", async (context) => {
-  const url = await service.newToken("size=2");
+  const url = await service.createToken("size=2");
   await service.register(url, "infra1", 1);
   const page = await visit(context, url);
   await page.getByRole("status").getByText("Updates live").waitFor();
@@ -125,26 +125,28 @@ test("the token page has landmarks, headings and lists for a screen reader", asy
 });
 
 test("the service's pages are legible on a phone in light and dark mode", async (context) => {
-  const url = await service.newToken("size=2");
+  const url = await service.createToken("size=2");
   for (const at of [1, 2, 3]) await service.register(url, `infra${at}`, at);
-  const declared = await service.newToken("size=2&domain=a.example.com&member=infra0=http://10.0.1.10:2380");
+  const declared = await service.createToken(
+    "size=2&domain=a.example.com&member=infra0=http://10.0.1.10:2380",
+  );
   const page = await visit(context, url, { viewport: SMALL });
   for (const each of [url, declared, `${service.url}/nothing`, service.url]) {
     await page.goto(each);
-    expect(await legibilityOf(page)).toEqual({ faint: [], width: SMALL.width });
+    expect(await measureLegibility(page)).toEqual({ faint: [], width: SMALL.width });
   }
 });
 
 test("the token page reconnects after a restart of the service, and keeps its content while offline", async (context) => {
-  const port = await freePort();
+  const port = await getFreePort();
   const flags = [`--listen-http=http://127.0.0.1:${port}`];
   const first = await startService(flags);
-  const url = await first.newToken("size=1");
+  const url = await first.createToken("size=1");
   const page = await visit(context, url);
   await page.getByRole("status").getByText("Updates live").waitFor();
   const second = await first.restart();
   await second.register(url, "infra1", 1);
-  await headline(page, "Complete");
+  await waitForHeadline(page, "Complete");
   await second.close();
   await page.getByRole("status").getByText("Reconnecting").waitFor();
   expect(await page.locator("h1").innerText()).toBe("Complete: 1 of 1 member registered");
@@ -156,18 +158,18 @@ test("a live update keeps the selected tab and open folds, and replaces a tab th
     ["etcd 3.5 and older", /^ +etcd /m],
     ["etcd 3.6 and newer", /quorate node .*\n +--discovery /],
   ] as const) {
-    await page.goto(await service.newToken("size=3"));
+    await page.goto(await service.createToken("size=3"));
     await page.getByRole("radio", { name: tab }).check();
     await page.getByText("Troubleshoot a missing member").click();
     await service.register(page.url(), "infra1", 1, "127.0.0.1:12380");
-    await headline(page, "1 of 3");
+    await waitForHeadline(page, "1 of 3");
     expect(await page.locator("#start pre:visible").textContent()).toMatch(command);
     expect(await page.getByText("quorate doctor").isVisible()).toBe(true);
   }
 });
 
 test("on a phone the discovery URL is above the fold, and commands scroll", async (context) => {
-  const page = await visit(context, await service.newToken("size=3"), { viewport: SMALL });
+  const page = await visit(context, await service.createToken("size=3"), { viewport: SMALL });
   expect(
     await page.evaluate("document.querySelector('#address .copy').getBoundingClientRect().bottom"),
   ).toBeLessThan(SMALL.height);
@@ -177,7 +179,7 @@ test("on a phone the discovery URL is above the fold, and commands scroll", asyn
 });
 
 test("the /new form asks for a key, and shows the owner key once", async (context) => {
-  const file = `${temporaryFolder()}/keys`;
+  const file = `${createTemporaryFolder()}/keys`;
   const key = "0123456789abcdef";
   writeFileSync(file, `team-a ${key}`);
   const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);
@@ -192,10 +194,10 @@ test("the /new form asks for a key, and shows the owner key once", async (contex
   await page.getByText("the given key is not valid").waitFor();
   expect(await page.content()).not.toContain("wrong-secret");
   await submit(key);
-  await headline(page, "Token created");
+  await waitForHeadline(page, "Token created");
   const ownerKey = await page.locator("pre").innerText();
   await page.getByRole("link", { name: "Continue to the token" }).click();
-  await headline(page, "0 of 5");
+  await waitForHeadline(page, "0 of 5");
   expect(await page.locator(".verdict").textContent()).toContain("payments");
   expect(await page.content()).not.toContain(ownerKey);
   expect(

@@ -1,7 +1,15 @@
 /** Real clients connect with the files and the variables of `quorate credentials`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd34, etcd35, etcd36, etcd37, findGrpcio, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  etcd34,
+  etcd35,
+  etcd36,
+  etcd37,
+  findGrpcio,
+  quorateNode,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { PATIENT, PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
@@ -41,13 +49,13 @@ test.for([
 ] as const)(
   "etcdctl, curl, etcd3 and grpcio use an application's certificate at %s, with and without users",
   async ([, found], context) => {
-    const [lab, [[etcd, python]]] = openLab(context, both(both(found, grpcio), namespaces));
+    const [lab, [[etcd, python]]] = openLab(context, requireBoth(requireBoth(found, grpcio), namespaces));
     const cluster = await startIsolatedCluster(lab, etcd, 1);
     const { place, service, joinUrl } = cluster;
     const named = await issue(cluster, "--name=app --dir=named");
     const nameless = await issue(cluster, "--dir=nameless");
     const { ETCDCTL_ENDPOINTS: endpoint, ...files } = named;
-    const domain = await service.domain(joinUrl);
+    const domain = await service.fetchDomain(joinUrl);
     await eventually(
       "DNS lists the member",
       async () =>
@@ -118,7 +126,10 @@ test.for([
 );
 
 test("kube-apiserver uses an application's certificate, with and without users", async (context) => {
-  const [lab, [[etcd, programs]]] = openLab(context, both(both(etcd35, kubernetes), namespaces));
+  const [lab, [[etcd, programs]]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd35, kubernetes), namespaces),
+  );
   const cluster = await startIsolatedCluster(lab, etcd, 1);
   const variables = await issue(cluster, "--name=app --dir=app");
   const kubectl = await startKubernetes(

@@ -6,15 +6,15 @@ import { toPageUrl } from "#client/signed/join-url.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
-import { both, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
-import { allReady, PATIENT_VARIABLES, startMember } from "#test/support/lab/etcd.ts";
+import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
+import { PATIENT_VARIABLES, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces } from "#test/support/lab/namespace.ts";
 import { startIsolatedCluster } from "./isolated-cluster.ts";
 
 test("ctl, backup, restore, resize and leave need only the join URL, also with users", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, namespaces));
   const { run, ok } = await startIsolatedCluster(lab, etcd, 3);
   const ctl = (line: string): Promise<string> => ok(`ctl ${line}`, PATIENT_VARIABLES);
   const operator = { operate: (...words: string[]) => run(words.join(" ")) };
@@ -42,7 +42,7 @@ test("ctl, backup, restore, resize and leave need only the join URL, also with u
 });
 
 test("without the discovery service, the commands work on a member, and their advice works elsewhere", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, namespaces));
   const { run, ok, service, joinUrl } = await startIsolatedCluster(lab, etcd, 1);
   await ok("ctl --command-timeout=1m put a b");
   await service.program.stop();
@@ -113,13 +113,13 @@ test("ctl uses a plain cluster unless TLS is demanded, and never writes to anoth
 
   await member.program.stop();
   const flags = [`--initial-cluster=other=${member.peerUrl}`];
-  const stranger = await startMember(lab, etcd, {
+  const foreignMember = await startMember(lab, etcd, {
     ...member,
     name: "other",
     dataDir: join(lab.dir, "other"),
     flags,
   });
-  await allReady([stranger]);
+  await waitUntilReady([foreignMember]);
   expectExit(await put(), 1, /another cluster runs at the reported addresses/);
-  expect(await cluster.get(stranger, "a")).toBeUndefined();
+  expect(await cluster.get(foreignMember, "a")).toBeUndefined();
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
 import { toMemberCommand } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { ADMIN_PATH, createBridge, Machine, probeMachines } from "#test/support/lab/machine.ts";
 import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
@@ -17,7 +17,7 @@ ip address add 192.168.7.2/24 dev eth1`;
 
 /** Two machines on one bridge, and a service that sees all IPv4 requests come from a NAT's address. */
 async function openNetwork(context: TestContext, size: number, host = "10.0.0.1", found = etcd35) {
-  const [lab, [kind]] = openLab(context, both(found, machines));
+  const [lab, [kind]] = openLab(context, requireBoth(found, machines));
   const hub = await openNamespace(lab, { nameserver: "127.0.0.1" });
   await createBridge(lab, hub);
   const script = `ip address add fd00::1/64 dev hub nodad
@@ -52,12 +52,12 @@ test("a machine waits for its network, takes the route to the cluster, and keeps
   const { a, b, service, start, listMembers } = await openNetwork(context, 2);
   await a.configure("ip link set eth0 down");
   const first = start(a);
-  await first.says(/no network address yet/);
+  await first.waitForOutput(/no network address yet/);
   await a.configure("ip link set eth0 up");
-  await first.says(/waiting to join/);
+  await first.waitForOutput(/waiting to join/);
   await b.configure(`${SECOND_INTERFACE}; ip route add default via 192.168.7.1`);
   const second = start(b);
-  await Promise.all([first.says(SERVING), second.says(SERVING)]);
+  await Promise.all([first.waitForOutput(SERVING), second.waitForOutput(SERVING)]);
   const members = await listMembers(b.address);
   expect(members).toContain("one, https://10.0.1.1:2380, https://10.0.1.1:2379");
   expect(members).toContain("two, https://10.0.1.2:2380, https://10.0.1.2:2379");
@@ -65,9 +65,9 @@ test("a machine waits for its network, takes the route to the cluster, and keeps
   await service.program.stop();
   await second.stop();
   const renamed = start(b, [], "renamed");
-  await renamed.says(SERVING);
+  await renamed.waitForOutput(SERVING);
   await b.configure("ip address add 10.0.2.2/16 dev eth0");
-  await renamed.says(/issued new certificates.*10\.0\.2\.2/);
+  await renamed.waitForOutput(/issued new certificates.*10\.0\.2\.2/);
   expect(await listMembers("10.0.2.2")).toBe(members);
 });
 
@@ -79,7 +79,7 @@ test.for([
   for (const [at, machine] of [a, b].entries())
     await machine.configure(`ip -4 address flush dev eth0; cd /proc/sys/net/ipv6/conf/eth0; echo 0 > accept_dad; echo 2 > use_tempaddr
 ip address add fd00::1:${at + 1}/64 dev eth0 nodad mngtmpaddr; ip -6 route add default via fd00::1`);
-  await Promise.all([start(a).says(SERVING), start(b).says(SERVING)]);
+  await Promise.all([start(a).waitForOutput(SERVING), start(b).waitForOutput(SERVING)]);
   const members = await listMembers("[fd00::1:2]");
   expect(members).toContain("https://[fd00::1:1]:2380");
   expect(members).toContain("https://[fd00::1:2]:2380");
@@ -90,7 +90,7 @@ test("--address settles the choice between two interfaces, but only with this ma
   await a.configure(SECOND_INTERFACE);
   const explain = async (...flags: string[]): Promise<string> => {
     const program = start(a, ["--dry-run", ...flags]);
-    await program.ends();
+    await program.waitForExit();
     return program.output;
   };
   expect(await explain()).toContain("cannot choose among 10.0.1.1 (eth0), 192.168.7.2 (eth1)");

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { DefaultCluster, SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
 import { awaitHealthy } from "#test/interop/agent/operator.ts";
-import { reported } from "#test/interop/agent/under-join.ts";
+import { waitForReport } from "#test/interop/agent/under-join.ts";
 import { ETCDS, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
@@ -37,7 +37,7 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
         etcdFlags: [`--config-file=${file}`],
       };
       const d = cluster.start("d", options);
-      await reported(cluster.joinUrl, "a", "b", "d");
+      await waitForReport(cluster.joinUrl, "a", "b", "d");
       await awaitBackup(backups, 1);
       await cluster.etcdctl(d, "put", "key", "new");
       expect(await cluster.operate("restore", "--time=latest", "--yes")).toMatchObject({ code: 0 });
@@ -45,15 +45,15 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
 
       await Promise.all([a, b].map(({ program }) => program.stop("SIGKILL")));
       const mark = d.program.mark();
-      await d.program.says(/this member has no leader/, mark);
+      await d.program.waitForOutput(/this member has no leader/, mark);
       const recovering = cluster.operate("recover", "--yes", "--gone=a,b");
-      await d.program.says(SERVING, mark);
+      await d.program.waitForOutput(SERVING, mark);
       cluster.start("a");
       cluster.start("b");
       expect(await recovering).toMatchObject({ code: 0 });
       // The token may still have the old cluster's report, which lists the same names.
       await awaitHealthy(cluster);
-      await reported(cluster.joinUrl, "a", "b", "d");
+      await waitForReport(cluster.joinUrl, "a", "b", "d");
       expect(await cluster.etcdctl(b, "get", "key")).toBe("key\nold");
     });
   },

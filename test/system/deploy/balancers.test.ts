@@ -1,6 +1,6 @@
 /** Tests the files in deploy/ for HAProxy in front of three members, and for nginx with TLS in front of the service. */
 import { expect, test } from "vitest";
-import { both, etcd34, type Found, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd34, type Found, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember, WAITING } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -8,12 +8,16 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { startNginx } from "./balancers.ts";
-import { deployed, MEMBERS, startMembers } from "./files.ts";
+import { copyDeployFile, MEMBERS, startMembers } from "./files.ts";
 
-const inNamespace = <T>(found: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : found);
+const requireNamespaces = <T>(found: Found<T>): Found<T> =>
+  namespaces.type === "missing" ? namespaces : found;
 
 test("HAProxy balances over all members in turn, and skips one that is down", async (context) => {
-  const [lab, [haproxy, node]] = openLab(context, inNamespace(both(findProgram("haproxy"), quorateNode)));
+  const [lab, [haproxy, node]] = openLab(
+    context,
+    requireNamespaces(requireBoth(findProgram("haproxy"), quorateNode)),
+  );
   const front = "10.0.1.5:2379";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, "10.0.1.5"], nameserver: "127.0.0.1" });
   // The members share this machine, and use the same port on their own addresses.
@@ -23,38 +27,44 @@ test("HAProxy balances over all members in turn, and skips one that is down", as
     // Without this setting, the interval is also the time limit of a check.
     "timeout connect 5s": "timeout connect 5s\n    timeout check 10s",
   };
-  const config = deployed(lab, "haproxy/haproxy.cfg", changed);
+  const config = copyDeployFile(lab, "haproxy/haproxy.cfg", changed);
   expect(await lab.ok(haproxy, ["-c", "-f", config])).toBe("Configuration file is valid");
 
   const all = MEMBERS.map((address, i) => `infra${i}=http://${address}:2380`).join(",");
   const members = await startMembers(lab, node, place, ["--initial-cluster", all]);
   lab.start("haproxy", haproxy, ["-db", "-f", config], { place });
 
-  const ask = (...args: readonly string[]): Promise<string> =>
+  const runEtcdctl = (...args: readonly string[]): Promise<string> =>
     lab.ok(node.etcdctl, [`--endpoints=${front}`, ...args], { place, env: { ETCDCTL_API: "3" } });
   /** Returns the members that serve three consecutive requests. */
-  const whoAnswers = async (): Promise<ReadonlySet<number>> => {
+  const listRespondingMembers = async (): Promise<ReadonlySet<number>> => {
     const ids = new Set<number>();
     for (let i = 0; i < 3; i++) {
-      const [status] = JSON.parse(await ask("endpoint", "status", "-w", "json")) as {
+      const [status] = JSON.parse(await runEtcdctl("endpoint", "status", "-w", "json")) as {
         Status: { header: { member_id: number } };
       }[];
       ids.add(status?.Status.header.member_id ?? 0);
     }
     return ids;
   };
-  await eventually("all three answer in turn", async () => (await whoAnswers()).size === 3 || undefined);
-  expect(await ask("put", "greeting", "hello")).toBe("OK");
+  await eventually(
+    "all three answer in turn",
+    async () => (await listRespondingMembers()).size === 3 || undefined,
+  );
+  expect(await runEtcdctl("put", "greeting", "hello")).toBe("OK");
 
   await members[0]?.program.stop("SIGKILL");
-  await eventually("the other two have a leader", () => ask("get", "greeting"));
+  await eventually("the other two have a leader", () => runEtcdctl("get", "greeting"));
   // During the election, the remaining members failed the health check.
-  await eventually("the other two answer in turn", async () => (await whoAnswers()).size === 2 || undefined);
-  expect(await ask("put", "greeting", "hello again")).toBe("OK");
+  await eventually(
+    "the other two answer in turn",
+    async () => (await listRespondingMembers()).size === 2 || undefined,
+  );
+  expect(await runEtcdctl("put", "greeting", "hello again")).toBe("OK");
 });
 
 test("nginx terminates TLS in front of the service, for v2 and v3 discovery", async (context) => {
-  const [lab, [nginx, etcd]] = openLab(context, inNamespace(both(findProgram("nginx"), etcd34)));
+  const [lab, [nginx, etcd]] = openLab(context, requireNamespaces(requireBoth(findProgram("nginx"), etcd34)));
   const name = "discovery.example.com";
   const place = await openNamespace(lab, { nameserver: "127.0.0.1", hosts: [`127.0.0.1 ${name}`] });
   const flags = ["--trust-proxy", "127.0.0.1", "--public-url", `https://${name}`];
@@ -83,9 +93,9 @@ test("nginx terminates TLS in front of the service, for v2 and v3 discovery", as
       env: { SSL_CERT_FILE: authority.ca },
     });
   const first = await start(0);
-  await first.program.says(WAITING);
+  await first.program.waitForOutput(WAITING);
   const second = await start(1);
-  await Promise.all([first.program.says(READY), second.program.says(READY)]);
+  await Promise.all([first.program.waitForOutput(READY), second.program.waitForOutput(READY)]);
   const { members } = await service.status(`${service.url}${new URL(token).pathname}`);
   expect(members.map((member) => member.name)).toEqual(["infra0", "infra1"]);
 

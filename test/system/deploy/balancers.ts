@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Certificate } from "#test/support/lab/certificates.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
-import { deployed } from "./files.ts";
+import { copyDeployFile } from "./files.ts";
 
 export const FRONT_ENDS: readonly string[] = ["10.0.2.10", "10.0.2.11", "10.0.2.12"];
 
@@ -16,7 +16,7 @@ export async function startHaproxy(
 ): Promise<void> {
   const pem = join(lab.dir, "haproxy.pem");
   writeFileSync(pem, readFileSync(cert, "utf8") + readFileSync(key, "utf8"));
-  const config = deployed(lab, file, { "/etc/haproxy/discovery.pem": pem });
+  const config = copyDeployFile(lab, file, { "/etc/haproxy/discovery.pem": pem });
   // With -dW, a warning is an error.
   await lab.ok(haproxy, ["-c", "-dW", "-f", config], { place });
   lab.start("haproxy", haproxy, ["-db", "-f", config], { place });
@@ -29,7 +29,7 @@ export async function startNginx(
   { cert, key }: Certificate,
   place: Place,
 ): Promise<void> {
-  const site = deployed(lab, file, {
+  const site = copyDeployFile(lab, file, {
     "/etc/ssl/quorate/discovery.pem": cert,
     "/etc/ssl/quorate/discovery.key": key,
   });
@@ -44,7 +44,7 @@ http { access_log off; ${temporary} include ${site}; }\n`,
   );
   const flags = ["-p", lab.dir, "-e", "stderr", "-c", config];
   await lab.ok(nginx, [...flags, "-t"], { place });
-  await lab.start("nginx", nginx, flags, { place }).says(/start worker|using the "epoll"/);
+  await lab.start("nginx", nginx, flags, { place }).waitForOutput(/start worker|using the "epoll"/);
 }
 
 /** The balancers that have a configuration for several front ends. */

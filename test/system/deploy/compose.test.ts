@@ -10,7 +10,7 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { startContainer } from "./container.ts";
-import { DEPLOY, deployed } from "./files.ts";
+import { copyDeployFile, DEPLOY } from "./files.ts";
 
 interface Service {
   readonly entrypoint?: readonly string[];
@@ -22,7 +22,7 @@ interface Service {
 
 const dockerfile = readFileSync(join(DEPLOY, "container/Dockerfile"), "utf8");
 
-function servicesOf(file: string): readonly (readonly [string, Service])[] {
+function readServices(file: string): readonly (readonly [string, Service])[] {
   const { services } = parse(readFileSync(join(DEPLOY, "container", file), "utf8"), { merge: true }) as {
     readonly services: Readonly<Record<string, Service>>;
   };
@@ -30,7 +30,7 @@ function servicesOf(file: string): readonly (readonly [string, Service])[] {
 }
 
 /** Extracts a list such as `CMD ["serve"]` from the Dockerfile. */
-function listOf(pattern: RegExp): readonly string[] {
+function readDockerfileList(pattern: RegExp): readonly string[] {
   return JSON.parse(pattern.exec(dockerfile)?.[1] ?? "[]") as string[];
 }
 
@@ -41,14 +41,14 @@ test("the Dockerfile passes the linter", () => {
 test.for(["compose.yaml", "compose-ha.yaml"])("Docker Compose accepts %s", async (name, context) => {
   const [lab, tool] = openLab(context, findProgram("docker-compose"));
   // Debian 12's docker-compose does not support a project name.
-  const file = deployed(lab, `container/${name}`, { "\nname: ": "\n# " });
+  const file = copyDeployFile(lab, `container/${name}`, { "\nname: ": "\n# " });
   const env = { DISCOVERY_PEM: "/discovery.pem" };
   expect(await lab.ok(tool, ["--file", file, "config", "--quiet"], { env })).toBe("");
 });
 
 test("compose.yaml forms a cluster of three members with a discovery token", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
-  const services = servicesOf("compose.yaml").map(([name, service], i) => ({
+  const services = readServices("compose.yaml").map(([name, service], i) => ({
     ...service,
     name,
     address: `10.0.1.${10 + i}`,
@@ -61,22 +61,22 @@ test("compose.yaml forms a cluster of three members with a discovery token", asy
   const start = (name: string): ReturnType<typeof startContainer> => {
     const service = services.find((each) => each.name === name);
     if (service === undefined) throw new Error(`compose.yaml has no service ${name}`);
-    const { entrypoint, command = listOf(/^CMD (\[.*\])$/m), environment = {} } = service;
+    const { entrypoint, command = readDockerfileList(/^CMD (\[.*\])$/m), environment = {} } = service;
     // The service's own health check asks 127.0.0.1.
     const address = name === "discovery" ? "0.0.0.0" : service.address;
     return startContainer(lab, place, { name, entrypoint, args: command, env: environment, address });
   };
-  const isHealthy = async (name: string, asked: readonly string[], env = {}): Promise<void> => {
-    const [entry = "", ...args] = asked;
+  const isHealthy = async (name: string, healthCheck: readonly string[], env = {}): Promise<void> => {
+    const [entry = "", ...args] = healthCheck;
     const check = startContainer(lab, place, { name, entrypoint: [entry], args, env, address: "0.0.0.0" });
-    expect(await check.ends()).toMatchObject({ code: 0 });
+    expect(await check.waitForExit()).toMatchObject({ code: 0 });
   };
 
-  await start("discovery").says(/ready to serve discovery requests/);
-  await isHealthy("discovery", listOf(/^HEALTHCHECK [^]*?CMD (\[.*\])$/m));
-  expect(await start("token").ends()).toMatchObject({ code: 0 });
+  await start("discovery").waitForOutput(/ready to serve discovery requests/);
+  await isHealthy("discovery", readDockerfileList(/^HEALTHCHECK [^]*?CMD (\[.*\])$/m));
+  expect(await start("token").waitForExit()).toMatchObject({ code: 0 });
   const members = ["infra0", "infra1", "infra2"];
-  await Promise.all(members.map((name) => start(name).says(READY)));
+  await Promise.all(members.map((name) => start(name).waitForOutput(READY)));
   await Promise.all(
     services
       .filter(({ name }) => members.includes(name))
@@ -88,7 +88,7 @@ test("compose.yaml forms a cluster of three members with a discovery token", asy
 
 test("the front ends of compose-ha.yaml share one registry, at the addresses that HAProxy expects", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
-  const containers = servicesOf("compose-ha.yaml")
+  const containers = readServices("compose-ha.yaml")
     .filter(([name]) => name !== "balancer")
     .map(([name, { command = [], environment = {}, networks }], i) => ({
       name,
@@ -103,7 +103,7 @@ test("the front ends of compose-ha.yaml share one registry, at the addresses tha
   });
   for (const kind of ["store", "front"]) {
     const group = containers.filter(({ name }) => name.startsWith(kind));
-    await Promise.all(group.map((each) => startContainer(lab, place, each).says(/ready to serve/)));
+    await Promise.all(group.map((each) => startContainer(lab, place, each).waitForOutput(/ready to serve/)));
   }
 
   const backends = [

@@ -26,12 +26,12 @@ export function startContainer(lab: Lab, place: Place, container: Container): Pr
   const { name, entrypoint = ["quorate"], args, env, address } = container;
   const volume = join(lab.dir, name);
   mkdirSync(volume, { recursive: true });
-  const here = (text: string): string => text.replaceAll(VOLUME, volume).replaceAll("0.0.0.0", address);
+  const toLocal = (text: string): string => text.replaceAll(VOLUME, volume).replaceAll("0.0.0.0", address);
   const [command = "", ...first] = entrypoint;
   const program = IN_IMAGE[command];
   if (program === undefined) throw new Error(`the image has no ${command}`);
-  return lab.start(name, program, [...first, ...args].map(here), {
+  return lab.start(name, program, [...first, ...args].map(toLocal), {
     place,
-    env: Object.fromEntries(Object.entries(env).map(([key, value]) => [key, here(value)])),
+    env: Object.fromEntries(Object.entries(env).map(([key, value]) => [key, toLocal(value)])),
   });
 }

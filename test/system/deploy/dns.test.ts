@@ -5,13 +5,13 @@
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd35, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { etcd35, type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { DEPLOY, deployed } from "./files.ts";
+import { copyDeployFile, DEPLOY } from "./files.ts";
 
 const QUORATE = "192.0.2.53";
 const SERVER = "192.0.2.1";
@@ -45,8 +45,8 @@ const bind: Kind = {
   program: "named",
   zones: [DELEGATED, FORWARDED],
   prepare(lab, program) {
-    const zone = deployed(lab, "dns/example.com.zone");
-    const file = deployed(lab, "dns/named.conf.local", { "/etc/bind/example.com.zone": zone });
+    const zone = copyDeployFile(lab, "dns/example.com.zone");
+    const file = copyDeployFile(lab, "dns/named.conf.local", { "/etc/bind/example.com.zone": zone });
     const config = write(
       lab,
       "named.conf",
@@ -78,7 +78,7 @@ const unbound: Kind = {
   use-syslog: no
 remote-control:
   control-enable: no
-include: "${deployed(lab, "dns/unbound.conf")}"\n`,
+include: "${copyDeployFile(lab, "dns/unbound.conf")}"\n`,
     );
     return { check: ["unbound-checkconf", config], run: [program, "-d", "-c", config] };
   },
@@ -88,7 +88,7 @@ const dnsmasq: Kind = {
   program: "dnsmasq",
   zones: [FORWARDED],
   prepare(lab, program) {
-    const file = `--conf-file=${deployed(lab, "dns/dnsmasq.conf")}`;
+    const file = `--conf-file=${copyDeployFile(lab, "dns/dnsmasq.conf")}`;
     const machine = [`--listen-address=${SERVER}`, "--bind-interfaces", "--no-resolv", "--stop-dns-rebind"];
     return {
       check: ["dnsmasq", "--test", file],
@@ -118,7 +118,7 @@ const resolved: Kind = {
   prepare(lab, program) {
     const folder = join(lab.dir, "resolved.conf.d");
     mkdirSync(folder);
-    renameSync(deployed(lab, "dns/resolved.conf"), join(folder, "quorate.conf"));
+    renameSync(copyDeployFile(lab, "dns/resolved.conf"), join(folder, "quorate.conf"));
     writeFileSync(join(folder, "machine.conf"), `[Resolve]\nDNSStubListenerExtra=${SERVER}\n`);
     write(lab, "passwd", "systemd-resolve:x:0:0::/:/bin/false\n");
     write(lab, "group", "systemd-resolve:x:0:\n");
@@ -127,15 +127,16 @@ const resolved: Kind = {
 };
 
 /** A namespace whose resolver is the server's address. */
-async function openPlace(lab: Lab): Promise<Place> {
+async function openResolverNamespace(lab: Lab): Promise<Place> {
   return openNamespace(lab, { addresses: [QUORATE, SERVER, MEMBER], nameserver: SERVER });
 }
 
-const inNamespace = <T>(found: Found<T>): Found<T> => (namespaces.type === "missing" ? namespaces : found);
+const requireNamespaces = <T>(found: Found<T>): Found<T> =>
+  namespaces.type === "missing" ? namespaces : found;
 
 const dig = findProgram("dig");
 
-async function ask(lab: Lab, place: Place, ...question: readonly string[]): Promise<string> {
+async function query(lab: Lab, place: Place, ...question: readonly string[]): Promise<string> {
   return eventually(`${SERVER} answers`, async () => {
     const answer = await lab.ok("dig", [`@${SERVER}`, "+tries=1", "+time=2", ...question], { place });
     return answer === "" ? undefined : answer.replaceAll(/[ \t]+/g, " ");
@@ -145,7 +146,7 @@ async function ask(lab: Lab, place: Place, ...question: readonly string[]): Prom
 test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", async (kind, context) => {
   const [lab, [program, [etcd]]] = openLab(
     context,
-    inNamespace(both(findProgram(kind.program, kind.places), both(etcd35, dig))),
+    requireNamespaces(requireBoth(findProgram(kind.program, kind.places), requireBoth(etcd35, dig))),
   );
   const { check, run } = kind.prepare(lab, program);
   if (check !== undefined) {
@@ -153,16 +154,16 @@ test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", asyn
     await lab.ok(checker, checked);
   }
 
-  const place = await openPlace(lab);
+  const place = await openResolverNamespace(lab);
   const flags = ["--dns-zone", kind.zones.join(","), "--dns-name-server-address", QUORATE];
   const service = await Quorate.start(lab, { place, port: 8087, dns: `${QUORATE}:53`, flags });
   const [command, ...args] = run;
   lab.start(kind.program, command, args, { place });
   const url = await service.newToken(`size=1&member=infra0=http://${MEMBER}:2380`);
-  const inFirstZone = await service.domain(url);
+  const inFirstZone = await service.fetchDomain(url);
   for (const zone of kind.zones) {
     const domain = inFirstZone.replace(kind.zones[0] ?? "", zone);
-    const peers = await ask(lab, place, "+short", "SRV", `_etcd-server._tcp.${domain}`);
+    const peers = await query(lab, place, "+short", "SRV", `_etcd-server._tcp.${domain}`);
     expect(peers).toMatch(/^0 0 2380 [0-9a-f]+\./);
     const { program: member } = await startMember(lab, etcd, {
       name: "infra0",
@@ -173,15 +174,15 @@ test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", asyn
       dataDir: join(lab.dir, zone),
       flags: ["--discovery-srv", domain],
     });
-    await member.says(READY);
+    await member.waitForOutput(READY);
     await member.stop("SIGKILL");
   }
 });
 
 test("Knot refers queries for the delegated zone to quorate", async (context) => {
-  const [lab, [knotd]] = openLab(context, inNamespace(both(findProgram("knotd"), dig)));
-  const zone = deployed(lab, "dns/example.com.zone");
-  const file = deployed(lab, "dns/knot-zone.conf", { "/etc/knot/example.com.zone": zone });
+  const [lab, [knotd]] = openLab(context, requireNamespaces(requireBoth(findProgram("knotd"), dig)));
+  const zone = copyDeployFile(lab, "dns/example.com.zone");
+  const file = copyDeployFile(lab, "dns/knot-zone.conf", { "/etc/knot/example.com.zone": zone });
   const config = write(
     lab,
     "knot.conf",
@@ -193,10 +194,10 @@ database:
 include: "${file}"\n`,
   );
   await lab.ok("knotc", ["-c", config, "conf-check"]);
-  const place = await openPlace(lab);
+  const place = await openResolverNamespace(lab);
   lab.start("knotd", knotd, ["-c", config], { place });
   const question = ["+norecurse", "+noall", "+authority", "+additional", `_etcd-server._tcp.x.${DELEGATED}`];
-  expect((await ask(lab, place, ...question)).split("\n")).toEqual([
+  expect((await query(lab, place, ...question)).split("\n")).toEqual([
     `${DELEGATED}. 3600 IN NS ns.${DELEGATED}.`,
     `ns.${DELEGATED}. 3600 IN A ${QUORATE}`,
   ]);

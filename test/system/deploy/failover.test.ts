@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { both, etcd34, findProgram } from "#test/support/lab/binaries.ts";
+import { etcd34, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -30,7 +30,10 @@ function grpcPut(token: string): Buffer {
 test.for(BALANCERS)(
   "$name fails over from a faulty front end, and ignores forged client headers",
   async ({ name, file, start }, context) => {
-    const [lab, [, [program, etcd]]] = openLab(context, both(namespaces, both(findProgram(name), etcd34)));
+    const [lab, [, [program, etcd]]] = openLab(
+      context,
+      requireBoth(namespaces, requireBoth(findProgram(name), etcd34)),
+    );
     const place = await openNamespace(lab, { addresses: FRONT_ENDS, nameserver: "127.0.0.1" });
     const service = await Quorate.start(lab, {
       place,
@@ -43,7 +46,7 @@ test.for(BALANCERS)(
       [join(import.meta.dirname, "faulty-front-ends.ts")],
       { place },
     );
-    await fronts.says(/listening/);
+    await fronts.waitForOutput(/listening/);
     const authority = await makeAuthority(lab);
     await start(lab, program, file, await authority.issue("discovery", ["IP:127.0.0.1"]), place);
 
@@ -60,7 +63,7 @@ test.for(BALANCERS)(
       await eventually("the balancer has a front end", () => curl("--fail", `${BASE}/health`));
       return curl("--fail", `${BASE}/new?size=1`);
     };
-    const membersOf = async (token: string): Promise<unknown> =>
+    const listMembers = async (token: string): Promise<unknown> =>
       (await service.status(new URL(token).pathname)).members;
 
     expect(await newToken()).toContain(`${BASE}/`);
@@ -73,7 +76,7 @@ test.for(BALANCERS)(
       const token = await newToken();
       const put = ["--http1.1", "-XPUT", "-d", `value=${VALUE}`, `${token}/a1?fault=${fault}`];
       expect([fault, await status(...put), await status(...put)]).toEqual([fault, "201", "412"]);
-      expect(await membersOf(token)).toMatchObject([{ from: CLIENT }]);
+      expect(await listMembers(token)).toMatchObject([{ from: CLIENT }]);
     }
 
     // The same holds for gRPC, where the client retries. HAProxy adds its X-Forwarded-For line after the forged one.
@@ -92,7 +95,7 @@ test.for(BALANCERS)(
     const url = `${BASE}/etcdserverpb.KV/Put`;
     const output = (await curl(...call, url, url)) + (await curl(...call, url));
     expect(output.match(/(?<=grpc-status: )\d+/g)).toEqual(["0", "0", "6"]);
-    expect(await membersOf(token)).toMatchObject([{ from: CLIENT }]);
+    expect(await listMembers(token)).toMatchObject([{ from: CLIENT }]);
 
     // A domain claim must not be retried: the retry would get 409, as if somebody else had claimed the domain. Use
     // HTTP/1.1, because with HTTP/2 curl itself retries.
@@ -106,14 +109,14 @@ test.for(BALANCERS)(
       flags,
       env: { SSL_CERT_FILE: authority.ca },
     });
-    await member.program.says(READY);
+    await member.program.waitForOutput(READY);
     for (const address of FRONT_ENDS) expect(fronts.output).toContain(address);
 
     // While nginx skips the other two front ends, its second try can go to the stopped one again, as a backup.
     if (name === "nginx") await pause(NGINX_SKIPS_MS);
     // A claim does fail over to the next front end if it was never sent.
     fronts.kill("SIGUSR2");
-    await fronts.says(/stopped/);
+    await fronts.waitForOutput(/stopped/);
     for (const label of "bcd") expect(await status(`${BASE}/new?domain=${label}.example.com`)).toBe("200");
   },
 );

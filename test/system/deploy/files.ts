@@ -2,13 +2,17 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
+import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 
 export const DEPLOY = join(import.meta.dirname, "../../../deploy");
 
 /** Copies a file with this test's paths and addresses. @throws Error if a text to replace is not in the file. */
-export function deployed(lab: Lab, file: string, replaced: Readonly<Record<string, string>> = {}): string {
+export function copyDeployFile(
+  lab: Lab,
+  file: string,
+  replaced: Readonly<Record<string, string>> = {},
+): string {
   let text = readFileSync(join(DEPLOY, file), "utf8");
   for (const [from, to] of Object.entries(replaced)) {
     if (!text.includes(from)) throw new Error(`${file} has no ${JSON.stringify(from)}`);
@@ -34,6 +38,6 @@ export async function startMembers(
       startMember(lab, kind, { name: `infra${i}`, host, place, flags, ...ports }),
     ),
   );
-  await allReady(members);
+  await waitUntilReady(members);
   return members;
 }

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { both, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
@@ -51,7 +51,7 @@ interface Manifest {
   };
 }
 
-function manifestsOf(file: string): readonly Manifest[] {
+function readManifests(file: string): readonly Manifest[] {
   const text = readFileSync(join(DEPLOY, "kubernetes", file), "utf8");
   return parseAllDocuments(text).map((document) => document.toJS() as Manifest);
 }
@@ -68,7 +68,7 @@ interface Pod {
 }
 
 test("Kubernetes accepts the manifests under strict validation, and creates the intended pods, also after a recovery of its store", async (context) => {
-  const needed = namespaces.type === "missing" ? namespaces : both(quorateNode, kubernetes);
+  const needed = namespaces.type === "missing" ? namespaces : requireBoth(quorateNode, kubernetes);
   const [lab, [node, programs]] = openLab(context, needed);
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const joinUrl = await (await Quorate.start(lab, { place })).newSignedToken(2);
@@ -81,7 +81,7 @@ test("Kubernetes accepts the manifests under strict validation, and creates the 
     peerPort: 2380,
   });
   const other = await startMember(lab, agent, { ...options, name: "other" });
-  await store.program.says(READY);
+  await store.program.waitForOutput(READY);
   const kubectl = await startKubernetes(lab, programs, place, [store.clientUrl]);
 
   const applied = await kubectl("apply", "--validate=strict", "-f", join(DEPLOY, "kubernetes"));
@@ -153,7 +153,7 @@ test("Kubernetes accepts the manifests under strict validation, and creates the 
 });
 
 /** Computes a container's variables, and expands `$(NAME)` in them and in its arguments, as Kubernetes does. */
-function resolved(
+function resolveContainer(
   container: PodContainer,
   fields: Readonly<Record<string, string>>,
 ): {
@@ -170,7 +170,7 @@ function resolved(
 
 test("the pods wait for each other's DNS records, form a cluster, and serve a front end", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
-  const set = manifestsOf("cluster.yaml").find(({ kind }) => kind === "StatefulSet");
+  const set = readManifests("cluster.yaml").find(({ kind }) => kind === "StatefulSet");
   const { initContainers = [], containers = [] } = set?.spec.template.spec ?? {};
   const [waiting] = initContainers;
   const [member] = containers;
@@ -196,20 +196,20 @@ test("the pods wait for each other's DNS records, form a cluster, and serve a fr
           name,
           address,
           entrypoint: container.command,
-          ...resolved(container, fields),
+          ...resolveContainer(container, fields),
         }),
     };
   });
 
   const before = pods.map(({ start }) => start(waiting));
-  await Promise.all(before.map(async (program) => program.says(/^0 of 3 members found in DNS$/m)));
+  await Promise.all(before.map(async (program) => program.waitForOutput(/^0 of 3 members found in DNS$/m)));
   const declared = pods.map(({ name, address }) => `member=${name}=http://${address}:2380`).join("&");
   await dns.newToken(`size=3&domain=etcd.default.svc.cluster.local&${declared}`);
-  for (const program of before) expect(await program.ends()).toEqual({ code: 0, signal: null });
+  for (const program of before) expect(await program.waitForExit()).toEqual({ code: 0, signal: null });
 
   const running = pods.map(({ start }) => start(member));
-  await Promise.all(running.map(async (program) => program.says(READY)));
-  const passesProbes = async (container: PodContainer): Promise<void> => {
+  await Promise.all(running.map(async (program) => program.waitForOutput(READY)));
+  const expectProbesToPass = async (container: PodContainer): Promise<void> => {
     for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe]) {
       const { path = "", port } = probe?.httpGet ?? {};
       const number = container.ports?.find(({ name }) => name === port)?.containerPort;
@@ -218,23 +218,23 @@ test("the pods wait for each other's DNS records, form a cluster, and serve a fr
       );
     }
   };
-  await passesProbes(member);
+  await expectProbesToPass(member);
 
-  const deployment = manifestsOf("ha/front-ends.yaml").find(({ kind }) => kind === "Deployment");
+  const deployment = readManifests("ha/front-ends.yaml").find(({ kind }) => kind === "Deployment");
   const [frontEnd] = deployment?.spec.template.spec.containers ?? [];
   if (frontEnd === undefined) throw new Error("the front end's container is missing");
   pods[0]?.start(frontEnd);
-  await passesProbes(frontEnd);
+  await expectProbesToPass(frontEnd);
 
   // A member that restarts on its volume does not wait for the others.
   await running[0]?.stop("SIGKILL");
   await dns.program.stop("SIGKILL");
   const [first] = pods;
-  expect(await first?.start(waiting).ends()).toEqual({ code: 0, signal: null });
+  expect(await first?.start(waiting).waitForExit()).toEqual({ code: 0, signal: null });
 });
 
 test("a pod that has lost its volume replaces its former member", async (context) => {
-  const [lab, [{ kubectl }]] = openLab(context, both(kubernetes, namespaces));
+  const [lab, [{ kubectl }]] = openLab(context, requireBoth(kubernetes, namespaces));
   const overlay = ["--load-restrictor=LoadRestrictionsNone", join(DEPLOY, "kubernetes/replace")];
   const manifests = parseAllDocuments(await lab.ok(kubectl, ["kustomize", ...overlay])).map(
     (each) => each.toJS() as Manifest,
@@ -247,7 +247,10 @@ test("a pod that has lost its volume replaces its former member", async (context
   const secret = { QUORATE_JOIN_URL: await service.newSignedToken(), ETCD_REPLACE_AFTER: "1s" };
   const start = (i: number): Program => {
     const name = `etcd-${i}`;
-    const { args, env } = resolved(member, { "metadata.name": name, "metadata.namespace": "default" });
+    const { args, env } = resolveContainer(member, {
+      "metadata.name": name,
+      "metadata.namespace": "default",
+    });
     return startContainer(lab, place, { name, address: MEMBERS[i] ?? "", args, env: { ...env, ...secret } });
   };
   const probeReadiness = (i: number): Promise<Finished> => {
@@ -257,21 +260,21 @@ test("a pod that has lost its volume replaces its former member", async (context
   };
   const first = start(0);
   // Its member cannot run yet, and Kubernetes must not restart the pod for that.
-  await first.says(/the agent's port is open/);
+  await first.waitForOutput(/the agent's port is open/);
   for (const probe of [member.startupProbe, member.livenessProbe]) {
     const port = member.ports?.find(({ name }) => name === probe?.tcpSocket?.port)?.containerPort;
     await lab.ok("bash", ["-c", `: < /dev/tcp/${MEMBERS[0]}/${port}`], { place });
   }
   expect(await probeReadiness(0)).toMatchObject({ code: CURL_HTTP_ERROR });
   const pods = [first, start(1), start(2)];
-  await Promise.all(pods.map((pod) => pod.says(READY)));
+  await Promise.all(pods.map((pod) => pod.waitForOutput(READY)));
   expect(first.output).not.toContain("rejected a connection to the agent's port");
   await pods[2]?.stop();
   rmSync(join(lab.dir, "etcd-2"), { recursive: true });
   const replacement = start(2);
-  await replacement.says(/promoted the learner/);
+  await replacement.waitForOutput(/promoted the learner/);
   await expect.poll(() => probeReadiness(2), { interval: 500 }).toMatchObject({ code: 0 });
   // curl may notice the closed connection before it reads the alert, so the reason comes from the member.
   await expect(service.curl("--insecure", `https://${MEMBERS[2]}:2379/readyz`)).rejects.toThrow("curl: (");
-  await replacement.says(/rejected connection.*certificate/);
+  await replacement.waitForOutput(/rejected connection.*certificate/);
 });

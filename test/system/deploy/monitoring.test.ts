@@ -2,15 +2,15 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { STEADY } from "#test/support/lab/cluster.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
-import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
+import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { startIsolatedCluster } from "../clients/isolated-cluster.ts";
-import { DEPLOY, deployed, MEMBERS, startMembers } from "./files.ts";
+import { copyDeployFile, DEPLOY, MEMBERS, startMembers } from "./files.ts";
 
 interface Panel {
   readonly title: string;
@@ -22,7 +22,7 @@ interface Dashboard {
   readonly templating: { readonly list: readonly { name: string; current?: { value: string } }[] };
 }
 
-interface Answer {
+interface QueryResponse {
   readonly status: string;
   readonly data: { readonly result: readonly unknown[] };
 }
@@ -50,11 +50,11 @@ const AGENT_PREFIX = "quorate_agent_";
 const QUIET = /grpc_code!="OK"/;
 
 test("every dashboard panel has data, and every alert rule evaluates without an error", async (context) => {
-  const needed = both(both(findProgram("prometheus"), findProgram("promtool")), quorateNode);
+  const needed = requireBoth(requireBoth(findProgram("prometheus"), findProgram("promtool")), quorateNode);
   const [lab, [[prometheus], node]] = openLab(context, namespaces.type === "missing" ? namespaces : needed);
-  deployed(lab, "prometheus/alerts.yml");
+  copyDeployFile(lab, "prometheus/alerts.yml");
   // The interval is also the timeout of a scrape, so a shorter one fails on a busy machine.
-  const config = deployed(lab, "prometheus/prometheus.yml", { "15s": "2s" });
+  const config = copyDeployFile(lab, "prometheus/prometheus.yml", { "15s": "2s" });
 
   const host = "192.0.2.53";
   const place = await openNamespace(lab, { addresses: [...MEMBERS, host], nameserver: host });
@@ -77,11 +77,11 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
     async () => {
       // Rates need two scrapes with activity between them.
       await lab.ok(node.etcdctl, write, { place, env: { ETCDCTL_API: "3" } });
-      const ask = ["--next", "-w", "\n", `${API}/query`, "--data-urlencode"];
-      const questions = silent.flatMap((expr) => [...ask, `query=${expr}`]);
+      const queryFlags = ["--next", "-w", "\n", `${API}/query`, "--data-urlencode"];
+      const questions = silent.flatMap((expr) => [...queryFlags, `query=${expr}`]);
       const answers = (await curl(...questions.slice(1))).split("\n");
       silent = silent.filter((expr, i) => {
-        const { status, data } = JSON.parse(answers[i] ?? "") as Answer;
+        const { status, data } = JSON.parse(answers[i] ?? "") as QueryResponse;
         if (status !== "success") throw new Error(`${expr}: ${answers[i]}`);
         return data.result.length === 0 && !QUIET.test(expr);
       });
@@ -98,19 +98,19 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
   expect(rules).not.toContain('"health":"err"');
   // A rule on a metric that does not exist would also evaluate without an error.
   const counted = await curl(`${API}/label/__name__/values`);
-  const asked = [...rules.matchAll(/\b(?:etcd|os|endpoint)_\w+/g)].map(([name]) => name);
-  expect(asked.length).toBeGreaterThan(5);
-  expect(asked.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
+  const usedMetrics = [...rules.matchAll(/\b(?:etcd|os|endpoint)_\w+/g)].map(([name]) => name);
+  expect(usedMetrics.length).toBeGreaterThan(5);
+  expect(usedMetrics.filter((name) => !counted.includes(`"${name}"`))).toEqual([]);
 });
 
 test("Prometheus scrapes a cluster with a join URL once the comment signs are removed", async (context) => {
   const [lab, [[prometheus, etcd]]] = openLab(
     context,
-    both(both(findProgram("prometheus"), etcd35), namespaces),
+    requireBoth(requireBoth(findProgram("prometheus"), etcd35), namespaces),
   );
   const { ok, place } = await startIsolatedCluster(lab, etcd, 1);
   await ok("credentials --dir=etcd --wait=1m");
-  const config = deployed(lab, "prometheus/prometheus.yml", {
+  const config = copyDeployFile(lab, "prometheus/prometheus.yml", {
     "15s": "2s",
     "10.0.1.10": "10.0.1.1",
     "    # scheme": "    scheme",
@@ -128,13 +128,16 @@ test("Prometheus scrapes a cluster with a join URL once the comment signs are re
 });
 
 test("Prometheus scrapes an agent without a certificate, and alerts once its backups fail and stop", async (context) => {
-  const programs = both(findProgram("prometheus"), findProgram("promtool"));
-  const [lab, [[[prometheus, promtool], etcd]]] = openLab(context, both(both(programs, etcd35), namespaces));
+  const programs = requireBoth(findProgram("prometheus"), findProgram("promtool"));
+  const [lab, [[[prometheus, promtool], etcd]]] = openLab(
+    context,
+    requireBoth(requireBoth(programs, etcd35), namespaces),
+  );
   let backupFlags = ["--backup-interval=2s"];
   const getFlags = (address: string): string[] => [`--listen-status=${address}:2385`, ...backupFlags];
   const { place, machines, start } = await startIsolatedCluster(lab, etcd, 1, getFlags);
-  const rules = deployed(lab, "prometheus/alerts.yml", { "for: 15m": "for: 0s", "for: 5m": "for: 0s" });
-  const config = deployed(lab, "prometheus/prometheus.yml", { "15s": "3s", "10.0.1.10": "10.0.1.1" });
+  const rules = copyDeployFile(lab, "prometheus/alerts.yml", { "for: 15m": "for: 0s", "for: 5m": "for: 0s" });
+  const config = copyDeployFile(lab, "prometheus/prometheus.yml", { "15s": "3s", "10.0.1.10": "10.0.1.1" });
   lab.start("prometheus", prometheus, [`--config.file=${config}`, "--storage.tsdb.path=prometheus"], {
     place,
   });
@@ -145,7 +148,7 @@ test("Prometheus scrapes an agent without a certificate, and alerts once its bac
         const text = await lab.ok("curl", ["-sS", `${API}/query`, "--data-urlencode", `query=${expr}`], {
           place,
         });
-        return (JSON.parse(text) as Answer).data.result[0];
+        return (JSON.parse(text) as QueryResponse).data.result[0];
       },
       SLOW_POLL_MS,
     );
@@ -159,8 +162,8 @@ test("Prometheus scrapes an agent without a certificate, and alerts once its bac
   await lab.ok("sh", ["-c", `${promtool} check metrics < page`], { place });
   const page = readFileSync(join(lab.dir, "page"), "utf8");
   // A rule on a metric that does not exist would never fire.
-  const asked = readFileSync(rules, "utf8").match(/quorate_agent_\w+/g) ?? [];
-  expect(asked.filter((name) => !page.includes(`# TYPE ${name} `))).toEqual([]);
+  const usedMetrics = readFileSync(rules, "utf8").match(/quorate_agent_\w+/g) ?? [];
+  expect(usedMetrics.filter((name) => !page.includes(`# TYPE ${name} `))).toEqual([]);
 
   renameSync(join(lab.dir, "backups"), join(lab.dir, "old-backups"));
   writeFileSync(join(lab.dir, "backups"), "");
@@ -174,9 +177,9 @@ test("Prometheus scrapes an agent without a certificate, and alerts once its bac
 
 test("the alerts fire in their test cases, and match the list in docs/reference/metrics.md", async (context) => {
   const [lab, promtool] = openLab(context, findProgram("promtool"));
-  const rules = deployed(lab, "prometheus/alerts.yml");
-  const cases = deployed(lab, "../test/system/deploy/alert-cases.yml", { RULES: rules });
-  const report = await lab.ok(promtool, ["test", "rules", cases], { patienceMs: LONG_PATIENCE_MS });
+  const rules = copyDeployFile(lab, "prometheus/alerts.yml");
+  const cases = copyDeployFile(lab, "../test/system/deploy/alert-cases.yml", { RULES: rules });
+  const report = await lab.ok(promtool, ["test", "rules", cases], { patienceMs: LONG_WAIT_TIMEOUT_MS });
   expect(report).toContain("SUCCESS");
 
   const text = readFileSync(rules, "utf8");

@@ -1,25 +1,25 @@
 /** The agent's readiness checks with real members and derived certificates, as curl and HAProxy see them. */
 import { expect, test } from "vitest";
-import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { namespaces } from "#test/support/lab/namespace.ts";
 import { startIsolatedCluster } from "../clients/isolated-cluster.ts";
-import { deployed } from "./files.ts";
+import { copyDeployFile } from "./files.ts";
 
 const listenStatus = (address: string): readonly string[] => [`--listen-status=${address}:2385`];
 
 /** Requests a check from machine `n`, and returns the reason and the status code on one line. */
-async function ask(lab: Lab, place: Place, n: number, path: string): Promise<string> {
+async function fetchCheck(lab: Lab, place: Place, n: number, path: string): Promise<string> {
   const answer = await lab.ok("curl", ["-sS", "-w", "%{http_code}", `http://10.0.1.${n}:2385${path}`], {
     place,
   });
   return answer.replace("\n", ": ");
 }
 
-function awaitYes(lab: Lab, place: Place, n: number, path: string): Promise<string> {
+function waitForPass(lab: Lab, place: Place, n: number, path: string): Promise<string> {
   return eventually(`infra${n} says yes at ${path}`, async () => {
-    const answer = await ask(lab, place, n, path);
+    const answer = await fetchCheck(lab, place, n, path);
     if (!answer.endsWith(": 200")) throw new Error(answer);
     return answer;
   });
@@ -31,9 +31,12 @@ test.for([
 ] as const)(
   "a rolling restart of %s behind HAProxy follows the agents' checks",
   async ([, kind], context) => {
-    const [lab, [[haproxy, member]]] = openLab(context, both(both(findProgram("haproxy"), kind), namespaces));
+    const [lab, [[haproxy, member]]] = openLab(
+      context,
+      requireBoth(requireBoth(findProgram("haproxy"), kind), namespaces),
+    );
     const { place, machines, start, ok } = await startIsolatedCluster(lab, member, 3, listenStatus);
-    const config = deployed(lab, "haproxy/haproxy.cfg", {
+    const config = copyDeployFile(lab, "haproxy/haproxy.cfg", {
       // The members listen on their own addresses, and on 127.0.0.1.
       "bind :2379": "bind 127.0.0.1:23790",
       "10.0.1.10": "10.0.1.1",
@@ -45,10 +48,10 @@ test.for([
       "timeout connect 5s": "timeout connect 5s\n    timeout check 10s\n    log global",
     });
     expect(await lab.ok(haproxy, ["-c", "-f", config])).toBe("Configuration file is valid");
-    expect(await awaitYes(lab, place, 1, "/safe-to-stop")).toBe(
+    expect(await waitForPass(lab, place, 1, "/safe-to-stop")).toBe(
       "all 3 voters are healthy, so one machine may stop: 200",
     );
-    expect(await ask(lab, place, 2, "/readyz")).toBe("infra2 serves clients: 200");
+    expect(await fetchCheck(lab, place, 2, "/readyz")).toBe("infra2 serves clients: 200");
 
     const balancer = lab.start("haproxy", haproxy, ["-db", "-f", config], { place });
     await ok("credentials --dir=app");
@@ -68,38 +71,42 @@ test.for([
     expect(await write()).toBe("OK");
 
     // The very next check must reflect the stop, although the previous one passed.
-    await awaitYes(lab, place, 1, "/safe-to-stop");
+    await waitForPass(lab, place, 1, "/safe-to-stop");
     await machines[2]?.stop("SIGTERM");
-    expect(await ask(lab, place, 1, "/safe-to-stop")).toBe("the agent of infra3 does not answer: 503");
-    await balancer.says(/Server etcd\/infra2 is DOWN/);
-    await Promise.all([1, 2].map((n) => awaitYes(lab, place, n, "/readyz")));
+    expect(await fetchCheck(lab, place, 1, "/safe-to-stop")).toBe("the agent of infra3 does not answer: 503");
+    await balancer.waitForOutput(/Server etcd\/infra2 is DOWN/);
+    await Promise.all([1, 2].map((n) => waitForPass(lab, place, n, "/readyz")));
     expect(await write()).toBe("OK");
 
     start(3);
-    await awaitYes(lab, place, 3, "/safe-to-stop");
-    await balancer.says(/Server etcd\/infra2 is UP, reason: Layer7 check passed, code: 200/);
+    await waitForPass(lab, place, 3, "/safe-to-stop");
+    await balancer.waitForOutput(/Server etcd\/infra2 is UP, reason: Layer7 check passed, code: 200/);
 
     // The last member still accepts connections, so only its agent's check can take it out of the balancer.
     const mark = balancer.mark();
     await Promise.all(machines.slice(0, 2).map((machine) => machine.stop("SIGKILL")));
-    await balancer.says(/Server etcd\/infra2 is DOWN, reason: Layer7 wrong status, code: 503/, mark);
-    expect(await ask(lab, place, 3, "/readyz")).toBe("infra3 has no leader: 503");
+    await balancer.waitForOutput(/Server etcd\/infra2 is DOWN, reason: Layer7 wrong status, code: 503/, mark);
+    expect(await fetchCheck(lab, place, 3, "/readyz")).toBe("infra3 has no leader: 503");
   },
 );
 
 test("a member starts although its status port is taken, and the port opens once it is free", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, namespaces));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, namespaces));
   const { place, machines, start, ok } = await startIsolatedCluster(lab, etcd, 1, listenStatus);
-  await awaitYes(lab, place, 1, "/readyz");
-  expect(await ask(lab, place, 1, "/safe-to-stop")).toMatch(/^a cluster of 1 voter has no quorum.*: 503$/);
+  await waitForPass(lab, place, 1, "/readyz");
+  expect(await fetchCheck(lab, place, 1, "/safe-to-stop")).toMatch(
+    /^a cluster of 1 voter has no quorum.*: 503$/,
+  );
   await machines[0]?.stop("SIGTERM");
 
   const hold = 'net.createServer().listen(2385, "10.0.1.1", () => console.log("listening"))';
   const holder = lab.start("holder", process.execPath, ["-e", hold], { place });
-  await holder.says(/listening/);
+  await holder.waitForOutput(/listening/);
   const machine = start(1);
-  await machine.says(/cannot open the status port.*--listen-status 10.0.1.1:2385: the port is in use/);
+  await machine.waitForOutput(
+    /cannot open the status port.*--listen-status 10.0.1.1:2385: the port is in use/,
+  );
   await eventually("the member serves", () => ok("ctl get greeting"));
   await holder.stop("SIGKILL");
-  expect(await awaitYes(lab, place, 1, "/readyz")).toBe("infra1 serves clients: 200");
+  expect(await waitForPass(lab, place, 1, "/readyz")).toBe("infra1 serves clients: 200");
 });

@@ -2,10 +2,10 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, findProgram, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { findProgram, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { DEPLOY } from "./files.ts";
 
 /** The limit on systemd-analyze's exposure score, which goes up to 10. A unit without hardening scores 9.6. */
@@ -54,7 +54,7 @@ test("systemd verifies the drop-in for etcd's unit", async (context) => {
 test("systemd-sysusers and systemd-tmpfiles create the declared user and directories", async (context) => {
   const [lab, [sysusers, tmpfiles]] = openLab(
     context,
-    both(findProgram("systemd-sysusers"), findProgram("systemd-tmpfiles")),
+    requireBoth(findProgram("systemd-sysusers"), findProgram("systemd-tmpfiles")),
   );
   const root = join(lab.dir, "root");
   mkdirSync(join(root, "etc"), { recursive: true });
@@ -65,20 +65,23 @@ test("systemd-sysusers and systemd-tmpfiles create the declared user and directo
 });
 
 test("the service notifies systemd when it is ready and when it stops, and feeds the watchdog", async (context) => {
-  const [lab, [python]] = openLab(context, both(findProgram("python3"), findProgram("systemd-notify")));
+  const [lab, [python]] = openLab(
+    context,
+    requireBoth(findProgram("python3"), findProgram("systemd-notify")),
+  );
   const socket = join(lab.dir, "notify");
   const listener = lab.start("listener", python, ["-c", LISTENER, socket]);
-  await listener.says(/listening/);
-  const listen = `--listen-http=http://127.0.0.1:${await freePort()}`;
+  await listener.waitForOutput(/listening/);
+  const listen = `--listen-http=http://127.0.0.1:${await getFreePort()}`;
   const flags = ["serve", listen, "--listen-dns=", `--data=${join(lab.dir, "registry")}`];
   const service = lab.start("quorate", QUORATE, flags, {
     env: { NOTIFY_SOCKET: socket, WATCHDOG_USEC: "600000" },
   });
-  await listener.says(/READY=1[^]*WATCHDOG=1[^]*WATCHDOG=1/);
+  await listener.waitForOutput(/READY=1[^]*WATCHDOG=1[^]*WATCHDOG=1/);
   expect(listener.output).toContain(`MAINPID=${service.pid}`);
   service.kill("SIGTERM");
-  await listener.says(/STOPPING=1/);
-  expect(await service.ends()).toEqual({ code: 0, signal: null });
+  await listener.waitForOutput(/STOPPING=1/);
+  expect(await service.waitForExit()).toEqual({ code: 0, signal: null });
 });
 
 test("quorate-backup keeps the newest backups, and deletes an old one only after a success", async (context) => {
@@ -98,8 +101,8 @@ test("quorate-backup keeps the newest backups, and deletes an old one only after
   const data = join(lab.dir, "registry");
   const flags = ["--listen-http=http://127.0.0.1:0", "--listen-dns=", `--data=${data}`];
   const service = lab.start("quorate", QUORATE, ["serve", ...flags]);
-  const member = await startLoner(lab, node, "infra0");
-  await service.says(/ready to serve discovery requests/);
+  const member = await startSingleMember(lab, node, "infra0");
+  await service.waitForOutput(/ready to serve discovery requests/);
   expect(await run("discovery", { QUORATE_DATA: data })).toBe(0);
   expect(
     await run("node", { ETCDCTL_ENDPOINTS: `127.0.0.1:1,${member.clientUrl}`, BACKUP_METRICS_DIR: lab.dir }),

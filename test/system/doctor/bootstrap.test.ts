@@ -5,12 +5,18 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, REGISTERED, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import {
+  type Member,
+  REGISTERED,
+  startMember,
+  startSingleMember,
+  waitUntilReady,
+} from "#test/support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
-import { caughtUp, containing, findingsOf } from "./examine.ts";
+import { containing, runDoctor, waitUntilCaughtUp } from "./examine.ts";
 
 const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
 /** Long timeouts keep a busy test machine from causing findings. */
@@ -19,7 +25,7 @@ const PATIENT = ["--election-timeout=20000", "--heartbeat-interval=2000"];
 const needed = namespaces.type === "missing" ? namespaces : etcd35;
 
 /** The command line of a member, as its unit file has it. */
-function commandOf(name: string, host: string, dataDir: string, ...flags: readonly string[]): string[] {
+function buildCommand(name: string, host: string, dataDir: string, ...flags: readonly string[]): string[] {
   const peers = `http://${host}:2380`;
   const clients = `http://${host}:2379`;
   return [
@@ -46,8 +52,7 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
   const place = await openNamespace(lab, { addresses: ADDRESSES, nameserver: "127.0.0.1" });
   const service = await Quorate.start(lab, { place });
   const url = await service.newToken();
-  const examine = (args: readonly string[]): ReturnType<typeof findingsOf> =>
-    findingsOf(lab, args, { place });
+  const examine = (args: readonly string[]): ReturnType<typeof runDoctor> => runDoctor(lab, args, { place });
   const start = (name: string, host: string): Promise<Member> =>
     startMember(lab, etcd, {
       name,
@@ -60,7 +65,7 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
     });
   const own = (name: string, host: string, ...flags: readonly string[]): string[] => [
     "--",
-    ...commandOf(name, host, join(lab.dir, name), "--discovery", url, ...flags),
+    ...buildCommand(name, host, join(lab.dir, name), "--discovery", url, ...flags),
   ];
 
   expect(await examine([url.replace(/[0-9a-f]{32}$/, "0".repeat(32))])).toEqual({
@@ -74,7 +79,7 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
   });
 
   const members = [await start("infra1", "10.0.1.10"), await start("infra2", "10.0.1.11")];
-  await Promise.all(members.map(async ({ program }) => program.says(REGISTERED)));
+  await Promise.all(members.map(async ({ program }) => program.waitForOutput(REGISTERED)));
   expect(await examine([url])).toEqual({
     token_incomplete: containing("waiting for 1 more member"),
   });
@@ -84,7 +89,7 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
   const [, base = "", token = ""] = /^(.*)\/(\w+)$/.exec(url) ?? [];
   const byRpc = ["--discovery-token", token, "--discovery-endpoints", base];
   expect(
-    await examine(["--", ...commandOf("infra3", "10.0.1.12", join(lab.dir, "infra3"), ...byRpc)]),
+    await examine(["--", ...buildCommand("infra3", "10.0.1.12", join(lab.dir, "infra3"), ...byRpc)]),
   ).toEqual({
     token_spelling: containing("or the other protocol"),
     token_incomplete: containing("waiting for 1 more member; infra3 has not registered"),
@@ -95,8 +100,8 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
   });
 
   members.push(await start("infra3", "10.0.1.12"));
-  await allReady(members);
-  await caughtUp(lab, members, place);
+  await waitUntilReady(members);
+  await waitUntilCaughtUp(lab, members, place);
   expect(await examine([url])).toEqual({});
   expect(await examine(["http://10.0.1.10:2379/d1f3"])).toEqual({
     token_foreign: containing("is not a discovery service"),
@@ -124,21 +129,21 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
 
 test("doctor finds conflicting and unreachable registrations in a token stored in etcd", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const registry = await startLoner(lab, etcd, "registry");
+  const registry = await startSingleMember(lab, etcd, "registry");
   const twins = await prepareCustomToken(lab, registry.clientUrl, "twins", 3);
   const start = (discovery: string, name: string, advertised: string): Promise<Member> =>
     startMember(lab, etcd, { name, advertised, flags: ["--discovery", discovery] });
   const same = [await start(twins, "infra1", "127.0.0.1"), await start(twins, "infra1", "127.0.0.1")];
-  await Promise.all(same.map(async ({ program }) => program.says(REGISTERED)));
-  expect(await findingsOf(lab, [twins])).toEqual({
+  await Promise.all(same.map(async ({ program }) => program.waitForOutput(REGISTERED)));
+  expect(await runDoctor(lab, [twins])).toEqual({
     token_incomplete: containing(""),
     duplicate_name: containing('found duplicate name: "infra1"'),
   });
 
   const deaf = await prepareCustomToken(lab, registry.clientUrl, "deaf", 3);
   const members = [await start(deaf, "infra1", "infra1.invalid"), await start(deaf, "infra2", "localhost")];
-  await Promise.all(members.map(async ({ program }) => program.says(REGISTERED)));
-  expect(await findingsOf(lab, [deaf])).toEqual({
+  await Promise.all(members.map(async ({ program }) => program.waitForOutput(REGISTERED)));
+  expect(await runDoctor(lab, [deaf])).toEqual({
     token_incomplete: containing(""),
     address_unreachable: containing("infra2 advertises http://localhost:"),
     peer_nameless: containing("infra1 (http://infra1.invalid:"),
@@ -167,11 +172,11 @@ async function startResolver(lab: Lab, place: Place, dnsmasq: string): Promise<v
     ],
     { place },
   );
-  await program.says(/started, version/);
+  await program.waitForOutput(/started, version/);
 }
 
 test("doctor diagnoses missing, failing, mismatched and stale records of a DNS bootstrap", async (context) => {
-  const tools = both(needed, findProgram("dnsmasq"));
+  const tools = requireBoth(needed, findProgram("dnsmasq"));
   const [lab, [etcd, dnsmasq]] = openLab(context, tools);
   const place = await openNamespace(lab, { addresses: ADDRESSES, nameserver: "127.0.0.1" });
   await startResolver(lab, place, dnsmasq);
@@ -182,11 +187,10 @@ test("doctor diagnoses missing, failing, mismatched and stale records of a DNS b
     service.newToken(
       `size=${urls.length}&domain=${domain}&${urls.map((url, at) => `member=infra${at + 1}=${url}`).join("&")}`,
     );
-  const examine = (args: readonly string[]): ReturnType<typeof findingsOf> =>
-    findingsOf(lab, args, { place });
+  const examine = (args: readonly string[]): ReturnType<typeof runDoctor> => runDoctor(lab, args, { place });
   const own = (host: string, domain: string, change: (word: string) => string = (word) => word): string[] => [
     "--",
-    ...commandOf("infra1", host, join(lab.dir, "new"), "--discovery-srv", domain).map(change),
+    ...buildCommand("infra1", host, join(lab.dir, "new"), "--discovery-srv", domain).map(change),
   ];
 
   expect(await examine(["none.example.com"])).toEqual({
@@ -225,8 +229,8 @@ test("doctor diagnoses missing, failing, mismatched and stale records of a DNS b
       });
     }),
   );
-  await allReady(members);
-  await caughtUp(lab, members, place);
+  await waitUntilReady(members);
+  await waitUntilCaughtUp(lab, members, place);
   expect(await examine(["example.com"])).toEqual({});
   expect(
     await examine([...own("10.0.1.10", "example.com"), `--data-dir=${join(lab.dir, "infra1")}`]),

@@ -4,13 +4,13 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { both, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember, STEADY } from "#test/support/lab/cluster.ts";
-import { etcdctl, READY, startLoner } from "#test/support/lab/etcd.ts";
+import { etcdctl, READY, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
-import { ANY_CLIENT_PORT, caughtUp, containing, findingsOf, QUORATE, wrongClock } from "./examine.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { ANY_CLIENT_PORT, containing, QUORATE, runDoctor, shiftClock, waitUntilCaughtUp } from "./examine.ts";
 
 const QUOTA_BYTES = 8_000_000;
 /** An offset within the records of a new log. */
@@ -20,7 +20,12 @@ const ONE_WAY_MS = 80;
 const DAY_MS = 24 * 3_600_000;
 
 /** The parts of a member's command line that doctor needs. */
-const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readonly string[]): string[] => [
+const buildMemberArgs = (
+  name: string,
+  dataDir: string,
+  peerUrl: string,
+  ...flags: readonly string[]
+): string[] => [
   "--",
   "etcd",
   "--name",
@@ -40,7 +45,7 @@ const nodeOf = (name: string, dataDir: string, peerUrl: string, ...flags: readon
  * Drops the finding about disk speed. With the default election timeout, doctor rightly reports a disk that other tests
  * keep busy.
  */
-const exceptDiskSpeed = (findings: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
+const omitDiskSpeed = (findings: Readonly<Record<string, string>>): Readonly<Record<string, string>> =>
   Object.fromEntries(Object.entries(findings).filter(([code]) => code !== "disk_slow"));
 
 /** Cuts a member off from all others, in both directions. */
@@ -61,8 +66,8 @@ function damageLog(dataDir: string): void {
 }
 
 /** Starts a slow proxy to a member, which also fakes an old etcd version. Returns the proxy's URL. */
-async function oldAndFar(peerUrl: string): Promise<string> {
-  const port = await freePort();
+async function startSlowOldProxy(peerUrl: string): Promise<string> {
+  const port = await getFreePort();
   const server = createServer((near) => {
     const there = connect({ host: "127.0.0.1", port: Number(new URL(peerUrl).port) });
     const pass = (from: Socket, to: Socket, change: (text: string) => string): void => {
@@ -96,7 +101,7 @@ async function fill({ clientUrl }: ClusterMember): Promise<void> {
 }
 
 test("doctor finds clock skew, a removed member and an unstarted member in a mixed cluster", async (context) => {
-  const kinds = both(both(etcd34, etcd35), quorateNode);
+  const kinds = requireBoth(requireBoth(etcd34, etcd35), quorateNode);
   const [lab, [[older, newer], ours]] = openLab(context, kinds);
   const cluster = await Cluster.found(lab, [older, newer, ours], {
     flags: [...STEADY, "--strict-reconfig-check=false"],
@@ -104,9 +109,9 @@ test("doctor finds clock skew, a removed member and an unstarted member in a mix
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
   const control = (...args: readonly string[]): Promise<string> => etcdctl(lab, newer, urls, "3", ...args);
   const [asked = ""] = urls;
-  await caughtUp(lab, cluster.members);
-  expect(await findingsOf(lab, [urls.join(",")])).toEqual({});
-  const skewed = await findingsOf(lab, urls, { env: wrongClock(lab, 100_000) });
+  await waitUntilCaughtUp(lab, cluster.members);
+  expect(await runDoctor(lab, [urls.join(",")])).toEqual({});
+  const skewed = await runDoctor(lab, urls, { env: shiftClock(lab, 100_000) });
   expect(skewed).toEqual({ clock_skew: containing("s ahead of the members' clocks") });
   // The width of the range depends on how fast the members answered, but it always contains the true skew.
   const [, least, most] = /this machine is (\d+) to (\d+) s/.exec(skewed["clock_skew"] ?? "") ?? [];
@@ -117,17 +122,23 @@ test("doctor finds clock skew, a removed member and an unstarted member in a mix
   await cluster.remove(gone);
   const list = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   expect(
-    await findingsOf(
+    await runDoctor(
       lab,
-      nodeOf(gone.name, gone.dataDir, `http://127.0.0.1:${await freePort()}`, "--initial-cluster", list),
+      buildMemberArgs(
+        gone.name,
+        gone.dataDir,
+        `http://127.0.0.1:${await getFreePort()}`,
+        "--initial-cluster",
+        list,
+      ),
     ),
   ).toEqual({ member_removed: containing(gone.id) });
 
-  const added = `http://127.0.0.1:${await freePort()}`;
+  const added = `http://127.0.0.1:${await getFreePort()}`;
   const printed = await control("member", "add", "late", `--peer-urls=${added}`);
   const [, id = ""] = /Member\s+(\w+) added/.exec(printed) ?? [];
-  await caughtUp(lab, cluster.members);
-  expect(await findingsOf(lab, [asked])).toEqual({
+  await waitUntilCaughtUp(lab, cluster.members);
+  expect(await runDoctor(lab, [asked])).toEqual({
     member_unstarted: containing(added),
     even_size: containing("4 members"),
   });
@@ -135,7 +146,10 @@ test("doctor finds clock skew, a removed member and an unstarted member in a mix
 });
 
 test("doctor finds leader changes, a cut-off member, a full database and lost quorum", async (context) => {
-  const [lab, [[older, newer], ours]] = openLab(context, both(both(etcd34, etcd35), quorateNode));
+  const [lab, [[older, newer], ours]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd34, etcd35), quorateNode),
+  );
   const flags = [...STEADY, `--quota-backend-bytes=${QUOTA_BYTES}`];
   const cluster = await Cluster.found(lab, [older, newer, ours], { flags });
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
@@ -160,18 +174,18 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
   });
   await cluster.put(leader, "/while-it-is-away", "1");
   const connected = cluster.members.filter((member) => member !== follower);
-  await caughtUp(lab, connected);
-  expect(await findingsOf(lab, [leader.clientUrl])).toEqual({
+  await waitUntilCaughtUp(lab, connected);
+  expect(await runDoctor(lab, [leader.clientUrl])).toEqual({
     leader_changes: containing("the leader has changed"),
     member_cut_off: containing(follower.name),
     member_behind: containing(follower.name),
   });
-  cluster.links.mend();
+  cluster.links.heal();
   await cluster.leader();
 
   await fill(leader);
-  await caughtUp(lab, cluster.members);
-  expect(await findingsOf(lab, [asked])).toEqual({
+  await waitUntilCaughtUp(lab, cluster.members);
+  expect(await runDoctor(lab, [asked])).toEqual({
     leader_changes: containing(""),
     alarm_nospace: containing("is full"),
     quota_near: containing("of its quota"),
@@ -182,7 +196,7 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
     const status = await etcdctl(lab, newer, [leader.clientUrl], "3", "endpoint", "status", "-w", "json");
     return /"leader":[1-9]/.test(status) ? undefined : true;
   });
-  expect(await findingsOf(lab, [leader.clientUrl])).toEqual({
+  expect(await runDoctor(lab, [leader.clientUrl])).toEqual({
     member_down: containing("connection refused; 3 members tolerate 1 failure"),
     no_leader: containing("1 of 3 members answers, and the quorum is 2"),
     leader_changes: containing(""),
@@ -193,55 +207,60 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
 
 test("doctor finds a member's settings and data that conflict with the running cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const one = await startLoner(lab, etcd, "one");
-  const two = await startLoner(lab, etcd, "two");
-  const own = `http://127.0.0.1:${await freePort()}`;
+  const one = await startSingleMember(lab, etcd, "one");
+  const two = await startSingleMember(lab, etcd, "two");
+  const own = `http://127.0.0.1:${await getFreePort()}`;
   const fresh = join(lab.dir, "fresh");
-  const told = (name: string, ...members: readonly string[]): string[] =>
-    nodeOf(name, fresh, own, "--initial-cluster", [`new=${own}`, ...members].join(","));
+  const buildArgsWithMembers = (name: string, ...members: readonly string[]): string[] =>
+    buildMemberArgs(name, fresh, own, "--initial-cluster", [`new=${own}`, ...members].join(","));
   const first = `one=${one.peerUrl}`;
   const second = `two=${two.peerUrl}`;
 
-  expect(await findingsOf(lab, told("new", first, second))).toEqual({
+  expect(await runDoctor(lab, buildArgsWithMembers("new", first, second))).toEqual({
     clusters_differ: containing("were started with different member lists"),
   });
-  expect(await findingsOf(lab, told("other", first, second))).toEqual({
+  expect(await runDoctor(lab, buildArgsWithMembers("other", first, second))).toEqual({
     clusters_differ: containing(""),
     name_not_in_cluster: containing('local name "other"'),
   });
-  expect(await findingsOf(lab, told("new", first))).toEqual({
+  expect(await runDoctor(lab, buildArgsWithMembers("new", first))).toEqual({
     even_size: containing("2 members"),
     not_a_member: containing("is not one of its members"),
   });
-  expect(await findingsOf(lab, told("new", first), { env: wrongClock(lab, 10_000) })).toEqual({
+  expect(await runDoctor(lab, buildArgsWithMembers("new", first), { env: shiftClock(lab, 10_000) })).toEqual({
     even_size: containing(""),
     not_a_member: containing(""),
     clock_skew: containing("behind"),
   });
-  const far = await oldAndFar(one.peerUrl);
-  const twice = told("new", `one=${far}`, `also=${far}`);
-  expect(exceptDiskSpeed(await findingsOf(lab, [...twice, "--election-timeout=1000"]))).toEqual({
+  const far = await startSlowOldProxy(one.peerUrl);
+  const twice = buildArgsWithMembers("new", `one=${far}`, `also=${far}`);
+  expect(omitDiskSpeed(await runDoctor(lab, [...twice, "--election-timeout=1000"]))).toEqual({
     duplicate_url: containing("of one and of also"),
     not_a_member: containing(""),
     election_timeout_short: containing("ms, which is too long for an --election-timeout of 1000 ms"),
     version_skew: containing("runs etcd 3.3."),
   });
-  expect(await findingsOf(lab, [...told("new", first, second), "--election-timeout=10"])).toEqual({
+  expect(
+    await runDoctor(lab, [...buildArgsWithMembers("new", first, second), "--election-timeout=10"]),
+  ).toEqual({
     flags_refused: containing("--election-timeout[10ms] should be at least as 5 times"),
   });
   await two.program.stop();
   expect(
-    await findingsOf(lab, nodeOf("two", two.dataDir, two.peerUrl, "--initial-cluster", `${first},${second}`)),
+    await runDoctor(
+      lab,
+      buildMemberArgs("two", two.dataDir, two.peerUrl, "--initial-cluster", `${first},${second}`),
+    ),
   ).toEqual({
     data_dir_old: containing("an earlier single-member cluster"),
     wrong_cluster: containing("the data directory belongs to cluster"),
   });
   damageLog(two.dataDir);
-  expect(exceptDiskSpeed(await findingsOf(lab, [two.dataDir]))).toEqual({
+  expect(omitDiskSpeed(await runDoctor(lab, [two.dataDir]))).toEqual({
     log_damaged: containing("the log is damaged"),
   });
   await one.program.stop();
-  expect(await findingsOf(lab, told("new", first, second))).toEqual({
+  expect(await runDoctor(lab, buildArgsWithMembers("new", first, second))).toEqual({
     peer_refused: containing("nothing is listening at"),
   });
 });
@@ -267,7 +286,7 @@ test("doctor finds misnamed, expired and untrusted peer certificates", async (co
     lab,
     "pki",
     ["--hosts=127.0.0.1", "--validity=1d"],
-    wrongClock(lab, -9 * DAY_MS),
+    shiftClock(lab, -9 * DAY_MS),
   );
   const foreign = await makePair(lab, "others", ["--hosts=127.0.0.1"]);
   const served = join(lab.dir, "served");
@@ -282,9 +301,9 @@ test("doctor finds misnamed, expired and untrusted peer certificates", async (co
     `--peer-trusted-ca-file=${join(lab.dir, "pki/ca.pem")}`,
   ];
   serve(good);
-  const clientPort = await freePort();
-  const peerPort = await freePort();
-  const ownPort = await freePort();
+  const clientPort = await getFreePort();
+  const peerPort = await getFreePort();
+  const ownPort = await getFreePort();
   const [peerUrl, own] = [peerPort, ownPort].map((port) => `https://127.0.0.1:${port}`);
   const clientUrl = `http://127.0.0.1:${clientPort}`;
   const program = lab.start("one", etcd.etcd, [
@@ -303,15 +322,15 @@ test("doctor finds misnamed, expired and untrusted peer certificates", async (co
     clientUrl,
     ...files(served),
   ]);
-  await program.says(READY);
-  const cluster = `one=${peerUrl},new=${own},away=${peerUrl?.replace(/\d+$/, String(await freePort()))}`;
-  const examine = (pair: string): ReturnType<typeof findingsOf> => {
+  await program.waitForOutput(READY);
+  const cluster = `one=${peerUrl},new=${own},away=${peerUrl?.replace(/\d+$/, String(await getFreePort()))}`;
+  const examine = (pair: string): ReturnType<typeof runDoctor> => {
     const flags = ["--initial-cluster", cluster, ...files(pair)];
-    return findingsOf(lab, nodeOf("new", join(lab.dir, "new"), own ?? "", ...flags));
+    return runDoctor(lab, buildMemberArgs("new", join(lab.dir, "new"), own ?? "", ...flags));
   };
 
   expect(await examine(good)).toEqual({ not_a_member: containing("") });
-  expect(await findingsOf(lab, [clientUrl.replace("http:", "https:"), peerUrl ?? ""])).toEqual({
+  expect(await runDoctor(lab, [clientUrl.replace("http:", "https:"), peerUrl ?? ""])).toEqual({
     endpoint_scheme: containing("serves http, not https"),
     endpoint_certificate: containing("requires a client certificate"),
   });

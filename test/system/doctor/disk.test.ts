@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import type { Found } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
-import { ANY_CLIENT_PORT, containing, findingsOf } from "./examine.ts";
+import { ANY_CLIENT_PORT, containing, runDoctor } from "./examine.ts";
 
 const SLOW = [
   "-f",
@@ -33,7 +33,7 @@ test("doctor reports a disk that is too slow for the election timeout", async (c
       [...SLOW, command, ...args],
     ],
   };
-  expect(await findingsOf(lab, [lab.dir], { place })).toEqual({
+  expect(await runDoctor(lab, [lab.dir], { place })).toEqual({
     disk_slow: containing("too long for an --election-timeout of 1000 ms"),
   });
 });
@@ -42,7 +42,7 @@ test("doctor reports a full disk", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "64k");
   await disk.fill();
-  expect(await findingsOf(lab, [disk.dir], disk)).toEqual({ disk_full: containing("is full") });
+  expect(await runDoctor(lab, [disk.dir], disk)).toEqual({ disk_full: containing("is full") });
 });
 
 test("doctor reports a world-readable data directory with both member and proxy data", async (context) => {
@@ -59,7 +59,7 @@ test("doctor reports a world-readable data directory with both member and proxy 
     "--election-timeout=50000",
     ...ANY_CLIENT_PORT,
   ];
-  expect(await findingsOf(lab, ["--", "etcd", "--name=infra1", "--data-dir", dir, ...told])).toEqual({
+  expect(await runDoctor(lab, ["--", "etcd", "--name=infra1", "--data-dir", dir, ...told])).toEqual({
     data_dir_both: containing("both member and proxy data"),
     data_dir_open: containing("mode 755"),
   });

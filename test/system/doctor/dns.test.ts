@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
@@ -32,17 +32,17 @@ const EARLIER = { stale: child([2380]), late: child([]), moved: child([2380], "1
 const DELEGATED = ["good", "stale", "late", "moved", "split", "half", "lame"];
 
 test("doctor queries each name server directly, and finds stale, split and lame zones", async (context) => {
-  const programs = both(
-    both(findProgram("named"), findProgram("knotd")),
-    both(findProgram("unbound"), findProgram("dig")),
+  const programs = requireBoth(
+    requireBoth(findProgram("named"), findProgram("knotd")),
+    requireBoth(findProgram("unbound"), findProgram("dig")),
   );
-  const [lab, [, [[named, knotd], [unbound, dig]]]] = openLab(context, both(namespaces, programs));
+  const [lab, [, [[named, knotd], [unbound, dig]]]] = openLab(context, requireBoth(namespaces, programs));
   const place = await openNamespace(lab, { addresses: [PARENT, BIND, KNOT, RESOLVER], nameserver: RESOLVER });
   const write = (name: string, text: string): string => {
     writeFileSync(join(lab.dir, name), text);
     return join(lab.dir, name);
   };
-  const answers = (server: string, name: string, type: string): Promise<unknown> =>
+  const waitForAnswer = (server: string, name: string, type: string): Promise<unknown> =>
     eventually(
       `${server} answers for ${name}`,
       async () =>
@@ -63,7 +63,7 @@ controls { };
 view parent { match-destinations { ${PARENT}; }; zone "example.com" { type primary; file "${write("parent", parent)}"; }; };
 view children { ${children.join("\n")} };\n`;
     const program = lab.start("named", named, ["-g", "-c", write("named.conf", config)], { place });
-    await program.says(/all zones loaded[^]*running/);
+    await program.waitForOutput(/all zones loaded[^]*running/);
     return program;
   };
   const startKnot = async (
@@ -74,7 +74,7 @@ view children { ${children.join("\n")} };\n`;
     );
     const config = `server:\n  listen: ${KNOT}@53\n  rundir: ${lab.dir}\ndatabase:\n  storage: ${lab.dir}\nzone:\n${children.join("")}`;
     const program = lab.start("knotd", knotd, ["-c", write("knot.conf", config)], { place });
-    for (const name of Object.keys(zones)) await answers(KNOT, name, "SOA");
+    for (const name of Object.keys(zones)) await waitForAnswer(KNOT, name, "SOA");
     return program;
   };
 
@@ -94,8 +94,8 @@ stub-zone:
   name: example.com
   stub-addr: ${PARENT}\n`;
   lab.start("unbound", unbound, ["-d", "-c", write("unbound.conf", resolver)], { place });
-  for (const name of ["stale", "late"]) await answers(RESOLVER, `_etcd-server._tcp.${name}`, "SRV");
-  await answers(RESOLVER, "m.moved", "A");
+  for (const name of ["stale", "late"]) await waitForAnswer(RESOLVER, `_etcd-server._tcp.${name}`, "SRV");
+  await waitForAnswer(RESOLVER, "m.moved", "A");
   await Promise.all(earlier.map((program) => program.stop("SIGKILL")));
   await Promise.all([startBind(ON_BIND), startKnot(ON_KNOT)]);
 

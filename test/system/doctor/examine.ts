@@ -34,7 +34,7 @@ export const containing = (text: string): string => expect.stringContaining(text
  * Runs doctor, and returns the text of each finding by its code.
  * @throws Error if the exit code contradicts the findings.
  */
-export async function findingsOf(
+export async function runDoctor(
   lab: Lab,
   args: readonly string[],
   { place, env = {} }: ExamineOptions = {},
@@ -57,24 +57,24 @@ export async function findingsOf(
  * Waits until these members have applied every committed entry. Doctor reads a member's local state, and reports a
  * member that lags for one second.
  */
-export async function caughtUp(
+export async function waitUntilCaughtUp(
   lab: Lab,
   members: readonly { readonly clientUrl: string }[],
   place?: Place,
 ): Promise<void> {
-  const askAll = (path: string, ...flags: readonly string[]): Promise<string> =>
+  const requestAll = (path: string, ...flags: readonly string[]): Promise<string> =>
     lab.ok("curl", ["-fsS", ...flags, ...members.map(({ clientUrl }) => clientUrl + path)], { place });
   await eventually("the members have applied the same entries", async () => {
     // The leader is still going to write the cluster version.
-    if (/"not_decided"|"3\.0\.0"/.test(await askAll("/version"))) return undefined;
-    const statuses = await askAll("/v3/maintenance/status", "-d{}");
+    if (/"not_decided"|"3\.0\.0"/.test(await requestAll("/version"))) return undefined;
+    const statuses = await requestAll("/v3/maintenance/status", "-d{}");
     const indexes = statuses.match(/(?<="raft(?:Applied)?Index":")\d+/g) ?? [];
     return (indexes.length === 2 * members.length && new Set(indexes).size === 1) || undefined;
   });
 }
 
 /** Returns an environment that shifts a Node program's clock. */
-export function wrongClock(lab: Lab, shiftMs: number): Readonly<Record<string, string>> {
+export function shiftClock(lab: Lab, shiftMs: number): Readonly<Record<string, string>> {
   const file = join(lab.dir, `clock${shiftMs}.mjs`);
   writeFileSync(
     file,

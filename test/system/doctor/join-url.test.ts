@@ -4,12 +4,12 @@ import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { DefaultCluster, SERVING } from "#test/interop/agent/default-cluster.ts";
-import { reported } from "#test/interop/agent/under-join.ts";
+import { waitForReport } from "#test/interop/agent/under-join.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { findingsOf } from "./examine.ts";
+import { runDoctor } from "./examine.ts";
 
 /** Runs doctor, but leaves out the two findings that measure the machine, which other tests keep busy. */
 async function diagnose(
@@ -17,7 +17,7 @@ async function diagnose(
   { joinUrl }: DefaultCluster,
   ...args: string[]
 ): Promise<Record<string, string>> {
-  const findings = Object.entries(await findingsOf(lab, args, { env: { QUORATE_JOIN_URL: joinUrl } }));
+  const findings = Object.entries(await runDoctor(lab, args, { env: { QUORATE_JOIN_URL: joinUrl } }));
   return Object.fromEntries(
     findings.filter(([code]) => code !== "disk_slow" && code !== "election_timeout_short"),
   );
@@ -65,8 +65,8 @@ test("the page's command adds a member that rejects clients without a certificat
     ETCD_NAME: "b",
     ETCD_DATA_DIR: `${lab.dir}/b`,
   };
-  await lab.start("b", "sh", ["-c", `exec env ${command}`], { env }).says(SERVING);
-  await reported(cluster.joinUrl, "a", "b");
+  await lab.start("b", "sh", ["-c", `exec env ${command}`], { env }).waitForOutput(SERVING);
+  await waitForReport(cluster.joinUrl, "a", "b");
   expect(await cluster.etcdctl({ ...a, clientUrl: `https://${address}:2379` }, "put", "k", "v")).toContain(
     "OK",
   );
@@ -95,7 +95,9 @@ test("doctor finds no fault when the service, the clients and the peers each hav
     `${prefix}client-cert-auth`,
   ]);
   const trust = `--discovery-cacert=${tls.ca}`;
-  await cluster.start("a", { flags: [trust, `--address=${address}`], etcdFlags }).program.says(SERVING);
+  await cluster
+    .start("a", { flags: [trust, `--address=${address}`], etcdFlags })
+    .program.waitForOutput(SERVING);
   expect(await readHealthyPage(cluster)).toMatch(/peer ports use your own CA.*client ports use your own CA/);
 
   const flags = sides.flatMap(([prefix, { ca, cert, key }]) => [

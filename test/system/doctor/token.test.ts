@@ -5,25 +5,31 @@ import { requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import {
-  agreedVersion,
-  allReady,
   etcdctl,
   READY,
   startAgain,
-  startLoner,
   startMember,
+  startSingleMember,
+  waitForClusterVersion,
+  waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { freePort } from "#test/support/ports.ts";
-import { codesOf, commandOf, examine, folderWith, freeUrl } from "#test/tools/doctor/support.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import {
+  buildMemberCommand,
+  createFolderWith,
+  examine,
+  getFreeUrl,
+  listCodes,
+} from "#test/tools/doctor/support.ts";
 import type { Finding } from "#tools/doctor/finding.ts";
-import { containing, findingsOf, wrongClock } from "./examine.ts";
+import { containing, runDoctor, shiftClock } from "./examine.ts";
 
-const sharedService = shared((lab) => Quorate.start(lab));
-const aboutToken = async (...args: Parameters<typeof examine>): Promise<readonly Finding[]> =>
+const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
+const examineToken = async (...args: Parameters<typeof examine>): Promise<readonly Finding[]> =>
   (await examine(...args)).filter(({ code }) => /^(?:token|founding|secret|join)_/.test(code));
 
 test("doctor reports that an open token still lists a replaced founder, and sends that founder no password", async (context) => {
@@ -31,12 +37,12 @@ test("doctor reports that an open token still lists a replaced founder, and send
   const url = await (await sharedService(lab)).newToken("size=2");
   const flags = ["--strict-reconfig-check=false", "--election-timeout=1500", "--heartbeat-interval=150"];
   const cluster = await Cluster.found(lab, [etcd, etcd], { bootstrap: ["--discovery", url], flags });
-  expect(await aboutToken([url])).toEqual([]);
+  expect(await examineToken([url])).toEqual([]);
   const kept = await cluster.leader();
   const gone = cluster.members.find((member) => member !== kept) ?? kept;
   const added = await cluster.add(etcd);
   await cluster.remove(gone);
-  expect(await aboutToken([url])).toMatchObject([
+  expect(await examineToken([url])).toMatchObject([
     {
       code: "token_outdated",
       what: `the token differs from its cluster: ${gone.name} (${gone.id}) is no longer a member; ${added.name} (${added.id}) was added`,
@@ -47,11 +53,11 @@ test("doctor reports that an open token still lists a replaced founder, and send
   const newcomer = {
     name: "new",
     dataDir: `${lab.dir}/new`,
-    peerUrl: await freeUrl(),
-    clientUrl: await freeUrl(),
+    peerUrl: await getFreeUrl(),
+    clientUrl: await getFreeUrl(),
   };
   const join = ["quorate", "join", `--discovery=${url}`, "--user=root:secret", "--insecure-transport", "--"];
-  expect(await aboutToken([], [...join, ...commandOf(newcomer)])).toMatchObject([
+  expect(await examineToken([], [...join, ...buildMemberCommand(newcomer)])).toMatchObject([
     { code: "token_full", fix: containing("quorate adopt") },
     { code: "token_outdated" },
   ]);
@@ -64,7 +70,7 @@ test("doctor reports that an open token still lists a replaced founder, and send
 test("doctor reports each difference between a signed token and its cluster, and the fix removes it", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const server = (await sharedService(lab)).url;
-  const first = await startLoner(lab, etcd, "a");
+  const first = await startSingleMember(lab, etcd, "a");
   const adopt = (...flags: string[]): Promise<string> =>
     lab.ok(QUORATE, ["adopt", `--endpoints=${first.clientUrl}`, ...flags]);
   const url = /^quorate\+http:\S+/m.exec(await adopt(`--server=${server}`))?.[0] ?? "";
@@ -73,10 +79,10 @@ test("doctor reports each difference between a signed token and its cluster, and
 
   const flags = ["--strict-reconfig-check=false"];
   const renamed = await startAgain(lab, etcd, { ...first, name: "b" }, { flags });
-  await renamed.program.says(READY);
+  await renamed.program.waitForOutput(READY);
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [first.clientUrl], "3", ...args);
-  await ctl("member", "add", "c", "--learner", `--peer-urls=${await freeUrl()}`);
-  expect(await aboutToken([bare])).toMatchObject([
+  await ctl("member", "add", "c", "--learner", `--peer-urls=${await getFreeUrl()}`);
+  expect(await examineToken([bare])).toMatchObject([
     {
       code: "token_outdated",
       severity: "error",
@@ -85,19 +91,23 @@ test("doctor reports each difference between a signed token and its cluster, and
     { code: "token_learner" },
   ]);
   await adopt(`--discovery=${url}`);
-  expect(codesOf(await aboutToken([url]))).toEqual(["token_learner"]);
+  expect(listCodes(await examineToken([url]))).toEqual(["token_learner"]);
 
   const list = [`--initial-cluster=b=${first.peerUrl}`, "--initial-cluster-token=restored"];
-  await (await startAgain(lab, etcd, renamed, { flags: list, dataDir: `${lab.dir}/other` })).program.says(
-    READY,
-  );
-  expect(await aboutToken([url])).toMatchObject([{ code: "token_other_cluster", fix: containing("--yes") }]);
+  await (
+    await startAgain(lab, etcd, renamed, { flags: list, dataDir: `${lab.dir}/other` })
+  ).program.waitForOutput(READY);
+  expect(await examineToken([url])).toMatchObject([
+    { code: "token_other_cluster", fix: containing("--yes") },
+  ]);
   await adopt(`--discovery=${url}`, "--yes");
   await lab.ok(QUORATE, ["token", "resize", url, "3"]);
-  expect(await aboutToken([url])).toMatchObject([{ code: "token_vacancy", fix: containing("boot 2 more") }]);
+  expect(await examineToken([url])).toMatchObject([
+    { code: "token_vacancy", fix: containing("boot 2 more") },
+  ]);
 
   await lab.ok(QUORATE, ["token", "delete", url]);
-  expect(codesOf(await examine([url]))).toEqual(["token_deleted"]);
+  expect(listCodes(await examine([url]))).toEqual(["token_deleted"]);
 });
 
 test("doctor follows a unit with --secret-file from the founding to the first report, and never prints the secret", async (context) => {
@@ -107,31 +117,31 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     /^quorate\+http:\S+/m.exec(await lab.ok(QUORATE, ["new", "--signed", "--size=1", server]))?.[0] ?? "";
   const { url: bare, key } = requireJoinUrl(url);
   const secret = key.reveal();
-  expect(await findingsOf(lab, [url], { env: wrongClock(lab, 3_600_000) })).toEqual({
+  expect(await runDoctor(lab, [url], { env: shiftClock(lab, 3_600_000) })).toEqual({
     token_clock: containing("60 minutes ahead of"),
     token_incomplete: "the cluster is waiting for 1 founder",
   });
 
-  const file = `${folderWith({ secret: url })}/secret`;
-  const join = ["join", `--secret-file=${file}`, `--agent-port=${await freePort()}`, "--"];
+  const file = `${createFolderWith({ secret: url })}/secret`;
+  const join = ["join", `--secret-file=${file}`, `--agent-port=${await getFreePort()}`, "--"];
   const etcd = { ...plain, etcd: QUORATE, command: [...join, plain.etcd] };
   const member = await startMember(lab, etcd, { name: "a", flags: [] });
-  await allReady([member]);
-  await agreedVersion(member.clientUrl);
-  const unitOf = (words: readonly string[]): string[] => [
-    `${folderWith({ "a.service": `[Service]\nExecStart=${words.join(" ")}\n` })}/a.service`,
+  await waitUntilReady([member]);
+  await waitForClusterVersion(member.clientUrl);
+  const writeUnit = (words: readonly string[]): string[] => [
+    `${createFolderWith({ "a.service": `[Service]\nExecStart=${words.join(" ")}\n` })}/a.service`,
   ];
-  const unit = unitOf(["quorate", ...join, ...commandOf(member)]);
+  const unit = writeUnit(["quorate", ...join, ...buildMemberCommand(member)]);
   await eventually("the member has reported", async () => (await examine([url])).length === 0 || undefined);
   expect(await examine(unit)).toEqual([]);
   for (const target of [[url], [`--discovery=${url}`], [`--secret-file=${file}`], unit])
     expect((await lab.run(QUORATE, ["doctor", ...target])).output).toContain("agents: a answered");
 
-  const spare = commandOf({
+  const spare = buildMemberCommand({
     name: "b",
     dataDir: `${lab.dir}/b`,
-    peerUrl: await freeUrl(),
-    clientUrl: await freeUrl(),
+    peerUrl: await getFreeUrl(),
+    clientUrl: await getFreeUrl(),
   });
   const cases: [string[], string][] = [
     [["quorate", ...join, ...spare], "token_full"],
@@ -144,8 +154,8 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     [[...spare, `--discovery=${url}`], "token_needs_join"],
   ];
   for (const [words, code] of cases) {
-    const findings = await examine(unitOf(words));
-    expect([words, codesOf(findings)]).toEqual([words, [code]]);
+    const findings = await examine(writeUnit(words));
+    expect([words, listCodes(findings)]).toEqual([words, [code]]);
     expect(JSON.stringify(findings)).not.toContain(secret);
   }
 });

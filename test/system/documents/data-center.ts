@@ -106,10 +106,10 @@ systemctl enable --now etcd 2> /dev/null; systemctl is-active etcd`;
 
 function createTerminal(name: string, getShell: () => Shell): Terminal {
   const follow = async (markdown: string): Promise<void> => {
-    const surprise = await typeStrictly(getShell(), markdown, (typed, printed) =>
+    const mismatch = await typeStrictly(getShell(), markdown, (typed, printed) =>
       record(name, typed, printed),
     );
-    expect(surprise, `on ${name}`).toBeUndefined();
+    expect(mismatch, `on ${name}`).toBeUndefined();
   };
   return {
     follow,

@@ -6,13 +6,13 @@ import { parse } from "yaml";
 import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { equippedServers } from "#test/support/lab/server.ts";
-import { typedIn } from "#test/support/lab/typed.ts";
+import { extractCommands } from "#test/support/lab/typed.ts";
 import { type Host, openDataCenter, type Terminal } from "./data-center.ts";
 import { nameTestBuilds } from "./type-on-server.ts";
 
@@ -20,7 +20,10 @@ const read = (file: string): string => readFileSync(join(import.meta.dirname, ".
 const GUIDE = read("docs/cluster/production.md");
 /** The page on replacing the secret, without its hidden commands, which would start a cluster of their own. */
 const ROTATION = read("docs/cluster/replace-secret.md").replaceAll(/^<!--[^]*?-->/gm, "");
-const NEEDED = both(both(equippedServers, seaweedfs), both(probeMachines(UNSHARE), findProgram("etcdctl")));
+const NEEDED = requireBoth(
+  requireBoth(equippedServers, seaweedfs),
+  requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
+);
 const WAIT = "   # repeat until ready";
 const SETTINGS = "/etc/quorate/member.env";
 const PORTS = [2379, 2380, 2384];
@@ -45,8 +48,8 @@ test("the guide's cluster is restored, heals, survives a new secret, and rejects
   const [first, second, third] = await Promise.all([boot(1), boot(2), boot(3)]);
   const create = findSection(GUIDE, "Create a join URL");
   const start = nameTestBuilds(findSection(GUIDE, "Start the machines"), [release]);
-  expect(typedIn(create)).toHaveLength(1);
-  expect(typedIn(start)).toHaveLength(3);
+  expect(extractCommands(create)).toHaveLength(1);
+  expect(extractCommands(start)).toHaveLength(3);
 
   await operator.follow(create);
   const oldUrl = await operator.read("echo $QUORATE_JOIN_URL");

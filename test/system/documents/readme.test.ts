@@ -6,12 +6,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Print } from "#test/support/lab/print.ts";
-import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
+import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { Shell } from "#test/support/lab/shell.ts";
-import { typedIn } from "#test/support/lab/typed.ts";
+import { extractCommands } from "#test/support/lab/typed.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const README = readFileSync(join(ROOT, "README.md"), "utf8");
@@ -25,7 +25,7 @@ const NEWCOMERS_PATH = (process.env["PATH"] ?? "")
   .filter((folder) => !folder.includes("node_modules") && !folder.startsWith(ROOT));
 
 test("the README works when it is pasted from top to bottom in a fresh clone", async (context) => {
-  const [lab] = openLab(context, both(findProgram("dig"), findProgram("script")));
+  const [lab] = openLab(context, requireBoth(findProgram("dig"), findProgram("script")));
   const [start, ...steps] = [...README.matchAll(STEP)].map(([, commands = "", output = ""]) => ({
     commands,
     output,
@@ -45,8 +45,8 @@ test("the README works when it is pasted from top to bottom in a fresh clone", a
 
   // The pipe acts as the keyboard, and never reaches its end.
   const terminal = `cd '${clone}' && mkfifo ../keys && exec script -qec 'exec npm start' /dev/null <>../keys`;
-  const service = lab.start("npm start", "sh", ["-c", terminal], { env, patienceMs: LONG_PATIENCE_MS });
-  await service.says(/curl '.*'/);
+  const service = lab.start("npm start", "sh", ["-c", terminal], { env, patienceMs: LONG_WAIT_TIMEOUT_MS });
+  await service.waitForOutput(/curl '.*'/);
   // The tutorial shows this output, but its own test runs the service without a terminal.
   const [, banner = "missing"] = /^```text\n([^]*?)^```/m.exec(TUTORIAL) ?? [];
   expectOutput(stripVTControlCharacters(service.output).replaceAll("\r", ""), `…${banner}`, "npm start");
@@ -69,7 +69,7 @@ test("an interactive zsh accepts every command of the README and the tutorial", 
   const [lab, zsh] = openLab(context, findProgram("zsh"));
   const blocks = [
     ...Array.from(README.matchAll(/^```sh.*\n([^]*?)^```/gm), ([, commands]) => commands),
-    ...typedIn(TUTORIAL).map(({ command }) => command),
+    ...extractCommands(TUTORIAL).map(({ command }) => command),
   ];
   const definitions = blocks.map((commands) => `block() {\n${commands}\n}\n`);
   writeFileSync(join(lab.dir, "keys"), `${definitions.join("")}echo accepted\n`);

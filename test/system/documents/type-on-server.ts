@@ -2,11 +2,11 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { LONG_PATIENCE_MS } from "#test/support/lab/program.ts";
+import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { bootServer } from "#test/support/lab/server.ts";
-import { shared } from "#test/support/lab/shared.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { Shell } from "#test/support/lab/shell.ts";
 import type { ShellSession } from "#test/support/lab/typed.ts";
 import { typeStrictly } from "#test/support/lab/typist.ts";
@@ -14,7 +14,7 @@ import { typeStrictly } from "#test/support/lab/typist.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 const PREVIOUS = join(ROOT, ".cache/previous-release/release");
 export const INSTALL_PAGE = "docs/discovery/install.md";
-const INTERNET = both(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
+const INTERNET = requireBoth(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 /** The documents name releases, but the tests install test builds, whose versions end in "-test". */
@@ -30,14 +30,14 @@ export function nameTestBuilds(text: string, folders: readonly string[]): string
 export async function buildPackages(lab: Lab, format: "all" | "deb"): Promise<string> {
   const flags = ["--test-build", "--compression=0", "--output=packages", `--only=${format}`];
   await lab.ok(process.execPath, [join(ROOT, "scripts/package.ts"), ...flags], {
-    patienceMs: LONG_PATIENCE_MS,
+    patienceMs: LONG_WAIT_TIMEOUT_MS,
   });
   return join(lab.dir, "packages");
 }
 
 /** Declares a test for each session. */
 export function typeOnServer(sessions: readonly ShellSession[], servers: Found<string>): void {
-  const packages = shared((release) => buildPackages(release, "all"));
+  const packages = shareAcrossTests((release) => buildPackages(release, "all"));
 
   for (const { name, text } of sessions) {
     test(`${name}: its commands work on a server`, async (context) => {

@@ -3,10 +3,10 @@ import { expect, type TestContext, test } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Shell } from "#test/support/lab/shell.ts";
-import { typedIn } from "#test/support/lab/typed.ts";
-import { type Surprise, typeStrictly } from "#test/support/lab/typist.ts";
+import { extractCommands } from "#test/support/lab/typed.ts";
+import { type Mismatch, typeStrictly } from "#test/support/lab/typist.ts";
 
-async function type(context: TestContext, comment: string): Promise<Surprise | undefined> {
+async function type(context: TestContext, comment: string): Promise<Mismatch | undefined> {
   const [lab] = openLab(context, findProgram("sed"));
   const shell = new Shell(lab, HERE, {});
   await shell.run("printf '%s\\n' starting ready > outputs");
@@ -22,7 +22,7 @@ test("a command that waits for a state is repeated until it prints the documente
 });
 
 test("a document cannot ask for a write to be repeated", () => {
-  expect(() => typedIn("```console\n$ etcdctl put a b   # repeat until ready\nOK\n```")).toThrow(
+  expect(() => extractCommands("```console\n$ etcdctl put a b   # repeat until ready\nOK\n```")).toThrow(
     "only a read",
   );
 });

@@ -2,7 +2,7 @@
 import { symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { HERE, openLab } from "#test/support/lab/lab.ts";
 import { Shell } from "#test/support/lab/shell.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
@@ -10,7 +10,7 @@ import { typeStrictly } from "#test/support/lab/typist.ts";
 
 for (const { name, text } of findSessions("workstation")) {
   test(`${name}: its commands work in a fresh clone`, async (context) => {
-    const [lab] = openLab(context, both(findProgram("npm"), findProgram("dpkg-deb")));
+    const [lab] = openLab(context, requireBoth(findProgram("npm"), findProgram("dpkg-deb")));
     symlinkSync(join(import.meta.dirname, "../../.."), join(lab.dir, "REPOSITORY"));
     const environment = {
       PATH: [join(lab.dir, "bin"), dirname(process.execPath), process.env["PATH"]].join(":"),

@@ -35,21 +35,21 @@ export class Faults {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const kind = FAULT_KINDS[this.#random.below(FAULT_KINDS.length)] ?? "kill";
-      await this.#strike(kind, signal);
+      await this.#inject(kind, signal);
       this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-      await pause(this.#between(PEACE_MS), signal);
+      await pause(this.#drawBetween(PEACE_MS), signal);
     }
   }
 
-  async #strike(kind: FaultKind, signal: AbortSignal): Promise<void> {
+  async #inject(kind: FaultKind, signal: AbortSignal): Promise<void> {
     const { members, links } = this.#cluster;
-    const victim = kind.endsWith("the leader") ? await this.#cluster.leader() : this.#anyMember();
-    const lasts = (): Promise<void> => pause(this.#between(FAULT_MS), signal);
+    const victim = kind.endsWith("the leader") ? await this.#cluster.leader() : this.#pickMember();
+    const waitOutFault = (): Promise<void> => pause(this.#drawBetween(FAULT_MS), signal);
     switch (kind) {
       case "kill":
       case "kill the leader":
         await victim.program.stop("SIGKILL");
-        await lasts();
+        await waitOutFault();
         return this.#cluster.restart(victim);
       case "kill all":
         await Promise.all(members.map(async ({ program }) => program.stop("SIGKILL")));
@@ -61,7 +61,7 @@ export class Faults {
       case "stop":
       case "stop the leader":
         victim.program.kill("SIGSTOP");
-        await lasts();
+        await waitOutFault();
         victim.program.kill("SIGCONT");
         return;
       case "isolate":
@@ -69,26 +69,26 @@ export class Faults {
       case "silence":
         for (const other of members)
           if (other !== victim) links.cut(victim.name, other.name, kind === "silence" ? "silent" : "broken");
-        await lasts();
-        links.mend();
+        await waitOutFault();
+        links.heal();
         return;
       case "cut one wire": {
-        const other = this.#anyMember();
+        const other = this.#pickMember();
         links.cut(victim.name, other.name);
-        await lasts();
-        links.mend();
+        await waitOutFault();
+        links.heal();
       }
     }
   }
 
-  #anyMember(): ClusterMember {
+  #pickMember(): ClusterMember {
     const { members } = this.#cluster;
     const member = members[this.#random.below(members.length)];
     if (member === undefined) throw new Error("an empty cluster");
     return member;
   }
 
-  #between([low, high]: readonly [number, number]): number {
+  #drawBetween([low, high]: readonly [number, number]): number {
     return low + this.#random.below(high - low);
   }
 }

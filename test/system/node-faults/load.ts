@@ -2,20 +2,20 @@
 import { Agent, request } from "node:http";
 import type { Recorder } from "#test/linearizability/recorder.ts";
 import type { Call, Outcome } from "#test/linearizability/register.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { pause } from "./pause.ts";
 
 /**
  * A member takes at most 7 s to respond. Only a few requests wait that long, because otherwise the clients would be
  * idle after each loss of a leader.
  */
-const PATIENT_MS = 9000;
-const HURRIED_MS = 1500;
-const PATIENCE = 0.2;
+const LONG_TIMEOUT_MS = 9000;
+const SHORT_TIMEOUT_MS = 1500;
+const LONG_TIMEOUT_CHANCE = 0.2;
 /** The longest pause between a client's calls. More calls would only slow down the check. */
 const THINK_MS = 12;
 
-interface Heard {
+interface HttpResponse {
   readonly status: number;
   readonly text: string;
 }
@@ -41,16 +41,16 @@ export class Client {
     this.#name = name;
     this.#urls = urls;
     this.#recorder = recorder;
-    this.#random = seededRandom(seed);
+    this.#random = createSeededRandom(seed);
   }
 
   /**
    * Sends requests until the signal aborts.
    * @param pickKey Picks the key for each request.
    */
-  async run(keyNow: (random: Random) => string, signal: AbortSignal): Promise<void> {
+  async run(pickKey: (random: Random) => string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.call(keyNow(this.#random), this.#any());
+      await this.call(pickKey(this.#random), this.#drawCall());
       await pause(this.#random.below(THINK_MS));
     }
   }
@@ -65,7 +65,7 @@ export class Client {
     url = this.#urls[this.#random.below(this.#urls.length)] ?? "",
   ): Promise<Outcome | undefined> {
     const call = callFor(this.#seen.get(key) ?? { value: "nothing", index: 1 });
-    const outcome = await this.#recorder.record(this.#name, key, call, () => this.#ask(url, key, call));
+    const outcome = await this.#recorder.record(this.#name, key, call, () => this.#request(url, key, call));
     if (outcome?.type === "read") this.#seen.set(key, outcome);
     if (outcome?.type === "done" && "value" in call)
       this.#seen.set(key, { value: call.value, index: outcome.index });
@@ -76,7 +76,7 @@ export class Client {
     this.#agent.destroy();
   }
 
-  #any(): (seen: { value: string; index: number }) => Call {
+  #drawCall(): (seen: { value: string; index: number }) => Call {
     const value = `${this.#name}-${this.#numbers++}`;
     const kind = this.#random.below(20);
     if (kind < 8) return () => ({ type: "read" });
@@ -90,25 +90,25 @@ export class Client {
   }
 
   /** Sends a call to one member. Returns undefined if the request was never sent. */
-  async #ask(url: string, key: string, call: Call): Promise<Outcome | undefined> {
-    const [method, query] = asRequest(call);
+  async #request(url: string, key: string, call: Call): Promise<Outcome | undefined> {
+    const [method, query] = toRequest(call);
     try {
       const { status, text } = await this.#send(method, `${url}/v2/keys${key}?${query.toString()}`);
       // A proposal that timed out or was dropped may still be applied.
       if (status >= 500) return { type: "unknown" };
-      return outcomeOf(call, JSON.parse(text) as Body);
+      return toOutcome(call, JSON.parse(text) as Body);
     } catch (error) {
       const isUnsent = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
       return isUnsent ? undefined : { type: "unknown" };
     }
   }
 
-  #send(method: string, url: string): Promise<Heard> {
-    const patienceMs = this.#random.chance(PATIENCE) ? PATIENT_MS : HURRIED_MS;
+  #send(method: string, url: string): Promise<HttpResponse> {
+    const timeoutMs = this.#random.chance(LONG_TIMEOUT_CHANCE) ? LONG_TIMEOUT_MS : SHORT_TIMEOUT_MS;
     return new Promise((resolve, reject) => {
       const asked = request(
         url,
-        { method, agent: this.#agent, signal: AbortSignal.timeout(patienceMs) },
+        { method, agent: this.#agent, signal: AbortSignal.timeout(timeoutMs) },
         (answer) => {
           let text = "";
           answer.setEncoding("utf8");
@@ -124,7 +124,7 @@ export class Client {
   }
 }
 
-function asRequest(call: Call): readonly [method: string, query: URLSearchParams] {
+function toRequest(call: Call): readonly [method: string, query: URLSearchParams] {
   const query = new URLSearchParams();
   if (call.type === "read") query.set("quorum", "true");
   if ("value" in call) query.set("value", call.value);
@@ -140,7 +140,7 @@ function asRequest(call: Call): readonly [method: string, query: URLSearchParams
  * Translates a response to the model's outcome.
  * @throws Error for an unexpected response.
  */
-function outcomeOf(call: Call, body: Body): Outcome {
+function toOutcome(call: Call, body: Body): Outcome {
   const { errorCode, cause = "", node } = body;
   if (node !== undefined) {
     const { value = "", modifiedIndex: index } = node;

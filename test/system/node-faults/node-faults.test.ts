@@ -3,7 +3,7 @@
  * must end with the same data. `npm run soak` runs this for longer, and `v3-faults.test.ts` covers the v3 API.
  */
 import { expect, test } from "vitest";
-import { both, etcd34, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { runFaults } from "./run.ts";
@@ -20,7 +20,7 @@ test.concurrent("three quorate nodes stay linearizable under v2 load with kills,
 });
 
 test.concurrent("two quorate nodes and an etcd stay linearizable under v2 load with faults", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd34, quorateNode));
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
   const cluster = await Cluster.found(lab, [node, node, etcd], { flags: FLAGS });
   const { operations } = await runFaults(cluster, { ...RUN, seed: 2 });
   expect(operations).toBeGreaterThan(1000);

@@ -2,7 +2,7 @@
 
 import { checkHistory } from "#test/linearizability/history.ts";
 import { Recorder } from "#test/linearizability/recorder.ts";
-import { seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom } from "#test/stress/torture/random.ts";
 import type { Cluster } from "#test/support/lab/cluster.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type FaultKind, Faults } from "./faults.ts";
@@ -29,7 +29,7 @@ export interface FaultReport {
 const KEY_SECONDS = 10;
 
 /** The interval for checking whether the run is complete. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /**
  * Runs the load and the faults, and checks the result.
@@ -41,29 +41,29 @@ export async function runFaults(
 ): Promise<FaultReport> {
   const recorder = new Recorder();
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
-  const crowd = Array.from(
+  const clientList = Array.from(
     { length: clients },
     (_, at) => new Client(`s${seed}c${at}`, urls, recorder, seed * 1000 + at),
   );
-  const faults = new Faults(cluster, seededRandom(seed));
+  const faults = new Faults(cluster, createSeededRandom(seed));
   const start = performance.now();
   const round = (): number => Math.floor((performance.now() - start) / (KEY_SECONDS * 1000));
   const ending = new AbortController();
   const looking = setInterval(() => {
     const isLate = performance.now() - start >= seconds * 1000;
     if (isLate && recorder.history.length >= operationsMin) ending.abort();
-  }, LOOK_MS);
+  }, POLL_MS);
   try {
     const end = ending.signal;
     await Promise.all([
       faults.run(end),
-      ...crowd.map(async (client) =>
+      ...clientList.map(async (client) =>
         client.run((random) => `/faults/${seed}/${round()}-${random.below(keys)}`, end),
       ),
     ]);
     await cluster.leader();
     // Read every key from every member, because all acknowledged writes must be there.
-    const [reader] = crowd;
+    const [reader] = clientList;
     for (const key of new Set(recorder.history.map((operation) => operation.key)))
       for (const url of urls)
         await eventually(`${key} is read from ${url}`, async () => {
@@ -72,11 +72,11 @@ export async function runFaults(
         });
   } finally {
     clearInterval(looking);
-    for (const client of crowd) client.close();
+    for (const client of clientList) client.close();
   }
   const verdict = checkHistory(recorder.history);
   if (verdict.type !== "linearizable") throw new Error(verdict.text);
-  await cluster.agreedTree();
+  await cluster.waitForSameTree();
   const unheard = recorder.history.filter(({ returned }) => returned === Infinity).length;
   return { faults: faults.counts, operations: verdict.operations, unheard };
 }

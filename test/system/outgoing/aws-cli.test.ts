@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { both, findProgram } from "#test/support/lab/binaries.ts";
+import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { startRecordingProxy } from "#test/support/recording-proxy.ts";
@@ -12,7 +12,7 @@ import { startSecureS3, type Variables } from "./secure-s3.ts";
 const awsCli = findProgram("aws", [join(import.meta.dirname, "../../../.cache/conda/bin")]);
 
 test("the settings of the AWS CLI work for quorate, with a private CA and behind a proxy", async (context) => {
-  const [lab, [weed, aws]] = openLab(context, both(seaweedfs, awsCli));
+  const [lab, [weed, aws]] = openLab(context, requireBoth(seaweedfs, awsCli));
   const { env, tls, tlsPort, backUp } = await startSecureS3(lab, weed);
   const proxy = await startRecordingProxy();
   const { AWS_ENDPOINT_URL: plainUrl, ...keys } = env;

@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { encryptedFormat } from "#agent/backup/backup-format.ts";
+import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
 import { flood, serve, stubAwsVariables, trickle } from "#test/agent/backup/s3/fake-aws.ts";
-import { asNode, underJoin } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { withAgent, withAgentAndNode } from "#test/interop/agent/under-join.ts";
+import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -17,7 +17,7 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 const TOO_LONG = "the response is longer than 4194304 bytes";
 
 test("--backup-keep all needs no permission to delete", async (context) => {
-  const [lab, [weed, etcd]] = openLab(context, both(seaweedfs, etcd35));
+  const [lab, [weed, etcd]] = openLab(context, requireBoth(seaweedfs, etcd35));
   const [service, s3] = await Promise.all([Quorate.start(lab), startS3(lab, weed)]);
   const denial = {
     Effect: "Deny",
@@ -35,8 +35,8 @@ test("--backup-keep all needs no permission to delete", async (context) => {
 
   const joinUrl = await service.newSignedToken(1);
   const env = { QUORATE_BACKUP_TO: s3.bucket, QUORATE_BACKUP_INTERVAL: "2s", QUORATE_BACKUP_KEEP: "all" };
-  const { program } = await startMember(lab, underJoin(etcd, joinUrl), { name: "a", flags: [], env });
-  await program.says(/(saved a backup.*){3}/s);
+  const { program } = await startMember(lab, withAgent(etcd, joinUrl), { name: "a", flags: [], env });
+  await program.waitForOutput(/(saved a backup.*){3}/s);
   expect(program.output).not.toMatch(/the backup failed|Access Denied/);
   const listing = await lab.ok(QUORATE, ["backup", "--from", s3.bucket, "--discovery", joinUrl]);
   expect(listing.match(/^20\d\d-/gm)?.length).toBeGreaterThanOrEqual(3);
@@ -47,9 +47,13 @@ test("an endless listing fails the backup and the commands, and the member keeps
   const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
   stubAwsVariables({ AWS_ENDPOINT_URL: await serve((_, response) => flood(response)) });
   const env = { QUORATE_BACKUP_TO: "s3://backups", QUORATE_BACKUP_INTERVAL: "2s" };
-  const { program, clientUrl } = await startMember(lab, asNode(etcd, joinUrl), { name: "a", flags: [], env });
+  const { program, clientUrl } = await startMember(lab, withAgentAndNode(etcd, joinUrl), {
+    name: "a",
+    flags: [],
+    env,
+  });
   const failure = `the backup failed.*${TOO_LONG}`;
-  await program.says(new RegExp(failure));
+  await program.waitForOutput(new RegExp(failure));
   do expect(await etcdctl(lab, etcd, [clientUrl], "3", "put", "key", "value")).toBe("OK");
   while ((program.output.match(new RegExp(failure, "g"))?.length ?? 0) < 2);
 
@@ -61,7 +65,7 @@ test("quorate registry backup gives up on every kind of endless response", async
   const [lab] = openLab(context, etcd35);
   const secret = randomBytes(32).toString("hex");
   const info = { time: 0, clusterId: "0", generation: 0, revision: 0, lastEntry: { term: 0, index: 0 } };
-  const name = encryptedFormat(new TokenKey(secret), "discovery").nameOf(info);
+  const name = createEncryptedFormat(new TokenKey(secret), "discovery").formatName(info);
   const toPage = (content: string): string => `<ListBucketResult>${content}</ListBucketResult>`;
   const fetchFrom = async (listener: RequestListener, variables = {}): Promise<string> => {
     stubAwsVariables({ AWS_ENDPOINT_URL: await serve(listener), QUORATE_SECRET: secret, ...variables });

@@ -6,7 +6,7 @@ import { QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import type { Finished, Lab } from "#test/support/lab/lab.ts";
 import { startS3 } from "#test/support/lab/s3.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -17,7 +17,7 @@ export async function startSecureS3(lab: Lab, weed: string) {
   clearOutgoingVariables();
   const authority = await makeAuthority(lab);
   const certificate = await authority.issue("server", NAMES);
-  const tlsPort = await freePort();
+  const tlsPort = await getFreePort();
   const flags = [
     `-s3.port.https=${tlsPort}`,
     `-s3.cert.file=${certificate.cert}`,
@@ -28,7 +28,7 @@ export async function startSecureS3(lab: Lab, weed: string) {
 
   const data = join(lab.dir, "data");
   const serve = ["serve", "--listen-http=http://127.0.0.1:0", "--listen-dns=", "--data-dir", data];
-  await lab.start("quorate", QUORATE, serve).says(/ready to serve/);
+  await lab.start("quorate", QUORATE, serve).waitForOutput(/ready to serve/);
   const secret = randomBytes(32).toString("hex");
   /** Stores a backup, which includes reading it back and listing it. */
   const backUp = (prefix: string, variables: Variables): Promise<Finished> =>

@@ -3,9 +3,9 @@ import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NO_KEYS, serve } from "#test/agent/backup/s3/fake-aws.ts";
-import { underJoin } from "#test/interop/agent/under-join.ts";
+import { withAgent } from "#test/interop/agent/under-join.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
-import { both, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -58,7 +58,7 @@ test("a bucket and a discovery service are trusted and proxied by the same varia
 });
 
 test("an agent reaches its service and its bucket through a proxy, and its machine's credentials directly", async (context) => {
-  const [lab, [weed, etcd]] = openLab(context, both(seaweedfs, etcd35));
+  const [lab, [weed, etcd]] = openLab(context, requireBoth(seaweedfs, etcd35));
   const { env, tls, tlsPort } = await startSecureS3(lab, weed);
   const service = await Quorate.start(lab, { tls });
   const joinUrl = (await service.newSignedToken(1)).replace("@127.0.0.1", "@discovery.test");
@@ -71,7 +71,7 @@ test("an agent reaches its service and its bucket through a proxy, and its machi
   });
   const metadata = await serve(({ url }, response) => response.end(url?.endsWith("/role") ? role : "role"));
 
-  const { program } = await startMember(lab, underJoin(etcd, joinUrl), {
+  const { program } = await startMember(lab, withAgent(etcd, joinUrl), {
     name: "a",
     flags: [],
     env: {
@@ -88,7 +88,7 @@ test("an agent reaches its service and its bucket through a proxy, and its machi
       NODE_USE_ENV_PROXY: "1",
     },
   });
-  await program.says(/saved a backup/);
+  await program.waitForOutput(/saved a backup/);
   expect(new Set(proxy.requests)).toEqual(
     new Set([`CONNECT discovery.test:${new URL(service.url).port}`, `CONNECT s3.test:${tlsPort}`]),
   );

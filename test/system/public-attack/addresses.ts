@@ -1,27 +1,27 @@
 /** The addresses and file limits that the service and the attacker agree on. */
-import { connectionLimit } from "#wire/server/connection-limit.ts";
+import { getConnectionLimit } from "#wire/server/connection-limit.ts";
 
 export const HOST = "discovery.test";
 export const SERVICE_IPV6 = "fd00::1";
 /** These ranges are reserved for benchmarks (RFC 2544) and documentation (RFC 3849). */
-export const STRANGER_RANGES = { ipv4: "198.18.0.0/18", ipv6: "2001:db8:bad::/48" };
+export const ATTACKER_RANGES = { ipv4: "198.18.0.0/18", ipv6: "2001:db8:bad::/48" };
 /** Network 0 is the /48, and the others are /24 networks. */
-export const STRANGER_NETWORKS = 51;
+export const ATTACKER_NETWORKS = 51;
 
 /** The attacker must be able to open more sockets than the service, or it could not reach the service's limits. */
-export const STRANGER_SOCKETS_MAX = connectionLimit();
-export const SERVICE_FILES_MAX = Math.min(65_536, Math.floor(STRANGER_SOCKETS_MAX * 0.75));
+export const ATTACKER_SOCKETS_MAX = getConnectionLimit();
+export const SERVICE_FILES_MAX = Math.min(65_536, Math.floor(ATTACKER_SOCKETS_MAX * 0.75));
 
 /**
  * Returns an address in one of the attacker's networks.
  * @param host Any whole number. It selects an address of a /24, or a /64 of the /48.
  */
-export function getStrangerAddress(network: number, host: number): string {
+export function pickAttackerAddress(network: number, host: number): string {
   return network === 0
     ? `2001:db8:bad:${(host % 65_536).toString(16)}::1`
     : `198.18.${network}.${1 + (host % 254)}`;
 }
 
-export function isStrangerNetwork(network: string): boolean {
-  return network === STRANGER_RANGES.ipv6 || network.startsWith("198.18.");
+export function isAttackerNetwork(network: string): boolean {
+  return network === ATTACKER_RANGES.ipv6 || network.startsWith("198.18.");
 }

@@ -9,10 +9,10 @@ import { CLIENT_ADDRESS, createBridge, Machine } from "#test/support/lab/machine
 import { openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import type { StorageUse } from "#wire/discovery/admin-api.ts";
-import { HOST, SERVICE_FILES_MAX, SERVICE_IPV6, STRANGER_RANGES } from "./addresses.ts";
+import { ATTACKER_RANGES, HOST, SERVICE_FILES_MAX, SERVICE_IPV6 } from "./addresses.ts";
 
 const LOCAL_URL = "http://127.0.0.1:8087";
-const STRANGER_GATEWAY = { ipv4: "10.0.255.1", ipv6: "fd00::2" };
+const ATTACKER_GATEWAY = { ipv4: "10.0.255.1", ipv6: "fd00::2" };
 
 export interface SiteOptions {
   readonly store: "sqlite" | "etcd";
@@ -23,7 +23,7 @@ export interface SiteOptions {
 export interface Site extends SiteOptions {
   /** The service's machine, and the bridge for the users' machines. */
   readonly hub: Place;
-  readonly strangerMachine: Machine;
+  readonly attackerMachine: Machine;
   readonly service: Program;
   /** Runs `quorate` as the operator. */
   operate(...args: readonly string[]): Promise<string>;
@@ -56,7 +56,7 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
   const hub = withNiceness(0);
   const place = withNiceness(-10);
   await createBridge(lab, hub);
-  const strangerMachine = await plugInStranger(lab, withNiceness(5));
+  const attackerMachine = await plugInAttacker(lab, withNiceness(5));
 
   const flags = [
     `--public=${HOST}`,
@@ -65,13 +65,13 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     `--storage-limit=${options.storageLimit}`,
   ];
   if (options.store === "etcd") {
-    await lab.start("store", etcd.etcd, ["--auto-compaction-retention=1m"], { place }).says(READY);
+    await lab.start("store", etcd.etcd, ["--auto-compaction-retention=1m"], { place }).waitForOutput(READY);
     flags.push("--store=etcd", "--store-endpoints=http://127.0.0.1:2379");
   }
   const data = join(lab.dir, "service");
   const serve = [`--nofile=${SERVICE_FILES_MAX}`, QUORATE, "serve", `--data-dir=${data}`, ...flags];
   const service = lab.start("service", "prlimit", serve, { place });
-  await service.says(/ready to serve discovery requests/);
+  await service.waitForOutput(/ready to serve discovery requests/);
 
   const keyFile = join(data, "admin.key");
   const authorization = `Authorization: Bearer ${readFileSync(keyFile, "utf8").trim().split(" ").at(-1)}`;
@@ -80,7 +80,7 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
   return {
     ...options,
     hub,
-    strangerMachine,
+    attackerMachine,
     service,
     operate: (...args) =>
       lab.ok(QUORATE, [...args, `--server=${LOCAL_URL}`, `--access-key-file=${keyFile}`], { place: hub }),
@@ -93,16 +93,16 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
 }
 
 /** A local route lets the machine use every address of its ranges. */
-async function plugInStranger(lab: Lab, hub: Place): Promise<Machine> {
-  const machine = new Machine(lab, "stranger", STRANGER_GATEWAY.ipv4, hub);
+async function plugInAttacker(lab: Lab, hub: Place): Promise<Machine> {
+  const machine = new Machine(lab, "stranger", ATTACKER_GATEWAY.ipv4, hub);
   await machine.plugIn();
-  await machine.configure(`ip address add ${STRANGER_GATEWAY.ipv6}/64 dev eth0 nodad
-ip route add local ${STRANGER_RANGES.ipv4} dev lo
-ip route add local ${STRANGER_RANGES.ipv6} dev lo
+  await machine.configure(`ip address add ${ATTACKER_GATEWAY.ipv6}/64 dev eth0 nodad
+ip route add local ${ATTACKER_RANGES.ipv4} dev lo
+ip route add local ${ATTACKER_RANGES.ipv6} dev lo
 echo 1 > /proc/sys/net/ipv6/ip_nonlocal_bind`);
   const routes = `ip address add ${SERVICE_IPV6}/64 dev hub nodad
-ip route add ${STRANGER_RANGES.ipv4} via ${STRANGER_GATEWAY.ipv4}
-ip route add ${STRANGER_RANGES.ipv6} via ${STRANGER_GATEWAY.ipv6}`;
+ip route add ${ATTACKER_RANGES.ipv4} via ${ATTACKER_GATEWAY.ipv4}
+ip route add ${ATTACKER_RANGES.ipv6} via ${ATTACKER_GATEWAY.ipv6}`;
   await lab.ok("sh", ["-ec", routes], { place: hub });
   return machine;
 }

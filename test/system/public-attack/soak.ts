@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { must } from "#lib/assert.ts";
-import { binarySize } from "#lib/bytes/binary-size.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
-import { both, type EtcdBinaries, etcd35, etcd36 } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd35, etcd36, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import type { NetworkUse } from "#wire/discovery/admin-api.ts";
 import { fleetsNeed } from "../replacement/fleet.ts";
-import { isStrangerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
+import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
 
@@ -31,7 +31,7 @@ const DELAY_MS_MAX = 2000;
  */
 const LEFT_PART_MAX = 0.05;
 /** With `--store etcd`, deleted tokens take room until the next compaction. */
-const COMPACTION_PATIENCE_MS = 180_000;
+const COMPACTION_TIMEOUT_MS = 180_000;
 
 type Print = (line: string) => void;
 /** The milliseconds that each boot and replacement took, by its kind. */
@@ -43,7 +43,7 @@ interface SoakOptions extends SiteOptions {
 
 /** Runs the soak, and returns the exit code. */
 export async function soakPublic(options: SoakOptions, logs: string, print: Print): Promise<number> {
-  const needs = both(etcd35, fleetsNeed);
+  const needs = requireBoth(etcd35, fleetsNeed);
   if (needs.type === "missing") throw new UsageError(needs.reason);
   const [etcd] = needs.value;
   const lab = new Lab();
@@ -95,15 +95,15 @@ class PublicSoak {
     this.#print("The quiet phase has begun.");
     const quiet = await this.#useService(Math.min(QUIET_MS_MAX, minutes * 30_000));
 
-    const program = [join(import.meta.dirname, "stranger-program.ts")];
-    const stranger = this.#lab.start("attacker", process.execPath, program, {
-      place: this.#site.strangerMachine,
+    const program = [join(import.meta.dirname, "attacker-program.ts")];
+    const attacker = this.#lab.start("attacker", process.execPath, program, {
+      place: this.#site.attackerMachine,
     });
-    this.#print((await stranger.says(/The attack has begun\./))[0]);
-    const mark = stranger.mark();
+    this.#print((await attacker.waitForOutput(/The attack has begun\./))[0]);
+    const mark = attacker.mark();
     const attacked = await this.#useService(minutes * 60_000);
-    const { code } = await stranger.stop();
-    this.#print(stranger.output.slice(mark).trimEnd());
+    const { code } = await attacker.stop();
+    this.#print(attacker.output.slice(mark).trimEnd());
     if (code !== 0) this.#fail("the attacker did not last until the end");
 
     this.#compare(quiet, attacked);
@@ -172,7 +172,7 @@ class PublicSoak {
     const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]);
     const evictions = await this.#site.countEvictions();
     this.#print(
-      `The service used up to ${binarySize(peakKib * 1024)} of memory and ${binarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${binarySize(output.length)}.`,
+      `The service used up to ${formatBinarySize(peakKib * 1024)} of memory and ${formatBinarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${formatBinarySize(output.length)}.`,
     );
     if (evictions === 0) this.#fail("the attack did not fill the registry; lower --storage-limit");
   }
@@ -181,7 +181,7 @@ class PublicSoak {
   async #cleanUp(): Promise<void> {
     const unusedUrl = await this.#users.createToken();
     const { networks } = await this.#site.readStorage();
-    const realBytes = networks.filter(({ network }) => !isStrangerNetwork(network)).map(({ bytes }) => bytes);
+    const realBytes = networks.filter(({ network }) => !isAttackerNetwork(network)).map(({ bytes }) => bytes);
     ok(realBytes.length > 0, "the users' networks are not listed");
     const sizeKib = Math.ceil((1.5 * Math.max(...realBytes)) / 1024);
     const purge = `token purge --larger-than ${sizeKib} --include-protected --yes`;
@@ -191,23 +191,23 @@ class PublicSoak {
     await Promise.all([this.#users.boot(this.#bootstraps[0], unusedUrl), this.#users.replaceMember()]);
     this.#print("The users' tokens and the signed cluster still work.");
 
-    const beforeBytes = sumStrangerBytes(networks);
+    const beforeBytes = sumAttackerBytes(networks);
     const checkGone = async (): Promise<string> => {
-      const leftBytes = sumStrangerBytes((await this.#site.readStorage()).networks);
-      const result = `The attacker held ${binarySize(beforeBytes)}, and now holds ${binarySize(leftBytes)}.`;
+      const leftBytes = sumAttackerBytes((await this.#site.readStorage()).networks);
+      const result = `The attacker held ${formatBinarySize(beforeBytes)}, and now holds ${formatBinarySize(leftBytes)}.`;
       ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
       return result;
     };
     this.#print(
       this.#site.store === "sqlite"
         ? await checkGone()
-        : await eventually("the attacker's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_PATIENCE_MS),
+        : await eventually("the attacker's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_TIMEOUT_MS),
     );
   }
 }
 
-function sumStrangerBytes(networks: readonly NetworkUse[]): number {
-  return networks.reduce((sum, { network, bytes }) => sum + (isStrangerNetwork(network) ? bytes : 0), 0);
+function sumAttackerBytes(networks: readonly NetworkUse[]): number {
+  return networks.reduce((sum, { network, bytes }) => sum + (isAttackerNetwork(network) ? bytes : 0), 0);
 }
 
 function getMedian(numbers: readonly number[]): number {

@@ -8,22 +8,22 @@ import { frame, HELLO } from "#test/wire/grpc/support/frames.ts";
 import { FrameFlag, FrameType } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { formatLargeMember, srvQuery } from "../attacks/attacks.ts";
-import { EVENTS, httpRequest, PAGE } from "../attacks/floods/flood.ts";
-import { responseReader } from "../attacks/floods/response-reader.ts";
-import { grpcCalls } from "../attacks/traffic.ts";
-import { getStrangerAddress, HOST, STRANGER_NETWORKS, STRANGER_SOCKETS_MAX } from "./addresses.ts";
-import { getServiceAddress, type StrangerClient } from "./stranger-client.ts";
+import { buildSrvQuery, formatLargeMember } from "../attacks/attacks.ts";
+import { buildHttpRequest, EVENTS, PAGE } from "../attacks/floods/flood.ts";
+import { createResponseReader } from "../attacks/floods/response-reader.ts";
+import { encodeGrpcCalls } from "../attacks/traffic.ts";
+import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
+import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
 
 export interface Tactic {
   readonly perSecond: number;
   /** The most calls of `act` that may be unfinished. Most are a little above one of the service's limits. */
   readonly openMax: number;
-  readonly act: (client: StrangerClient) => Promise<unknown>;
+  readonly act: (client: AttackerClient) => Promise<unknown>;
 }
 
 /** The last network only creates the shared tokens, which the others fill. It thus stays too small for a purge by size. */
-const CREATOR = STRANGER_NETWORKS - 1;
+const CREATOR = ATTACKER_NETWORKS - 1;
 const SHARED_TOKENS = 12;
 const LARGE_MEMBERS = 32;
 /** Enough tokens to get past the limits for each token. */
@@ -35,35 +35,35 @@ const YEAR_MS = 365 * 86_400_000;
 const pick = <T>(list: readonly T[]): T => must(list[randomInt(list.length)], () => "the list is empty");
 const makeId = (): string => randomBytes(7).toString("hex").replace(/^0/, "1");
 /** Each new connection comes from another address. */
-const pickAddress = (): string => getStrangerAddress(randomInt(STRANGER_NETWORKS), randomInt(65_536));
+const pickAddress = (): string => pickAttackerAddress(randomInt(ATTACKER_NETWORKS), randomInt(65_536));
 /** Requests come from few addresses of each network, so that they can reuse connections. */
-const pickSender = (first = 0, end = STRANGER_NETWORKS): string =>
-  getStrangerAddress(randomInt(first, end), randomInt(4));
+const pickSender = (first = 0, end = ATTACKER_NETWORKS): string =>
+  pickAttackerAddress(randomInt(first, end), randomInt(4));
 /** A network whose protected tokens have used up its share cannot start a bootstrap, so the networks divide the work. */
 const pickHoarder = (): string => pickSender(0, CREATOR / 2);
 const pickFounder = (): string => pickSender(CREATOR / 2, CREATOR);
 
-async function createToken(client: StrangerClient, from: string, size: number): Promise<string | undefined> {
+async function createToken(client: AttackerClient, from: string, size: number): Promise<string | undefined> {
   return (await client.send(from, `GET /new?size=${size}`))?.trim().slice(-32);
 }
 
-function register(client: StrangerClient, from: string, token: string): Promise<unknown> {
+function register(client: AttackerClient, from: string, token: string): Promise<unknown> {
   return client.send(from, `PUT /${token}/${makeId()}`, `value=${formatLargeMember(randomInt(1e9))}`);
 }
 
-function post(client: StrangerClient, from: string, key: TokenKey, message: Unsigned): Promise<unknown> {
+function post(client: AttackerClient, from: string, key: TokenKey, message: Unsigned): Promise<unknown> {
   return client.send(from, `POST /${key.token}?signed`, JSON.stringify(key.sign(message)));
 }
 
 /** Sends a request now and at every interval, which keeps the connection open. */
-function keepAsking(
-  client: StrangerClient,
+function keepRequesting(
+  client: AttackerClient,
   socket: Socket,
   protocol: "http" | "dns",
   request: Uint8Array,
 ): void {
   const timer = setInterval(() => socket.write(request), protocol === "http" ? 60_000 : 8000);
-  const read = responseReader(
+  const read = createResponseReader(
     protocol,
     (status) => client.count(status),
     () => undefined,
@@ -79,7 +79,7 @@ function watch(socket: Socket, token: string): void {
     rangeEnd: Buffer.from(`${folder}0`),
   });
   const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
-  socket.write(Buffer.concat([HELLO, grpcCalls(100, "Watch/Watch", request)]));
+  socket.write(Buffer.concat([HELLO, encodeGrpcCalls(100, "Watch/Watch", request)]));
   // The service pings only a silent connection, so the frame arrives alone.
   socket.on("data", (chunk: Buffer) => {
     if (chunk.length === 17 && chunk[3] === FrameType.ping)
@@ -88,12 +88,12 @@ function watch(socket: Socket, token: string): void {
 }
 
 /** Creates the tokens that make requests expensive, and returns the tactics by name. */
-export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Record<string, Tactic>>> {
+export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Record<string, Tactic>>> {
   const shared: string[] = [];
   const describeFailure = (): string => `the attacker could not prepare: ${[...setup.outcomes].join(" ")}`;
   for (let at = 0; at < SHARED_TOKENS; at++) {
     const token = must(
-      await createToken(setup, getStrangerAddress(CREATOR, at), at === 0 ? 9 : 1),
+      await createToken(setup, pickAttackerAddress(CREATOR, at), at === 0 ? 9 : 1),
       describeFailure,
     );
     for (let member = 0; member < (at === 0 ? LARGE_MEMBERS : 1); member++)
@@ -103,22 +103,23 @@ export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Re
   const [large] = shared;
   const idle = [...shared];
   const domain = must(await setup.send(pickSender(), `GET /${large}?domain`), describeFailure).trim();
-  const makeQuery = (): Buffer => srvQuery(pick([domain, `${randomBytes(16).toString("hex")}.d.${HOST}`]), 1);
-  const udpSockets = Array.from({ length: STRANGER_NETWORKS }, (_, network) => {
-    const from = getStrangerAddress(network, 0);
+  const makeQuery = (): Buffer =>
+    buildSrvQuery(pick([domain, `${randomBytes(16).toString("hex")}.d.${HOST}`]), 1);
+  const udpSockets = Array.from({ length: ATTACKER_NETWORKS }, (_, network) => {
+    const from = pickAttackerAddress(network, 0);
     return {
       socket: createSocket(isIPv6(from) ? "udp6" : "udp4").bind(0, from),
       to: getServiceAddress(from),
     };
   });
   const holdRequest = (
-    client: StrangerClient,
+    client: AttackerClient,
     to: 80 | "http/1.1",
     route: string,
     headers = {},
   ): Promise<void> =>
     client.hold(pickAddress(), to, (socket) =>
-      keepAsking(client, socket, "http", httpRequest(route, "", { Host: HOST, ...headers })),
+      keepRequesting(client, socket, "http", buildHttpRequest(route, "", { Host: HOST, ...headers })),
     );
 
   return {
@@ -223,7 +224,7 @@ export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Re
     },
     "long polls": {
       perSecond: 150,
-      openMax: Math.min(20_000, STRANGER_SOCKETS_MAX - OTHER_SOCKETS),
+      openMax: Math.min(20_000, ATTACKER_SOCKETS_MAX - OTHER_SOCKETS),
       act: (client) => holdRequest(client, "http/1.1", `GET /${pick(idle)}?wait=true&recursive=true`),
     },
     "live pages": {
@@ -241,7 +242,7 @@ export async function prepareTactics(setup: StrangerClient): Promise<Readonly<Re
       openMax: 2100,
       act: (client) =>
         client.hold(pickAddress(), 53, (socket) =>
-          keepAsking(client, socket, "dns", toDnsFrame(makeQuery())),
+          keepRequesting(client, socket, "dns", toDnsFrame(makeQuery())),
         ),
     },
     "DNS over UDP": {

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
+import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { Machine } from "#test/support/lab/machine.ts";
@@ -66,7 +66,7 @@ export class Users {
         const where = { place, host: place.address, clientPort: 2370 + at, peerPort: 2380 + at };
         members.push(await startMember(this.#lab, etcd, { name: `${place.name}-${at}`, flags, ...where }));
       }
-      await allReady(members);
+      await waitUntilReady(members);
       const name = `_etcd-server._tcp.${await this.#curl(place, `${url}?domain`)}`;
       const records = await this.#lab.ok("dig", ["+short", "SRV", name], { place });
       strictEqual(records.match(/^\d+ \d+ 238\d /gm)?.length, 3, `the SRV records are: ${records}`);
@@ -84,7 +84,9 @@ export class Users {
     const output = await this.#lab.ok(QUORATE, args, { place: this.#hub });
     this.#joinUrl = must(/^quorate:\/\/\S+$/m.exec(output)?.[0], () => `no join URL in: ${output}`);
     this.#hosts = await Promise.all([1, 2, 3].map(() => this.#provision()));
-    await Promise.all(this.#hosts.map((host) => host.start().says(/ready to serve client requests/)));
+    await Promise.all(
+      this.#hosts.map((host) => host.start().waitForOutput(/ready to serve client requests/)),
+    );
     await this.#awaitReport();
   }
 
@@ -103,7 +105,7 @@ export class Users {
     rmSync(victim.dataDir, { recursive: true });
     const newcomer = await this.#provision();
     const startMs = performance.now();
-    await newcomer.start().says(/promoted the learner/);
+    await newcomer.start().waitForOutput(/promoted the learner/);
     const tookMs = performance.now() - startMs;
     await victim.unplug();
     this.#hosts = [...this.#hosts.filter((host) => host !== victim), newcomer];

@@ -6,8 +6,8 @@ import { toPageUrl } from "#client/signed/join-url.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
-import { reported } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, QUORATE, quorateNode } from "#test/support/lab/binaries.ts";
+import { waitForReport } from "#test/interop/agent/under-join.ts";
+import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
@@ -23,13 +23,13 @@ async function awaitReported(
   fault: string | undefined,
 ): Promise<void> {
   await eventually(`the report says: ${fault}`, async () => {
-    expect((await reported(cluster.joinUrl, ...names)).health?.backupFault).toBe(fault);
+    expect((await waitForReport(cluster.joinUrl, ...names)).health?.backupFault).toBe(fault);
     return true;
   });
 }
 
 test("backup --now puts the last write into every destination, with TLS and users, and without the service", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
   const cluster = await AgentCluster.open(lab, etcd, 3, { hasTls: true, hasUsers: true });
   const own = mkdtempSync(join(lab.dir, "own-"));
   const [a, , c] = await cluster.found(
@@ -102,7 +102,7 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
   await cluster.start({ ...a, env: { QUORATE_BACKUP_TO: "none" } });
   await awaitHealthy(cluster);
   await awaitReported(cluster, ["a"], undefined);
-  expect((await reported(cluster.joinUrl, "a")).lastBackup).toBeUndefined();
+  expect((await waitForReport(cluster.joinUrl, "a")).lastBackup).toBeUndefined();
 });
 
 test("a rehearsal with production's secret and destination leaves production's backups and its restore alone", async (context) => {
@@ -125,7 +125,7 @@ test("a rehearsal with production's secret and destination leaves production's b
     joinUrl: isolated,
     env: { ...env, QUORATE_BACKUP_KEEP: "1" },
   });
-  await drill.program.says(/waiting|cannot/);
+  await drill.program.waitForOutput(/waiting|cannot/);
   const restore = [
     "restore",
     `--discovery=${isolated}`,

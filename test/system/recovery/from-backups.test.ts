@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
-import { reported } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { waitForReport } from "#test/interop/agent/under-join.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 test("three members with damaged databases recover from their backup while the service is down", async (context) => {
@@ -31,11 +31,11 @@ test("three members with damaged databases recover from their backup while the s
 
   await cluster.service.restart("SIGKILL");
   await awaitHealthy(cluster);
-  await expect.poll(() => reported(cluster.joinUrl, "a", "b", "c")).toMatchObject({ generation: 2 });
+  await expect.poll(() => waitForReport(cluster.joinUrl, "a", "b", "c")).toMatchObject({ generation: 2 });
 });
 
 test("a new machine recovers from the newest intact backup, although the service has lost the token", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
   const cluster = await AgentCluster.open(lab, node, 1);
   const [founder] = await cluster.found({ name: "a" });
   await cluster.put(founder, "key", "kept");
@@ -50,7 +50,7 @@ test("a new machine recovers from the newest intact backup, although the service
   await cluster.service.loseRegistry();
 
   const b = await cluster.start({ name: "b", kind: etcd, env: cluster.backupEnv });
-  await b.program.says(/waiting to join the cluster/);
+  await b.program.waitForOutput(/waiting to join the cluster/);
   expectExit(await cluster.operate("recover", "--yes", "--wait=1ms"), 1, /--size/);
   expectExit(await cluster.operate("recover", "--size=1"), 1, /WILL BE LOST.*the plan was not accepted/s);
   expectExit(
@@ -61,7 +61,7 @@ test("a new machine recovers from the newest intact backup, although the service
   expectExit(await cluster.operate("recover", "--yes"), 0, /b will start .* from the backup of .*Done/s);
   expect(await cluster.get(b, "key")).toBe("kept");
   expect(await cluster.put(b, "key", "after")).toBeGreaterThan(revision);
-  await reported(cluster.joinUrl, "b");
+  await waitForReport(cluster.joinUrl, "b");
   await awaitHealthy(cluster);
 });
 

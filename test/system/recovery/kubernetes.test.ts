@@ -2,14 +2,17 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
-import { both, etcd35 } from "#test/support/lab/binaries.ts";
+import { etcd35, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Fleet, fleetsNeed } from "../replacement/fleet.ts";
 
 test("kube-apiserver and the controllers that watch it keep working across a recovery and a restore", async (context) => {
-  const [lab, [[etcd, programs]]] = openLab(context, both(both(etcd35, kubernetes), fleetsNeed));
+  const [lab, [[etcd, programs]]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd35, kubernetes), fleetsNeed),
+  );
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
   const backups = join(lab.dir, "backups");
   fleet.image = { flags: [`--backup-to=${backups}`], env: {} };
@@ -18,7 +21,7 @@ test("kube-apiserver and the controllers that watch it keep working across a rec
     lab,
     programs,
     fleet.hub,
-    hosts.map((host) => fleet.urlOf(host)),
+    hosts.map((host) => fleet.getUrl(host)),
   );
   /** Reads the API server's cache, which only its watch of etcd fills. A pod also needs the watches of two controllers. */
   const awaitPods = (count: number): Promise<true> =>

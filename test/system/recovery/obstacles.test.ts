@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
-import { reported, writeStandIn } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { waitForReport, writeStandIn } from "#test/interop/agent/under-join.ts";
+import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
 
 test("a cluster of one with a member that never started recovers, past a small disk, Ctrl-C and a failed start", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, smallDisks));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, smallDisks));
   const { dir, place } = await openSmallDisk(lab, "400m");
   const cluster = await AgentCluster.open(lab, etcd, 1, { hasUsers: true });
   const broken = join(lab.dir, "broken");
@@ -34,7 +34,7 @@ test("a cluster of one with a member that never started recovers, past a small d
 
   writeFileSync(broken, "the binary is broken\n");
   const interrupted = lab.start("recover", QUORATE, ["recover", `--discovery=${cluster.joinUrl}`, "--yes"]);
-  await a.program.says(/recovering the cluster/);
+  await a.program.waitForOutput(/recovering the cluster/);
   expect(await interrupted.stop("SIGINT")).toMatchObject({ signal: "SIGINT" });
   expect(interrupted.output).toContain("a goes on without this command");
   expectExit(
@@ -60,7 +60,7 @@ test("expired certificates are named in the status and the log, and are not take
   expectExit(await withSecretAlone("status"), 1, /no agent has answered.*--peer-cacert/s);
 
   cluster.reissueCertificates(-1);
-  await a.program.says(/"caller":"agent.*member\.pem.* expired/);
+  await a.program.waitForOutput(/"caller":"agent.*member\.pem.* expired/);
   const local = `--data-dir=${a.dataDir}`;
   const remoteStatus = await cluster.operate("status");
   const localStatus = await withSecretAlone("status", local);
@@ -82,28 +82,28 @@ test("a machine that a shrink has removed stays out of the recovered cluster", a
   await lab.ok(QUORATE, ["token", "resize", cluster.joinUrl, "2"]);
   const { members } = await cluster.service.status(cluster.joinUrl);
   const [survivor, victim] = founders.filter((each) => members.some(({ name }) => name === each.name));
-  const retired = founders.find((each) => each !== survivor && each !== victim);
-  if (members.length !== 2 || !survivor || !victim || !retired) throw new Error("the cluster has not shrunk");
+  const removed = founders.find((each) => each !== survivor && each !== victim);
+  if (members.length !== 2 || !survivor || !victim || !removed) throw new Error("the cluster has not shrunk");
   await cluster.put(survivor, "key", "kept");
-  await Promise.all([retired, victim].map(({ program }) => program.stop("SIGKILL")));
+  await Promise.all([removed, victim].map(({ program }) => program.stop("SIGKILL")));
 
   // Without a quorum, nobody can tell this machine that it has left.
-  const { program } = await cluster.start({ ...retired, env: { QUORATE_REJOIN: "true" } });
-  await program.says(/waiting to join.*removed|has left the cluster/);
+  const { program } = await cluster.start({ ...removed, env: { QUORATE_REJOIN: "true" } });
+  await program.waitForOutput(/waiting to join.*removed|has left the cluster/);
   expectExit(
     await cluster.operate("recover", "--yes", `--gone=${victim.name}`),
     0,
     /from its own data\..*has 1 of 2 members.*on 1 more machine/s,
   );
   expectExit(
-    { ...(await program.ends()), output: program.output },
+    { ...(await program.waitForExit()), output: program.output },
     4,
     /has left the cluster on purpose.*empty --data-dir/s,
   );
 
-  rmSync(retired.dataDir, { recursive: true });
-  await cluster.start(retired);
+  rmSync(removed.dataDir, { recursive: true });
+  await cluster.start(removed);
   await awaitHealthy(cluster);
-  await reported(cluster.joinUrl, survivor.name, retired.name);
-  expect(await cluster.get(retired, "key")).toBe("kept");
+  await waitForReport(cluster.joinUrl, survivor.name, removed.name);
+  expect(await cluster.get(removed, "key")).toBe("kept");
 });

@@ -15,10 +15,10 @@ test("the plan shows the age of a month-old disk, although its member has starte
   utimesSync(join(a.dataDir, "member/snap/db"), monthAgo, monthAgo);
 
   const first = await cluster.start(a);
-  await first.program.says(/is starting a new election/);
+  await first.program.waitForOutput(/is starting a new election/);
   await first.program.stop("SIGKILL");
   const second = await cluster.start(a);
-  await second.program.says(/is starting a new election/);
+  await second.program.waitForOutput(/is starting a new election/);
   const { code, output } = await cluster.operate("recover", "--yes");
   expect(output).toMatch(/last changed 30 days ago.*b may have more/);
   expect(code).toBe(1);

@@ -3,14 +3,14 @@
  * says that they are gone.
  */
 import { expect, test } from "vitest";
-import { tokenService } from "#client/http/token-service.ts";
+import { createTokenService } from "#client/http/token-service.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { must } from "#lib/assert.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
-import { reported, writeStandIn } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import { waitForReport, writeStandIn } from "#test/interop/agent/under-join.ts";
+import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT, READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -19,7 +19,10 @@ import { NO_TLS } from "#wire/pki/tls.ts";
 import { Fleet, fleetsNeed } from "../replacement/fleet.ts";
 
 test("recover stops while a majority runs without its agents, even if the operator declares it gone", async (context) => {
-  const [lab, [[etcd, setpriv]]] = openLab(context, both(both(etcd35, findProgram("setpriv")), fleetsNeed));
+  const [lab, [[etcd, setpriv]]] = openLab(
+    context,
+    requireBoth(requireBoth(etcd35, findProgram("setpriv")), fleetsNeed),
+  );
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
   // These members outlive their agents, as on a system without setpriv.
   const kind = writeStandIn(lab, etcd, "etcd", `exec ${setpriv} --pdeathsig clear ${etcd.etcd} "$@"`);
@@ -51,11 +54,11 @@ test("recover stops while a majority runs without its agents, even if the operat
 });
 
 test("a majority that was wrongly declared gone is fenced when it returns, and --from brings back its writes", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, fleetsNeed));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, fleetsNeed));
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
   const hosts = await fleet.found(etcd);
   const [alone, ...majority] = hosts;
-  const [witness] = majority;
+  const [majorityHost] = majority;
   await Promise.all([
     alone.dropFrom(majority),
     ...majority.map((host) => host.dropFrom([alone, { address: CLIENT_ADDRESS }])),
@@ -73,8 +76,8 @@ test("a majority that was wrongly declared gone is fenced when it returns, and -
   await fleet.etcdctl([alone], "put", "side", "minority");
   await lab.ok(
     etcd.etcdctl,
-    [`--endpoints=${fleet.urlOf(witness)}`, ...PATIENT[3], "put", "side", "majority"],
-    { place: witness },
+    [`--endpoints=${fleet.getUrl(majorityHost)}`, ...PATIENT[3], "put", "side", "majority"],
+    { place: majorityHost },
   );
 
   await Promise.all(hosts.map((host) => host.acceptAll()));
@@ -82,7 +85,7 @@ test("a majority that was wrongly declared gone is fenced when it returns, and -
     Promise.all(hosts.map((host) => fleet.etcdctl([host], "get", "side", "--print-value-only")));
   await fleet.settle(hosts);
   expect(await readSides()).toEqual(["minority", "minority", "minority"]);
-  await witness.program.says(/has writes that the recovered cluster lacks.*aside-/);
+  await majorityHost.program.waitForOutput(/has writes that the recovered cluster lacks.*aside-/);
   await eventually(
     "the page shows the lost writes",
     async () => /recovered cluster lacks, in aside-/.exec(await fleet.readPage()) ?? undefined,
@@ -110,11 +113,11 @@ test("a forged report that replaces the cluster neither stops a member nor holds
   const [a, b] = await cluster.found({ name: "a", env }, { name: "b", env });
   await cluster.put(a, "key", "kept");
   const [pid] = a.program.children;
-  const real = await reported(cluster.joinUrl, "a", "b");
+  const real = await waitForReport(cluster.joinUrl, "a", "b");
 
   const { url, key } = readJoinUrl(cluster.joinUrl);
   const token = new SignedToken(
-    tokenService(url, NO_TLS),
+    createTokenService(url, NO_TLS),
     must(key, () => "the token is signed"),
   );
   const members = [
@@ -135,7 +138,7 @@ test("a forged report that replaces the cluster neither stops a member nor holds
     health: undefined,
   });
   await b.program.stop("SIGKILL");
-  await (await cluster.start({ ...b, env })).program.says(READY);
+  await (await cluster.start({ ...b, env })).program.waitForOutput(READY);
   await eventually("both members have seen the report", async () => {
     const { announcements = [] } = await token.read();
     return announcements.filter(({ kind }) => kind === "split").length === 2 || undefined;

@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitFindings, expectExit } from "#test/interop/agent/operator.ts";
-import { reported } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, findProgram } from "#test/support/lab/binaries.ts";
+import { waitForReport } from "#test/interop/agent/under-join.ts";
+import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 test("a survivor whose clock is 15 minutes slow wins over a backup, and the plan names its clock", async (context) => {
-  const [lab, [etcd, faketime]] = openLab(context, both(etcd35, findProgram("faketime")));
+  const [lab, [etcd, faketime]] = openLab(context, requireBoth(etcd35, findProgram("faketime")));
   const LD_PRELOAD = await lab.ok(faketime, ["-m", "now", "printenv", "LD_PRELOAD"]);
   const slowClock = { LD_PRELOAD, FAKETIME: "-15m", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
   const cluster = await AgentCluster.open(lab, etcd, 2);
@@ -25,6 +25,6 @@ test("a survivor whose clock is 15 minutes slow wins over a backup, and the plan
   );
 
   const c = await cluster.start({ name: "c" });
-  await reported(cluster.joinUrl, "a", "c");
+  await waitForReport(cluster.joinUrl, "a", "c");
   expect(await cluster.get(c, "key")).toBe("newer than the backup");
 });

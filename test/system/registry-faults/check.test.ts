@@ -34,7 +34,7 @@ const lists = (sentAt: number, index: number, ...entries: Entry[]): Changes => (
 });
 const fails = (at: number): Changes => ({ a: { outcome: { type: "failed", at, message: "502" } } });
 
-function violated(tokens: readonly Changes[]): string[] {
+function listViolatedChecks(tokens: readonly Changes[]): string[] {
   return [
     ...new Set(
       checkHistory({ tokens: tokens.map(token), failedCreations: [], outages: [OUTAGE] }).map(
@@ -73,7 +73,7 @@ const FAULTY: readonly [check: string, ...tokens: Changes[]][] = [
 ];
 
 test.for(FAULTY)("a faulty history violates only: %s", ([check, ...tokens]) => {
-  expect(violated(tokens)).toEqual([check]);
+  expect(listViolatedChecks(tokens)).toEqual([check]);
 });
 
 test("/new may fail only during an outage", () => {
@@ -91,5 +91,5 @@ test.for<[string, ...Changes[]]>([
   ["a cached complete list", { ...lists(40, 3, A, B), c: { acknowledged: { at: 30 } } }],
   ["a request that began during an outage and failed", fails(OUTAGE.to + OUTAGE_GRACE_MS)],
 ])("a correct history passes: %s", ([, ...tokens]) => {
-  expect(violated(tokens)).toEqual([]);
+  expect(listViolatedChecks(tokens)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /** Checks a history. No member is deleted during a run, so every observation must agree with the final list. */
-import { type Entry, type History, type Outage, type TokenHistory, tokenOf } from "./history.ts";
+import { type Entry, type History, type Outage, parseToken, type TokenHistory } from "./history.ts";
 
 /** A request that began during an outage can fail this much later. It is etcd's request timeout. */
 export const OUTAGE_GRACE_MS = 5000;
@@ -11,17 +11,17 @@ interface Subject extends TokenHistory {
   readonly history: History;
 }
 
-const same = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
 export const CHECKS: Readonly<Record<string, (token: Subject) => boolean>> = {
   "no token is given twice": ({ url, history }) =>
-    history.tokens.filter((other) => other.url.endsWith(`/${tokenOf(url)}`)).length === 1,
+    history.tokens.filter((other) => other.url.endsWith(`/${parseToken(url)}`)).length === 1,
 
   "no domain is given twice": ({ domain, history }) =>
     domain === undefined || history.tokens.filter((other) => other.domain === domain).length === 1,
 
   "every front end has the token, with the same members": ({ finals, final }) =>
-    finals.length > 0 && finals.every((other) => same(other?.entries, final)),
+    finals.length > 0 && finals.every((other) => isSame(other?.entries, final)),
 
   "every front end publishes the domain": ({ domain, finals, size }) =>
     domain === undefined || finals.every((other) => other?.published === size),
@@ -37,7 +37,7 @@ export const CHECKS: Readonly<Record<string, (token: Subject) => boolean>> = {
   "no rank is given twice": ({ final, members }) =>
     members
       .flatMap(({ listings }) => listings)
-      .every(({ entries }) => same(entries, final.slice(0, entries.length))),
+      .every(({ entries }) => isSame(entries, final.slice(0, entries.length))),
 
   "a list's index separates its members from later ones": ({ final, members }) =>
     members
@@ -64,7 +64,7 @@ export const CHECKS: Readonly<Record<string, (token: Subject) => boolean>> = {
 
   "all members start with the same list": ({ members, voters }) =>
     members.every(
-      ({ outcome }) => outcome.type !== "joined" || same(outcome.urls.toSorted(), voters.toSorted()),
+      ({ outcome }) => outcome.type !== "joined" || isSame(outcome.urls.toSorted(), voters.toSorted()),
     ),
 
   "no place is given twice": ({ members, voters }) =>

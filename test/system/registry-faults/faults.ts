@@ -1,7 +1,7 @@
 /** The faults of a run. They happen one at a time. */
 import type { Random } from "#test/sim/random.ts";
 import type { Machine } from "#test/support/lab/machine.ts";
-import { leaderOf, type Server, type Site } from "./site.ts";
+import { findLeader, type Server, type Site } from "./site.ts";
 
 export interface Fault {
   readonly name: string;
@@ -11,12 +11,12 @@ export interface Fault {
   during(hold: () => Promise<void>): Promise<void>;
 }
 
-const machinesOf = (servers: readonly Server[]): Machine[] => servers.map(({ machine }) => machine);
-const namesOf = (machines: readonly Machine[]): string => machines.map(({ name }) => name).join(", ");
+const toMachines = (servers: readonly Server[]): Machine[] => servers.map(({ machine }) => machine);
+const joinNames = (machines: readonly Machine[]): string => machines.map(({ name }) => name).join(", ");
 
 function stop(signal: "SIGKILL" | "SIGTERM", ...servers: readonly Server[]): Fault {
   return {
-    name: `${signal} ${namesOf(machinesOf(servers))}`,
+    name: `${signal} ${joinNames(toMachines(servers))}`,
     async during(hold) {
       await Promise.all(servers.map(({ program }) => program.stop(signal)));
       await hold();
@@ -38,7 +38,7 @@ function freeze(server: Server): Fault {
 
 function cut(machine: Machine, ...others: readonly Machine[]): Fault {
   return {
-    name: `cut ${machine.name} from ${namesOf(others)}`,
+    name: `cut ${machine.name} from ${joinNames(others)}`,
     async during(hold) {
       // Responses are lost first, so that some requests take effect without their sender's knowledge.
       await machine.dropFrom(others);
@@ -62,19 +62,19 @@ function replace(server: Server): Fault {
   };
 }
 
-function atLeader(site: Site, verb: string, faultOf: (leader: Server) => Fault): Fault {
+function atLeader(site: Site, verb: string, createFault: (leader: Server) => Fault): Fault {
   return {
     name: `${verb} the store's leader`,
-    during: async (hold) => faultOf(await leaderOf(site)).during(hold),
+    during: async (hold) => createFault(await findLeader(site)).during(hold),
   };
 }
 
 /** Returns the faults of a short run. It omits `replace`, after which a member behind nginx waits for a minute. */
-export function shortRound(site: Site, random: Random): Fault[] {
+export function drawShortRound(site: Site, random: Random): Fault[] {
   const { fronts, stores } = site;
   return [
     stop("SIGKILL", random.pick(fronts)),
-    cut(random.pick(fronts).machine, ...machinesOf(stores)),
+    cut(random.pick(fronts).machine, ...toMachines(stores)),
     freeze(random.pick(fronts)),
     atLeader(site, "SIGKILL", (leader) => stop("SIGKILL", leader)),
   ];
@@ -84,14 +84,14 @@ export function shortRound(site: Site, random: Random): Fault[] {
  * Returns a fault for every link and every process. The outages come last, so that they cannot excuse what another
  * fault did.
  */
-export function fullRound(site: Site, random: Random): Fault[] {
+export function drawFullRound(site: Site, random: Random): Fault[] {
   const { balancers, fronts, stores } = site;
-  const etcds = machinesOf(stores);
+  const etcds = toMachines(stores);
   const links = (from: readonly Machine[], to: readonly Machine[]): Fault[] =>
     from.flatMap((a) => to.map((b) => cut(a, b)));
   const faults = [
-    ...links(balancers, machinesOf(fronts)),
-    ...links(machinesOf(fronts), etcds),
+    ...links(balancers, toMachines(fronts)),
+    ...links(toMachines(fronts), etcds),
     ...etcds.flatMap((etcd, at) => links([etcd], etcds.slice(at + 1))),
     ...[...fronts, ...stores].flatMap((server) => [stop("SIGKILL", server), freeze(server)]),
     stop("SIGTERM", random.pick(fronts)),

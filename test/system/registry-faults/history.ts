@@ -59,12 +59,12 @@ export interface History {
   readonly outages: readonly Outage[];
 }
 
-export const tokenOf = (discoveryUrl: string): string =>
+export const parseToken = (discoveryUrl: string): string =>
   discoveryUrl.slice(discoveryUrl.lastIndexOf("/") + 1);
 
 /** Returns the peer URL in `NAME=URL`. */
-export const urlIn = (value: string): string => value.slice(value.indexOf("=") + 1);
+export const parsePeerUrl = (value: string): string => value.slice(value.indexOf("=") + 1);
 
-export function entryOf(node: { readonly value: string; readonly createdIndex: number }): Entry {
-  return { url: urlIn(node.value), index: node.createdIndex };
+export function toEntry(node: { readonly value: string; readonly createdIndex: number }): Entry {
+  return { url: parsePeerUrl(node.value), index: node.createdIndex };
 }

@@ -1,6 +1,6 @@
 /** Starts main.ts in its own network and process namespaces. When it ends, the kernel ends everything that it started. */
 import { join } from "node:path";
-import { both, etcd35, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { etcd35, type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { ADMIN_PATH, probeMachines } from "#test/support/lab/machine.ts";
@@ -20,9 +20,9 @@ export interface RunOptions {
 
 const ISOLATE = [...UNSHARE, "--pid", "--kill-child", "--mount-proc"];
 
-export const registryFaultsNeed: Found<unknown> = both(
-  both(findProgram("haproxy"), findProgram("nginx")),
-  both(etcd35, probeMachines(ISOLATE)),
+export const registryFaultsNeed: Found<unknown> = requireBoth(
+  requireBoth(findProgram("haproxy"), findProgram("nginx")),
+  requireBoth(etcd35, probeMachines(ISOLATE)),
 );
 
 export async function launchRegistryFaults(

@@ -4,7 +4,7 @@ import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { pause } from "../node-faults/pause.ts";
 import type { TokenHistory } from "./history.ts";
-import { type Members, realMembers, simulatedMembers } from "./members.ts";
+import { createRealMembers, createSimulatedMembers, type Members } from "./members.ts";
 import { BALANCER_ADDRESSES, DOMAIN } from "./site.ts";
 
 const SIMULATED_EVERY_MS = 250;
@@ -36,36 +36,36 @@ export class Load {
   /** Starts clusters until `signal` aborts, and then waits for them. */
   async run(etcds: readonly EtcdBinaries[], signal: AbortSignal): Promise<void> {
     const clusters: Promise<unknown>[] = [];
-    const every = async (ms: number, start: (n: number) => Promise<unknown>): Promise<void> => {
+    const runEvery = async (ms: number, start: (n: number) => Promise<unknown>): Promise<void> => {
       for (let n = 0; !signal.aborted; await pause(ms, signal))
         if (!this.isSuspended) clusters.push(start(n++));
     };
     await Promise.all([
-      every(SIMULATED_EVERY_MS, (n) => this.#simulated(n)),
-      every(REAL_EVERY_MS, () => this.#real(this.#random.pick(etcds))),
+      runEvery(SIMULATED_EVERY_MS, (n) => this.#formSimulatedCluster(n)),
+      runEvery(REAL_EVERY_MS, () => this.#formRealCluster(this.#random.pick(etcds))),
     ]);
     await Promise.all(clusters);
   }
 
   /** For every fifth cluster, three clients claim the same domain at once. */
-  #simulated(n: number): Promise<unknown> {
+  #formSimulatedCluster(n: number): Promise<unknown> {
     const domain = n % 5 === 0 ? `c${n}.${DOMAIN}` : undefined;
     const claims = Array.from({ length: domain === undefined ? 1 : 3 }, async () => {
       const size = this.#random.pick([1, 3, 3, 5]);
       const token = await this.#create({ size, domain, protocol: n % 3 === 0 ? "v3" : "v2", isReal: false });
       if (token !== undefined)
         await this.#form(
-          simulatedMembers(token, this.#random.pick(LATENCIES_MS)),
+          createSimulatedMembers(token, this.#random.pick(LATENCIES_MS)),
           size + this.#random.below(3),
         );
     });
     return Promise.all(claims);
   }
 
-  async #real(etcd: EtcdBinaries): Promise<void> {
+  async #formRealCluster(etcd: EtcdBinaries): Promise<void> {
     const protocol = /^3\.[45]\./.test(etcd.version) ? "v2" : "v3";
     const token = await this.#create({ size: 3, domain: undefined, protocol, isReal: true });
-    if (token !== undefined) await this.#form(realMembers(this.#lab, etcd, token), token.size);
+    if (token !== undefined) await this.#form(createRealMembers(this.#lab, etcd, token), token.size);
   }
 
   async #form(members: Members, count: number): Promise<void> {

@@ -4,27 +4,27 @@ import { join } from "node:path";
 import { Random } from "#test/sim/random.ts";
 import { etcd34, etcd35, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
-import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { pause } from "../node-faults/pause.ts";
 import { checkHistory } from "./check.ts";
-import { fullRound, shortRound } from "./faults.ts";
+import { drawFullRound, drawShortRound } from "./faults.ts";
 import type { History, Outage } from "./history.ts";
 import type { RunOptions } from "./launch.ts";
 import { Load } from "./load.ts";
 import { readFinal } from "./read-final.ts";
-import { allHealthy, openSite, type Site } from "./site.ts";
-import { storeOutages } from "./store-outages.ts";
+import { openSite, type Site, waitUntilHealthy } from "./site.ts";
+import { measureStoreOutages } from "./store-outages.ts";
 
 /** A long fault outlasts etcd's 5 s timeout, so a member survives it only if its request moves elsewhere. */
 const ROUNDS = {
-  short: { drawFaults: shortRound, holdMs: 1500 },
-  long: { drawFaults: fullRound, holdMs: 5500 },
+  short: { drawFaults: drawShortRound, holdMs: 1500 },
+  long: { drawFaults: drawFullRound, holdMs: 5500 },
 };
 const BETWEEN_FAULTS_MS = 700;
 const VIOLATIONS_SHOWN = 10;
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** Injects the faults, and returns the periods without any front end. */
 async function disturb(site: Site, load: Load, { length, seed, minutes }: RunOptions): Promise<Outage[]> {
@@ -35,11 +35,11 @@ async function disturb(site: Site, load: Load, { length, seed, minutes }: RunOpt
     for (const fault of drawFaults(site, random)) {
       await pause(BETWEEN_FAULTS_MS);
       const from = performance.now();
-      print(`${seconds(from)}: ${fault.name}`);
+      print(`${formatSeconds(from)}: ${fault.name}`);
       await fault.during(() => pause(holdMs));
       // A short run shares its machine with other tests. A slow recovery must not cause more work.
       load.isSuspended = length === "short";
-      await allHealthy([...site.stores, ...site.fronts]);
+      await waitUntilHealthy([...site.stores, ...site.fronts]);
       load.isSuspended = false;
       if (fault.isOutage === true) outages.push({ from, to: performance.now() });
     }
@@ -53,14 +53,14 @@ async function record(site: Site, load: Load, options: RunOptions): Promise<Hist
   );
   const loading = new AbortController();
   const probing = new AbortController();
-  const measured = storeOutages(
+  const measured = measureStoreOutages(
     site.stores.map(({ url }) => url),
     probing.signal,
   );
   const formed = load.run(etcds, loading.signal);
   const planned = await disturb(site, load, options);
   loading.abort();
-  await Promise.race([formed, pause(PATIENCE_MS)]);
+  await Promise.race([formed, pause(WAIT_TIMEOUT_MS)]);
   probing.abort();
   const outages = [...(await measured), ...planned];
   for (const token of load.tokens)
@@ -83,7 +83,7 @@ function summarize({ tokens, outages }: History, { statuses }: Load): void {
   }
   print(`domains: ${tokens.filter(({ domain }) => domain !== undefined).length}`);
   print(`/new: ${[...statuses].map(([status, count]) => `${count} with status ${status}`).join(", ")}`);
-  for (const { from, to } of outages) print(`outage from ${seconds(from)} to ${seconds(to)}`);
+  for (const { from, to } of outages) print(`outage from ${formatSeconds(from)} to ${formatSeconds(to)}`);
 }
 
 async function main(options: RunOptions): Promise<number> {
@@ -108,7 +108,7 @@ async function main(options: RunOptions): Promise<number> {
     if (token === undefined) continue;
     print(`  ${token.protocol}, ${token.url}`);
     for (const { outcome } of token.members)
-      if (outcome.type === "failed") print(`  ${seconds(outcome.at)}: ${outcome.message}`);
+      if (outcome.type === "failed") print(`  ${formatSeconds(outcome.at)}: ${outcome.message}`);
   }
   print(`${violations.length} violations`);
   return violations.length === 0 && history.tokens.length > 0 ? 0 : 1;

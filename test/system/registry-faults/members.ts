@@ -5,7 +5,14 @@ import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { type Member, READY, startMember } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
-import { entryOf, type MemberHistory, type Outcome, type TokenHistory, tokenOf, urlIn } from "./history.ts";
+import {
+  type MemberHistory,
+  type Outcome,
+  parsePeerUrl,
+  parseToken,
+  type TokenHistory,
+  toEntry,
+} from "./history.ts";
 import { V3Member } from "./v3-member.ts";
 
 /** The members of one cluster. */
@@ -25,11 +32,11 @@ function record(token: TokenHistory, url: string): MemberHistory {
  * Returns members whose discovery runs in this process.
  * @param latencyMs The delay before each v2 request.
  */
-export function simulatedMembers(token: TokenHistory, latencyMs: number): Members {
+export function createSimulatedMembers(token: TokenHistory, latencyMs: number): Members {
   return {
     async add() {
       const name = `m${token.members.length}`;
-      const member = record(token, `http://${name}.${tokenOf(token.url).slice(-8)}.test:2380`);
+      const member = record(token, `http://${name}.${parseToken(token.url).slice(-8)}.test:2380`);
       member.outcome = await (token.protocol === "v2"
         ? discoverV2(token.url, name, member, latencyMs)
         : new V3Member(token.url, member, token.members.length % 2 === 0).discover(name));
@@ -53,7 +60,7 @@ async function discoverV2(
     onRequest(line) {
       request = line;
     },
-    onList: (nodes, index, sentAt) => member.listings.push({ sentAt, index, entries: nodes.map(entryOf) }),
+    onList: (nodes, index, sentAt) => member.listings.push({ sentAt, index, entries: nodes.map(toEntry) }),
     onRegistered(index) {
       member.acknowledged = { at: performance.now(), index };
     },
@@ -62,20 +69,20 @@ async function discoverV2(
     return { type: "failed", at: performance.now(), message: `${request}: ${outcome.message}` };
   return outcome.type === "proxy"
     ? { type: "full" }
-    : { type: "joined", urls: outcome.initialCluster.split(",").map(urlIn) };
+    : { type: "joined", urls: outcome.initialCluster.split(",").map(parsePeerUrl) };
 }
 
 /** etcd logs each initial member, even without a quorum. The first form is that of 3.4. */
 const ADDED = /(?<=added member \w+ \[|"added-peer-peer-urls":\[")[^\]"]+/g;
 
-export function realMembers(lab: Lab, etcd: EtcdBinaries, token: TokenHistory): Members {
+export function createRealMembers(lab: Lab, etcd: EtcdBinaries, token: TokenHistory): Members {
   const started: Member[] = [];
   let count = 0;
   const flags =
     token.protocol === "v2"
       ? [`--discovery=${token.url}`, "--discovery-fallback=exit"]
       : [
-          `--discovery-token=${tokenOf(token.url)}`,
+          `--discovery-token=${parseToken(token.url)}`,
           `--discovery-endpoints=${new URL(token.url).origin}:443`,
           "--discovery-insecure-transport=false",
         ];
@@ -84,12 +91,13 @@ export function realMembers(lab: Lab, etcd: EtcdBinaries, token: TokenHistory): 
       const real = await startMember(lab, etcd, { name: `m${count++}`, host: CLIENT_ADDRESS, flags });
       started.push(real);
       const member = record(token, real.peerUrl);
-      member.outcome = await outcomeOf(real, token.size);
+      member.outcome = await waitForOutcome(real, token.size);
       return member.outcome;
     },
     async close() {
       const running = started.filter(({ program }) => program.running);
-      if (running.length > token.size / 2) for (const { program } of running) await program.says(READY);
+      if (running.length > token.size / 2)
+        for (const { program } of running) await program.waitForOutput(READY);
       for (const { program, dataDir } of started) {
         await program.stop("SIGKILL");
         rmSync(dataDir, { recursive: true, force: true });
@@ -98,7 +106,7 @@ export function realMembers(lab: Lab, etcd: EtcdBinaries, token: TokenHistory): 
   };
 }
 
-function outcomeOf({ program }: Member, size: number): Promise<Outcome> {
+function waitForOutcome({ program }: Member, size: number): Promise<Outcome> {
   const joined = new Promise<Outcome>((resolve) => {
     program.follow(() => {
       const urls = program.output.slice(0, program.output.lastIndexOf("\n")).match(ADDED) ?? [];
@@ -109,7 +117,7 @@ function outcomeOf({ program }: Member, size: number): Promise<Outcome> {
     (): Outcome =>
       program.output.includes("cluster is full")
         ? { type: "full" }
-        : { type: "failed", at: lastLoggedAt(program.output), message: program.tail() },
+        : { type: "failed", at: findLastLogTime(program.output), message: program.tail() },
   );
   return Promise.race([joined, exited]);
 }
@@ -121,7 +129,7 @@ const LOG_TIME = /(?<=^|"ts":")\d{4}-\d\d-\d\d[ T][\d:.]+(?:Z|[+-]\d{4})?/gm;
  * Returns the time of the last log line, on the scale of `performance.now()`. On a busy machine, this process only
  * notices an exit up to seconds later.
  */
-function lastLoggedAt(output: string): number {
+function findLastLogTime(output: string): number {
   const time = output.match(LOG_TIME)?.at(-1);
   return time === undefined ? performance.now() : Date.parse(time) - performance.timeOrigin;
 }

@@ -32,16 +32,16 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, certificate: Certif
   const stores = await Promise.all(
     MEMBERS.map((address, at) => openStore(lab, etcd, new Machine(lab, `etcd${at}`, address))),
   );
-  await allHealthy(stores);
+  await waitUntilHealthy(stores);
   const fronts = await Promise.all(
     FRONT_ENDS.map((address, at) => openFront(lab, stores, new Machine(lab, `front${at}`, address))),
   );
-  await allHealthy(fronts);
+  await waitUntilHealthy(fronts);
   const balancers = BALANCERS.map(async ({ name, file, start }, at) => {
     const machine = new Machine(lab, name, BALANCER_ADDRESSES[at] ?? "");
     await machine.plugIn();
     await start(lab, name, file, certificate, machine);
-    await answers(`https://${machine.address}/readyz`);
+    await waitForOk(`https://${machine.address}/readyz`);
     return machine;
   });
   return { stores, fronts, balancers: await Promise.all(balancers) };
@@ -83,14 +83,14 @@ async function openFront(lab: Lab, stores: readonly Server[], machine: Machine):
  * Waits until all these servers are healthy.
  * @throws Error if a server has ended by itself, or does not recover.
  */
-export async function allHealthy(servers: readonly Server[]): Promise<void> {
+export async function waitUntilHealthy(servers: readonly Server[]): Promise<void> {
   for (const { url, program } of servers) {
-    await Promise.race([answers(`${url}/health`), program.exited]);
+    await Promise.race([waitForOk(`${url}/health`), program.exited]);
     if (!program.running) throw new Error(`${program.name} ended by itself\n${program.tail()}`);
   }
 }
 
-async function answers(url: string): Promise<void> {
+async function waitForOk(url: string): Promise<void> {
   await eventually(`${url} answers 200`, async () => {
     const response = await fetch(url, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
     await response.text();
@@ -98,7 +98,7 @@ async function answers(url: string): Promise<void> {
   });
 }
 
-export function leaderOf({ stores }: Site): Promise<Server> {
+export function findLeader({ stores }: Site): Promise<Server> {
   return eventually("the store has a leader", async () => {
     for (const store of stores) {
       const response = await fetch(`${store.url}/v2/stats/self`, {

@@ -8,7 +8,7 @@ const INTERVAL_MS = 200;
 const TIMEOUT_MS = 500;
 
 /** Runs until `signal` aborts, and returns the periods in which no member accepted a write. */
-export async function storeOutages(urls: readonly string[], signal: AbortSignal): Promise<Outage[]> {
+export async function measureStoreOutages(urls: readonly string[], signal: AbortSignal): Promise<Outage[]> {
   const outages: Outage[] = [];
   let last = performance.now();
   const probe = async (url: string): Promise<void> => {

@@ -3,12 +3,12 @@
  * lost event leaves it waiting. Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 import { Client, credentials, type ServiceError, status } from "@grpc/grpc-js";
-import { etcdMemberId } from "#test/discovery/http/etcd-client.ts";
+import { computeEtcdMemberId } from "#test/discovery/http/etcd-client.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { FRONT_ENDS } from "../deploy/balancers.ts";
 import { pause } from "../node-faults/pause.ts";
-import { type Entry, type MemberHistory, type Outcome, tokenOf, urlIn } from "./history.ts";
+import { type Entry, type MemberHistory, type Outcome, parsePeerUrl, parseToken } from "./history.ts";
 
 const REQUEST_TIMEOUT_MS = 5000;
 const BACKOFF_EXPONENT_MAX = 8;
@@ -29,10 +29,10 @@ interface List {
   readonly urls: readonly string[];
 }
 
-const textOf = ({ value }: KeyValue): string => Buffer.from(value).toString();
-const entryOf = (kv: KeyValue): Entry => ({ url: urlIn(textOf(kv)), index: kv.createRevision });
+const decodeValue = ({ value }: KeyValue): string => Buffer.from(value).toString();
+const toEntry = (kv: KeyValue): Entry => ({ url: parsePeerUrl(decodeValue(kv)), index: kv.createRevision });
 
-class Fatal extends Error {}
+class FatalError extends Error {}
 
 export class V3Member {
   readonly #client: Client;
@@ -41,7 +41,7 @@ export class V3Member {
 
   /** @param isDirect Whether to call the front ends in turn, instead of the balancer in the URL. */
   constructor(discoveryUrl: string, history: MemberHistory, isDirect: boolean) {
-    this.#token = tokenOf(discoveryUrl);
+    this.#token = parseToken(discoveryUrl);
     this.#history = history;
     this.#client = isDirect
       ? new Client(
@@ -59,9 +59,9 @@ export class V3Member {
     const isFull = ({ size, urls }: List): boolean =>
       urls.length >= size && !urls.slice(0, size).includes(this.#history.url);
     try {
-      if (isFull(await retried(this.#history, () => this.#list()))) return { type: "full" };
-      await retried(this.#history, () => this.#register(name));
-      const list = await retried(this.#history, () => this.#list());
+      if (isFull(await retry(this.#history, () => this.#list()))) return { type: "full" };
+      await retry(this.#history, () => this.#register(name));
+      const list = await retry(this.#history, () => this.#list());
       return isFull(list) ? { type: "full" } : { type: "joined", urls: await this.#wait(list) };
     } catch (error) {
       return { type: "failed", at: performance.now(), message: String(error) };
@@ -72,18 +72,18 @@ export class V3Member {
 
   async #list(): Promise<List> {
     const [size] = (await this.#range({ key: this.#key("_config/size") })).kvs as KeyValue[];
-    if (size === undefined) throw new Fatal("discovery: size key not found");
+    if (size === undefined) throw new FatalError("discovery: size key not found");
     const sentAt = performance.now();
     const { header, kvs } = await this.#range(this.#members());
-    const entries = (kvs as KeyValue[]).map(entryOf).toSorted((a, b) => a.index - b.index);
+    const entries = (kvs as KeyValue[]).map(toEntry).toSorted((a, b) => a.index - b.index);
     const index = header?.revision ?? 0;
     this.#history.listings.push({ sentAt, index, entries });
-    return { size: Number(textOf(size)), index, urls: entries.map(({ url }) => url) };
+    return { size: Number(decodeValue(size)), index, urls: entries.map(({ url }) => url) };
   }
 
   async #register(name: string): Promise<void> {
     const { url } = this.#history;
-    const key = this.#key(`members/${etcdMemberId([url], this.#token)}`);
+    const key = this.#key(`members/${computeEtcdMemberId([url], this.#token)}`);
     const request = rpc.newPutRequest({ key, value: Buffer.from(`${name}=${url}`) });
     await this.#call("Put", rpc.encodePutRequest(request), rpc.decodePutResponse);
     this.#history.acknowledged = { at: performance.now() };
@@ -102,7 +102,7 @@ export class V3Member {
       stream.write(rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest })));
       stream.on("data", ({ events, canceled }: rpc.WatchResponse) => {
         for (const kv of events.map((event) => event.kv as KeyValue)) {
-          known.add(entryOf(kv).url);
+          known.add(toEntry(kv).url);
           startRevision = kv.modRevision + 1;
         }
         if (canceled || known.size >= size) stream.cancel();
@@ -144,13 +144,13 @@ function toBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes);
 }
 
-async function retried<T>(history: MemberHistory, step: () => Promise<T>): Promise<T> {
+async function retry<T>(history: MemberHistory, step: () => Promise<T>): Promise<T> {
   for (let failures = 1; ; failures++) {
     try {
       return await step();
     } catch (error) {
       // etcd would also retry a rejected registration, but that never succeeds.
-      if (error instanceof Fatal || (error as ServiceError).code === status.ALREADY_EXISTS) throw error;
+      if (error instanceof FatalError || (error as ServiceError).code === status.ALREADY_EXISTS) throw error;
       history.outcome = { type: "waiting", lastError: String(error) };
       await pause(1000 * 2 ** Math.min(failures, BACKOFF_EXPONENT_MAX));
     }

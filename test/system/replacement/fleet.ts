@@ -3,7 +3,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { toMemberCommand } from "#test/interop/agent/under-join.ts";
-import { both, type EtcdBinaries, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  type Found,
+  findProgram,
+  QUORATE,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
 import { PATIENT } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
@@ -13,7 +19,7 @@ import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
 import { Host, type Variables } from "./host.ts";
 
-export const fleetsNeed: Found<unknown> = both(probeMachines(UNSHARE), findProgram("dig"));
+export const fleetsNeed: Found<unknown> = requireBoth(probeMachines(UNSHARE), findProgram("dig"));
 export const PASSWORD = "correct-horse";
 /** The certificate covers this many machines. */
 const SECURE_HOSTS_MAX = 20;
@@ -91,7 +97,7 @@ export class Fleet {
     const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
     const service = await Quorate.start(lab, { ...where, flags: ["--dns-threads=0"] });
     const url = await service.newSignedToken();
-    const domain = await service.domain(withoutSecret(url));
+    const domain = await service.fetchDomain(withoutSecret(url));
     let tls: Tls | undefined;
     if (options.hasTls === "derived") tls = await deriveCredentials(lab, hub, url);
     else if (options.hasTls) tls = await issue(lab, domain);
@@ -106,7 +112,7 @@ export class Fleet {
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
     const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`, ...this.image.flags];
     const command = ["join", ...joining, "--", ...toMemberCommand(kind)];
-    const args = (each: Host): readonly string[] => [...command, ...this.#flags(each)];
+    const args = (each: Host): readonly string[] => [...command, ...this.#buildFlags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, {
       args,
       env: { ...(!this.isDerived && this.credentials), ...this.image.env },
@@ -132,7 +138,7 @@ export class Fleet {
   awaitAnnouncements(hosts: readonly Host[]): Promise<void> {
     return this.#service.awaitAnnouncements(
       this.url,
-      hosts.map((host) => this.urlOf(host, 2380)),
+      hosts.map((host) => this.getUrl(host, 2380)),
     );
   }
 
@@ -144,11 +150,11 @@ export class Fleet {
     return host.moveTo(++this.#hosts);
   }
 
-  urlOf({ address }: Host, port = 2379): string {
+  getUrl({ address }: Host, port = 2379): string {
     return `${this.tls === undefined ? "http" : "https"}://${address}:${port}`;
   }
 
-  recordsOf(service: "server" | "client"): string {
+  getSrvName(service: "server" | "client"): string {
     return `_etcd-${service}${this.tls === undefined ? "" : "-ssl"}._tcp.${this.domain}`;
   }
 
@@ -160,7 +166,7 @@ export class Fleet {
     const endpoints =
       hosts.length === 0
         ? `--discovery-srv=${this.domain}`
-        : `--endpoints=${hosts.map((host) => this.urlOf(host)).join(",")}`;
+        : `--endpoints=${hosts.map((host) => this.getUrl(host)).join(",")}`;
     const options = { place: this.hub, env: this.credentials };
     return this.#lab.ok(this.#options.etcdctl, [endpoints, ...PATIENT[3], ...args], options);
   }
@@ -172,7 +178,7 @@ export class Fleet {
 
   /** Writes more entries than etcd keeps in its log (5,000), so that a new member needs a snapshot. */
   async overflowLog(host: Host): Promise<void> {
-    await this.#curl(`${this.urlOf(host)}/v3/kv/put?[1-6500]`, "--parallel", "--data", '{"key":"eA=="}');
+    await this.#curl(`${this.getUrl(host)}/v3/kv/put?[1-6500]`, "--parallel", "--data", '{"key":"eA=="}');
   }
 
   /** Runs `quorate` on the operator's machine, which has no peer certificate. */
@@ -198,8 +204,8 @@ export class Fleet {
   }
 
   /** Returns one member's own member list, which needs neither a quorum nor a password. */
-  async members(host: Host): Promise<readonly ListedMember[]> {
-    const url = `${this.urlOf(host, 2380)}/members`;
+  async listMembers(host: Host): Promise<readonly ListedMember[]> {
+    const url = `${this.getUrl(host, 2380)}/members`;
     if (!this.isDerived) return JSON.parse(await this.#curl(url)) as ListedMember[];
     // The peer port takes only a machine's certificate, and only from that machine's address.
     const ca = `${host.dataDir}/agent/tls/peer-ca.pem`;
@@ -208,10 +214,10 @@ export class Fleet {
     return JSON.parse(await this.#lab.ok("curl", args, { place: host })) as ListedMember[];
   }
 
-  leaderAmong(hosts: readonly Host[]): Promise<Host> {
+  findLeader(hosts: readonly Host[]): Promise<Host> {
     return eventually("there is a leader", async () => {
       for (const host of hosts)
-        if (/^etcd_server_is_leader 1/m.test(await this.#curl(`${this.urlOf(host)}/metrics`))) return host;
+        if (/^etcd_server_is_leader 1/m.test(await this.#curl(`${this.getUrl(host)}/metrics`))) return host;
       return undefined;
     });
   }
@@ -221,7 +227,7 @@ export class Fleet {
     const names = hosts.map(({ name }) => name);
     const check = async (): Promise<true> => {
       for (const host of hosts) {
-        const listed = (await this.members(host)).map(({ name, isLearner }) =>
+        const listed = (await this.listMembers(host)).map(({ name, isLearner }) =>
           isLearner ? "a learner" : `${name}`,
         );
         expectSame(`the members at ${host.name}`, listed, names);
@@ -233,14 +239,14 @@ export class Fleet {
         names,
       );
       for (const host of hosts) {
-        const lasting = host.processes().filter((pid) => !(this.#options.allowsJobs && isJob(pid)));
+        const lasting = host.listProcesses().filter((pid) => !(this.#options.allowsJobs && isJob(pid)));
         const roles = lasting.map((pid) => (pid === host.program.pid ? "agent" : "child"));
         expectSame(`the processes of ${host.name}`, roles, ["agent", "child"]);
       }
-      for (const records of [this.recordsOf("server"), this.recordsOf("client")])
+      for (const records of [this.getSrvName("server"), this.getSrvName("client")])
         expectSame(
           records,
-          await this.#addresses(records),
+          await this.#resolveAddresses(records),
           hosts.map(({ address }) => address),
         );
       await this.etcdctl(hosts, "endpoint", "health");
@@ -248,12 +254,12 @@ export class Fleet {
     };
     await eventually(`the cluster consists of ${names.join(", ")}`, check, SLOW_POLL_MS).catch(
       (cause: unknown) => {
-        throw new Error(`the cluster did not settle\n${hosts.flatMap(lastSteps).join("\n")}`, { cause });
+        throw new Error(`the cluster did not settle\n${hosts.flatMap(readLastSteps).join("\n")}`, { cause });
       },
     );
   }
 
-  async #addresses(records: string): Promise<readonly string[]> {
+  async #resolveAddresses(records: string): Promise<readonly string[]> {
     const dig = async (...args: string[]): Promise<string[]> =>
       (await this.#lab.ok("dig", ["+short", ...args], { place: this.hub })).split("\n");
     return dig(...(await dig("SRV", records)).flatMap((record) => record.split(" ").slice(3)));
@@ -265,7 +271,7 @@ export class Fleet {
     return this.#service.curl("--http1.1", "--max-time", "20", ...files, ...flags, url);
   }
 
-  #flags(host: Host): readonly string[] {
+  #buildFlags(host: Host): readonly string[] {
     const { tls } = this;
     const common = [
       `--name=${host.name}`,
@@ -276,15 +282,15 @@ export class Fleet {
     if (this.isDerived) return common;
     return [
       ...common,
-      ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${this.urlOf(host)}`),
-      ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=${this.urlOf(host, 2380)}`),
+      ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${this.getUrl(host)}`),
+      ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=${this.getUrl(host, 2380)}`),
       "--bcrypt-cost=4",
-      ...(tls === undefined ? [] : tlsFlags(tls)),
+      ...(tls === undefined ? [] : buildTlsFlags(tls)),
     ];
   }
 }
 
-function tlsFlags({ ca, cert, key }: Tls): readonly string[] {
+function buildTlsFlags({ ca, cert, key }: Tls): readonly string[] {
   const files = ["--", "--peer-"].flatMap((prefix) => [
     `${prefix}cert-file=${cert}`,
     `${prefix}key-file=${key}`,
@@ -319,7 +325,7 @@ function isJob(pid: number): boolean {
 }
 
 /** quorate's own last lines on a machine, which etcd's log would otherwise bury. */
-function lastSteps({ name, program }: Host): readonly string[] {
+function readLastSteps({ name, program }: Host): readonly string[] {
   const steps = program.output.split("\n").filter((line) => /"caller":"agent|^quorate: /.test(line));
   return steps.slice(-STEPS_SHOWN).map((line) => `${name}: ${line}`);
 }

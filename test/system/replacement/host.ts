@@ -48,7 +48,7 @@ export class Host extends Machine {
 
   /** Sends a signal to the agent and its member. */
   signal(signal: NodeJS.Signals): void {
-    for (const pid of this.processes()) {
+    for (const pid of this.listProcesses()) {
       try {
         process.kill(pid, signal);
       } catch {
@@ -71,7 +71,7 @@ export class Host extends Machine {
   async crash(): Promise<void> {
     await eventually(`${this.name} has no processes`, () => {
       this.signal("SIGKILL");
-      return Promise.resolve(this.processes().length === 0 || undefined);
+      return Promise.resolve(this.listProcesses().length === 0 || undefined);
     });
     await this.program.exited;
   }

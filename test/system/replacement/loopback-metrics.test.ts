@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { awaitHealthy } from "#test/interop/agent/operator.ts";
-import { both, etcd35 } from "#test/support/lab/binaries.ts";
+import { etcd35, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Fleet, fleetsNeed } from "./fleet.ts";
 
 test("a dead member is replaced although the members serve HTTP and metrics only on loopback, as k3s sets them", async (context) => {
-  const [lab, [etcd]] = openLab(context, both(etcd35, fleetsNeed));
+  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, fleetsNeed));
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: true });
   const env = {
     ETCD_LISTEN_CLIENT_HTTP_URLS: "https://127.0.0.1:2382",

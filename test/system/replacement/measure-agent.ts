@@ -7,9 +7,9 @@ import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { Diary } from "./diary.ts";
 import { Fleet } from "./fleet.ts";
 import type { Host } from "./host.ts";
+import { WriteRecorder } from "./write-recorder.ts";
 
 const WARM_UP_MS = 20_000;
 /** A multiple of the agent's slowest regular task. */
@@ -42,14 +42,14 @@ export async function measureAgent(lab: Lab, { kind, isSecure, print }: MeasureO
   printRow("the largest agent at rest", Math.max(...founders.map(readResidentMib)), "MiB");
   printRow("the busiest agent at rest", 100 * Math.max(...shares), "% of a core");
 
-  const diary = new Diary(lab, fleet, () => undefined);
-  await diary.startWriting(WRITE_PAUSE_MS);
-  const leader = await fleet.leaderAmong(founders);
+  const recorder = new WriteRecorder(lab, fleet, () => undefined);
+  await recorder.startWriting(WRITE_PAUSE_MS);
+  const leader = await fleet.findLeader(founders);
   const [victim, survivor] = founders.filter((host) => host !== leader) as [Host, Host];
   await victim.destroy();
   const successor = await fleet.boot(kind, `${REPLACE_AFTER_MS}ms`);
   const bootMs = Date.now();
-  await successor.program.says(/promoted the learner/);
+  await successor.program.waitForOutput(/promoted the learner/);
   printRow("a replacement, beyond --replace-after", (Date.now() - bootMs - REPLACE_AFTER_MS) / 1000, "s");
   await fleet.settle([leader, survivor, successor]);
 
@@ -64,7 +64,7 @@ export async function measureAgent(lab: Lab, { kind, isSecure, print }: MeasureO
     await eventually("all members are healthy", () => fleet.etcdctl(hosts, "endpoint", "health"));
     const healthyMs = Date.now();
     const first = await eventually("the new cluster has acknowledged a write", () =>
-      Promise.resolve(diary.writes.find(({ revision }) => revision >= generation * GENERATION_REVISIONS)),
+      Promise.resolve(recorder.writes.find(({ revision }) => revision >= generation * GENERATION_REVISIONS)),
     );
     printRow(`${command} --yes, until the first write`, (first.atMs - startMs) / 1000, "s");
     printRow(`${command} --yes, until three healthy members`, (healthyMs - startMs) / 1000, "s");

@@ -6,17 +6,17 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { writeStandIn } from "#test/interop/agent/under-join.ts";
-import { both, etcd35, findProgram, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { withoutSecret } from "#test/support/lab/quorate.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { containing, findingsOf } from "../doctor/examine.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { containing, runDoctor } from "../doctor/examine.ts";
 import { Fleet, fleetsNeed, PASSWORD } from "./fleet.ts";
 import type { Host } from "./host.ts";
 
-const NEEDED = both(etcd35, fleetsNeed);
+const NEEDED = requireBoth(etcd35, fleetsNeed);
 const HASTY = "1s";
 /**
  * A longer wait before a replacement, because the member that a competing machine has just added is silent until its
@@ -28,7 +28,7 @@ const COUNTING_DOWN = /no member hears from it; it is replaced after/;
 /** An election or a slow leader leaves doctor without proof that a member is silent. */
 const UNPROVEN = /the observation has just begun|metrics are unavailable|no leader|cannot reach the cluster/;
 
-const cluster = shared(async (lab) => {
+const cluster = shareAcrossTests(async (lab) => {
   if (etcd35.type === "missing") throw new Error(etcd35.reason);
   const etcd = etcd35.value;
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
@@ -38,9 +38,9 @@ const cluster = shared(async (lab) => {
 async function open(context: TestContext) {
   const [lab, [etcd]] = openLab(context, NEEDED);
   const { fleet, hosts } = await cluster(lab);
-  const leader = await fleet.leaderAmong(hosts);
+  const leader = await fleet.findLeader(hosts);
   const [victim, other] = hosts.filter((host) => host !== leader) as [Host, Host];
-  const before = await fleet.members(leader);
+  const before = await fleet.listMembers(leader);
   /** Waits until `successor`, which may be the victim itself, is the third member. */
   const settleWith = (successor: Host): Promise<void> => {
     hosts[hosts.indexOf(victim)] = successor;
@@ -53,9 +53,9 @@ test("a newcomer does not replace a paused member", async (context) => {
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
   victim.signal("SIGSTOP");
   const newcomer = await fleet.boot(etcd, HASTY);
-  expect(await newcomer.program.ends()).toEqual(FULL);
+  expect(await newcomer.program.waitForExit()).toEqual(FULL);
   victim.signal("SIGCONT");
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await fleet.listMembers(leader)).toEqual(before);
   await settleWith(victim);
 });
 
@@ -67,11 +67,11 @@ test("a newcomer does not replace a member that runs a tenth of the time and onl
   const throttle = setInterval(() => victim.signal(++tick % 10 === 0 ? "SIGCONT" : "SIGSTOP"), 300);
   const exit = await newcomer
     .start()
-    .ends()
+    .waitForExit()
     .finally(() => clearInterval(throttle));
   victim.signal("SIGCONT");
   expect(exit).toEqual(FULL);
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await fleet.listMembers(leader)).toEqual(before);
   await settleWith(victim);
 });
 
@@ -82,12 +82,12 @@ test("a newcomer does not replace a follower or leader that it alone cannot reac
   await Promise.all([first.dropFrom([victim]), second.dropFrom([leader])]);
   // Without the leader, the second machine cannot verify any member, and so never opens the member API.
   const [exit] = await Promise.all([
-    first.start().ends(),
-    second.start().says(/the leader's \/metrics are unavailable to vouch/),
+    first.start().waitForExit(),
+    second.start().waitForOutput(/the leader's \/metrics are unavailable to vouch/),
   ]);
   await second.destroy();
   expect(exit).toEqual(FULL);
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await fleet.listMembers(leader)).toEqual(before);
 });
 
 test("a newcomer whose clock is a year ahead and fast does not replace a restarted member", async (context) => {
@@ -97,13 +97,13 @@ test("a newcomer whose clock is a year ahead and fast does not replace a restart
   const clock = { LD_PRELOAD, FAKETIME: "+1y i600", FAKETIME_DONT_FAKE_MONOTONIC: "1" };
   await victim.crash();
   const newcomer = (await fleet.provision(etcd, "5m")).start(clock);
-  await newcomer.says(COUNTING_DOWN);
+  await newcomer.waitForOutput(COUNTING_DOWN);
   expect(Date.parse(/"ts":"(.+?)"/.exec(newcomer.output)?.[1] ?? "") - Date.now()).toBeGreaterThan(
     360 * 86_400_000,
   );
   victim.start();
-  expect(await newcomer.ends()).toEqual(FULL);
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await newcomer.waitForExit()).toEqual(FULL);
+  expect(await fleet.listMembers(leader)).toEqual(before);
   await settleWith(victim);
 });
 
@@ -113,10 +113,10 @@ test("a newcomer waits during a lost quorum, says so, and continues afterwards",
   const newcomer = await fleet.boot(etcd, HASTY);
   const [left] = await Promise.all([
     fleet.run("leave", "--discovery", fleet.url, "--name", victim.name, "--timeout=1s"),
-    newcomer.program.says(/waiting to join.*has no leader/),
+    newcomer.program.waitForOutput(/waiting to join.*has no leader/),
   ]);
   expect(left).toMatchObject({ code: 1, output: containing("1s") });
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await fleet.listMembers(leader)).toEqual(before);
   other.start();
   await settleWith(newcomer);
 });
@@ -133,7 +133,7 @@ test("a member may not leave while another is down", async (context) => {
     code: 1,
     output: containing(`no quorum; first start or remove ${victim.name} `),
   });
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await fleet.listMembers(leader)).toEqual(before);
   victim.start();
   await settleWith(victim);
 });
@@ -142,25 +142,25 @@ test("only one of two newcomers replaces a dead member", async (context) => {
   const { etcd, fleet, victim, settleWith } = await open(context);
   await victim.destroy();
   const rivals = await Promise.all([fleet.boot(etcd, CAREFUL), fleet.boot(etcd, CAREFUL)]);
-  const loser = await Promise.any(rivals.map((host) => host.program.ends().then(() => host)));
+  const loser = await Promise.any(rivals.map((host) => host.program.waitForExit().then(() => host)));
   expect(await loser.program.exited).toEqual(FULL);
   await settleWith(loser === rivals[0] ? rivals[1] : rivals[0]);
 });
 
 test("newcomers that die after the removal, the addition and the start do not block the next one", async (context) => {
   const { lab, etcd, fleet, leader, victim, settleWith } = await open(context);
-  const diagnose = (): Promise<object> => findingsOf(lab, [fleet.urlOf(leader)], { place: fleet.hub });
+  const diagnose = (): Promise<object> => runDoctor(lab, [fleet.getUrl(leader)], { place: fleet.hub });
   await victim.destroy();
 
   // This machine usually dies with the lock.
   const stuck = writeStandIn(lab, etcd, "stuck", "exec sleep infinity");
   const first = await fleet.boot(stuck, HASTY);
-  await first.program.says(/removed a dead member/);
+  await first.program.waitForOutput(/removed a dead member/);
   first.program.kill("SIGKILL");
   await first.destroy();
 
   const second = await fleet.boot(stuck, HASTY);
-  await second.program.says(/starting etcd/);
+  await second.program.waitForOutput(/starting etcd/);
   await second.destroy();
   expect(await diagnose()).toMatchObject({ join_unfinished: containing(`${second.name} is at step 3 of 4`) });
 
@@ -170,7 +170,7 @@ test("newcomers that die after the removal, the addition and the start do not bl
     writeStandIn(lab, etcd, "unpromoted", `/usr/sbin/nft '${rules}' && exec ${etcd.etcd} "$@"`),
     HASTY,
   );
-  await third.program.says(READY);
+  await third.program.waitForOutput(READY);
   expect(await diagnose()).toMatchObject({ join_unfinished: containing(`${third.name} is at step 4 of 4`) });
   await third.destroy();
 
@@ -181,7 +181,7 @@ test("newcomers that die after the removal, the addition and the start do not bl
 test("doctor follows the token to the current members, and predicts the decision of `quorate join`", async (context) => {
   const { lab, etcd, fleet, victim, settleWith } = await open(context);
   const diagnose = (host: Host): Promise<object> =>
-    findingsOf(lab, ["--", "quorate", ...host.args], { place: host });
+    runDoctor(lab, ["--", "quorate", ...host.args], { place: host });
   expect(await diagnose(await fleet.provision(etcd, HASTY))).toMatchObject({
     token_full: containing("no member is dead"),
   });
@@ -205,7 +205,7 @@ test("a node that came too early and became a proxy replaces a member at its nex
   early.start(orProxy);
   await expect.poll(() => existsSync(join(early.dataDir, "proxy"))).toBe(true);
   await Promise.all([early.crash(), victim.destroy()]);
-  expect((await early.start(orProxy).says(/removed a dead member|"dir-type":"proxy"/))[0]).toBe(
+  expect((await early.start(orProxy).waitForOutput(/removed a dead member|"dir-type":"proxy"/))[0]).toBe(
     "removed a dead member",
   );
   await settleWith(early);
@@ -215,9 +215,9 @@ test("neither a join URL without credentials nor a URL without its secret change
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
   await fleet.enableAuth(leader);
   await victim.crash();
-  const stranger = await fleet.boot(etcd, HASTY);
-  expect(await stranger.program.ends()).toMatchObject({ code: 1 });
-  expect(stranger.program.output).toContain("denies access");
+  const intruder = await fleet.boot(etcd, HASTY);
+  expect(await intruder.program.waitForExit()).toMatchObject({ code: 1 });
+  expect(intruder.program.output).toContain("denies access");
   expect(await fleet.run("token", "resize", withoutSecret(fleet.url), "5")).toMatchObject({
     code: 1,
     output: containing("in place of the join URL"),
@@ -230,7 +230,7 @@ test("neither a join URL without credentials nor a URL without its secret change
       code: 1,
       output: containing("denies access"),
     });
-  expect(await fleet.members(leader)).toEqual(before);
+  expect(await fleet.listMembers(leader)).toEqual(before);
   await fleet.etcdctl([leader], `--user=root:${PASSWORD}`, "auth", "disable");
   victim.start();
   await settleWith(victim);

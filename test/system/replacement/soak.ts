@@ -16,9 +16,9 @@ import {
 import { Lab } from "#test/support/lab/lab.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { fleetsNeed } from "./fleet.ts";
+import { describeLifecycle, type LifecycleOptions, runLifecycle } from "./lifecycle.ts";
 import { measureAgent } from "./measure-agent.ts";
 import { UpkeepSoak } from "./upkeep/upkeep-soak.ts";
-import { describeLife, type LifeOptions, liveWholeLife } from "./whole-life.ts";
 
 const WRITE_PAUSE_MS = 100;
 /** etcd 3.4 is only a founder, because it cannot join after the cluster version has risen to 3.5. */
@@ -69,7 +69,7 @@ export async function soakReplacement(
     const lab = new Lab();
     print(`\n${name}`);
     try {
-      if (subject === "replacement") await checkWholeLife(lab, { kinds, isSecure, print });
+      if (subject === "replacement") await checkLifecycle(lab, { kinds, isSecure, print });
       else if (subject === "upkeep") for (const kind of kinds) await checkUpkeep(lab, kind, options, print);
       else for (const kind of kinds) await measureAgent(lab, { kind, isSecure, print });
       passed.push(true);
@@ -87,19 +87,19 @@ export async function soakReplacement(
   return passed.length > 0 && passed.every(Boolean) ? 0 : 1;
 }
 
-async function checkWholeLife(
+async function checkLifecycle(
   lab: Lab,
-  options: Pick<LifeOptions, "kinds" | "isSecure" | "print">,
+  options: Pick<LifecycleOptions, "kinds" | "isSecure" | "print">,
 ): Promise<void> {
   const weed = seaweedfs.type === "found" ? seaweedfs.value : "";
-  const life = await liveWholeLife(lab, {
+  const lifecycle = await runLifecycle(lab, {
     ...options,
     needsSnapshots: true,
     writePauseMs: WRITE_PAUSE_MS,
     weed,
   });
-  options.print(describeLife(life));
-  if (life.lost.length > 0) throw new Error("acknowledged writes are lost", { cause: life.lost });
+  options.print(describeLifecycle(lifecycle));
+  if (lifecycle.lost.length > 0) throw new Error("acknowledged writes are lost", { cause: lifecycle.lost });
 }
 
 async function checkUpkeep(

@@ -20,7 +20,7 @@ const OVERWRITTEN_KEYS = 16;
 /** A burst of large values is slow enough that a test can end it at a certain size of the database. */
 const LARGE_BURST = { pauseMs: 150, bytes: 64 * 1024 };
 
-interface Answer {
+interface GatewayResponse {
   readonly token?: string;
   readonly header?: { readonly revision: string };
   readonly message?: string;
@@ -46,13 +46,13 @@ function readNamedFile(variable: string): Buffer | undefined {
 }
 
 /** Posts with Node's own client, because `fetch` cannot present a certificate. */
-async function post(url: string, body: object, token: string, timeoutMs: number): Promise<Answer> {
+async function post(url: string, body: object, token: string, timeoutMs: number): Promise<GatewayResponse> {
   const headers = token === "" ? {} : { authorization: token };
   const options = { method: "POST", headers, signal: AbortSignal.timeout(timeoutMs), ...tls };
   const request = (scheme === "https" ? https : http).request(url, options);
   request.on("error", () => {}).end(JSON.stringify(body));
   const [response] = (await once(request, "response")) as [IncomingMessage];
-  return (await json(response)) as Answer;
+  return (await json(response)) as GatewayResponse;
 }
 
 async function logIn(url: string): Promise<string> {

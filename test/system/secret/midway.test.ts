@@ -1,6 +1,6 @@
 /** Mistakes, failures and other settings in the middle of a secret's replacement. */
 import { expect, type TestContext, test } from "vitest";
-import { tokenService } from "#client/http/token-service.ts";
+import { createTokenService } from "#client/http/token-service.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
@@ -59,7 +59,7 @@ test("a new token inherits no setting that an intruder has reported if the opera
   const old = await site.found(`--domain=${DOMAIN}`);
   const { url, key } = requireJoinUrl(old);
   const forged = { srvName: "evil", clientPort: 1, sequence: 100, time: Date.now() };
-  await new SignedToken(tokenService(url, { caFile: "", certFile: "", keyFile: "" }), key).post({
+  await new SignedToken(createTokenService(url, { caFile: "", certFile: "", keyFile: "" }), key).post({
     ...(await site.readReport(old)),
     ...forged,
   });
@@ -170,7 +170,7 @@ test.for([
       }
     }
     expect((await site.readStatus([old])).findings[0]?.code).toBe("no-answer");
-    expect(await service.domain(old)).toBe(DOMAIN);
+    expect(await service.fetchDomain(old)).toBe(DOMAIN);
     expect(await site.ok(both, "adopt", "--finish")).toContain("still reads its backups");
     expect(await service.status(fresh)).toMatchObject({ label: "team-a", domain: DOMAIN });
 

@@ -1,7 +1,7 @@
 /** A discovery service and machines on loopback addresses of their own, each of which can be given any of two secrets. */
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
-import type { ClusterVerdict } from "#agent/rules/judge-cluster.ts";
+import type { ClusterVerdict } from "#agent/rules/assess-cluster.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
@@ -99,12 +99,12 @@ export class Site {
     secrets: Secrets,
     isReached = ({ state }: Status): unknown => state === "healthy",
   ): Promise<Status> {
-    const ask = async (): Promise<Status> => {
+    const poll = async (): Promise<Status> => {
       const status = await this.readStatus(secrets);
       if (!isReached(status)) throw new Error(JSON.stringify(status));
       return status;
     };
-    return eventually(String(isReached), ask, SLOW_POLL_MS);
+    return eventually(String(isReached), poll, SLOW_POLL_MS);
   }
 
   async readReport(joinUrl: string): Promise<Report> {

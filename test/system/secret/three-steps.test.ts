@@ -85,7 +85,7 @@ test.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node",
         "--key",
         `${folder}/key.pem`,
       ];
-      const url = `https://${await service.domain(joinUrl)}:2379/version`;
+      const url = `https://${await service.fetchDomain(joinUrl)}:2379/version`;
       await lab.ok("curl", [
         "-sS",
         "--http1.1",

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Fleet, fleetsNeed } from "#test/system/replacement/fleet.ts";
@@ -17,14 +17,14 @@ const KINDS = [
 
 /** Founds a cluster of three, and lets one member leave. */
 async function openVacancy(context: TestContext, found = etcd35) {
-  const [lab, [kind, [{ etcdctl }]]] = openLab(context, both(found, both(etcd35, fleetsNeed)));
+  const [lab, [kind, [{ etcdctl }]]] = openLab(context, requireBoth(found, requireBoth(etcd35, fleetsNeed)));
   const fleet = await Fleet.open(lab, { etcdctl, hasTls: false });
   const [first, second, third] = await fleet.found(kind, "1s");
   await fleet.type(["leave", "--discovery", fleet.url, "--name", third.name]);
-  const findLearner = async () => (await fleet.members(first)).find(({ isLearner }) => isLearner);
+  const findLearner = async () => (await fleet.listMembers(first)).find(({ isLearner }) => isLearner);
   const awaitLearner = () => eventually("a learner is added", findLearner, SLOW_POLL_MS);
   const awaitRemoval = () =>
-    Promise.any([first, second].map(({ program }) => program.says(/has made no progress/)));
+    Promise.any([first, second].map(({ program }) => program.waitForOutput(/has made no progress/)));
   return { lab, kind, fleet, voters: [first, second] as const, awaitLearner, awaitRemoval };
 }
 
@@ -45,11 +45,11 @@ test.for(KINDS)(
     host.start();
     await awaitLearner();
     await awaitRemoval();
-    await host.program.says(/other machines may go first/);
+    await host.program.waitForOutput(/other machines may go first/);
     expect(host.program.output).toContain("is not promoted until the voters reach it");
     expect(host.program.output).not.toContain("promoted the learner");
     await host.acceptAll();
-    await host.program.says(/promoted the learner/);
+    await host.program.waitForOutput(/promoted the learner/);
     await fleet.settle([...voters, host]);
   },
 );
@@ -71,7 +71,7 @@ exec ${kind.etcd} "$@"
     const blocked = await fleet.boot({ ...kind, etcd: script }, "1s");
     await awaitLearner();
     await awaitRemoval();
-    await blocked.program.says(/no peer reaches this machine/);
+    await blocked.program.waitForOutput(/no peer reaches this machine/);
     await fleet.settle([...voters, await fleet.boot(kind, "1s")]);
     expect(blocked.program.output).not.toContain("promoted the learner");
   },
@@ -97,20 +97,20 @@ exec timeout --foreground -s KILL 1 ${kind.etcd} "$@"
   lab.onClose(() => void (isOver = true));
   const { id } = await awaitLearner();
   const good = await fleet.boot(kind, "5m");
-  await good.program.says(/waiting to join|added this machine/);
-  await good.program.says(/added this machine/);
+  await good.program.waitForOutput(/waiting to join|added this machine/);
+  await good.program.waitForOutput(/added this machine/);
   // Any waiting machine may promote it, even the broken one.
   await eventually(
     "the good machine votes",
     async () =>
-      (await fleet.members(voters[0])).find(({ name, isLearner }) => name === good.name && !isLearner),
+      (await fleet.listMembers(voters[0])).find(({ name, isLearner }) => name === good.name && !isLearner),
     SLOW_POLL_MS,
   );
   isOver = true;
   await broken.crash();
   await restarts;
   await fleet.settle([...voters, good]);
-  expect(await fleet.members(good)).not.toContainEqual(expect.objectContaining({ id }));
+  expect(await fleet.listMembers(good)).not.toContainEqual(expect.objectContaining({ id }));
 });
 
 test.for(KINDS)("%s keeps its slot while a snapshot arrives slowly", LONG, async ([, found], context) => {
@@ -123,11 +123,11 @@ test.for(KINDS)("%s keeps its slot while a snapshot arrives slowly", LONG, async
   await lab.ok("sh", ["-c", limit], { place: fleet.hub });
   host.start();
   const learner = await awaitLearner();
-  await host.program.says(/receiving database snapshot/);
+  await host.program.waitForOutput(/receiving database snapshot/);
   const startMs = performance.now();
-  await host.program.says(/received and saved database snapshot/);
+  await host.program.waitForOutput(/received and saved database snapshot/);
   // A learner without progress would have been removed after 30 seconds, and up to 10 more for the leader's polls.
   expect(performance.now() - startMs).toBeGreaterThan(40_000);
-  await host.program.says(/promoted the learner/);
-  expect((await fleet.members(voters[0])).map(({ id }) => id)).toContain(learner.id);
+  await host.program.waitForOutput(/promoted the learner/);
+  expect((await fleet.listMembers(voters[0])).map(({ id }) => id)).toContain(learner.id);
 });

@@ -1,6 +1,6 @@
 /** `quorate leave` on real members with derived TLS, while the discovery service hangs and then is down. */
 import { expect, test } from "vitest";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces } from "#test/support/lab/namespace.ts";
@@ -10,7 +10,7 @@ test.for([
   ["etcd 3.5", etcd35],
   ["quorate node", quorateNode],
 ] as const)("leave keeps the copies of %s without the discovery service", async ([, found], context) => {
-  const [lab, [etcd]] = openLab(context, both(found, namespaces));
+  const [lab, [etcd]] = openLab(context, requireBoth(found, namespaces));
   const { run, ok, service, machines } = await startIsolatedCluster(lab, etcd, 3);
   await eventually("the cluster is healthy", async () => (await run("status")).code === 0 || undefined);
   await ok("ctl --command-timeout=1m user add root --no-password");
@@ -25,7 +25,7 @@ test.for([
     code: 1,
     output: expect.stringMatching(/not finished after 25s: the cluster has 2 of 3 voting members.*--force/s),
   });
-  await machines[gone - 1]?.ends();
+  await machines[gone - 1]?.waitForExit();
   expect(await ok(`leave --data-dir=infra${gone}.etcd`)).toContain(`${id} is not a member`);
 
   service.program.kill("SIGCONT");

@@ -1,9 +1,9 @@
 /** Enables auth, and then grants and revokes a permission under load, as `grants.ts` expects. */
 
-import { type Ask, ask } from "#test/interop/v3/differential/rpcs.ts";
+import { buildCall, type RpcCall } from "#test/interop/v3/differential/rpcs.ts";
 import { administer, type Grant, ROOT, type Step, type StepResult } from "#test/linearizability/v3/grants.ts";
-import { bytesOf } from "#test/linearizability/v3/requests.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { encodeText } from "#test/linearizability/v3/requests.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import {
   encodeAuthEnableRequest,
   encodeAuthRoleAddRequest,
@@ -16,9 +16,9 @@ import {
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { pause } from "../node-faults/pause.ts";
-import { askAs } from "./calls.ts";
+import { sendAs } from "./calls.ts";
 import type { History } from "./client.ts";
-import type { AnyMember } from "./members.ts";
+import type { MemberPicker } from "./members.ts";
 
 const REST_MS = 800;
 const AGAIN_MS = 20;
@@ -26,28 +26,28 @@ const AGAIN_MS = 20;
 export class Administrator {
   /** Auth is enabled once this has an entry. */
   readonly grants: Grant[] = [];
-  readonly #members: AnyMember;
+  readonly #members: MemberPicker;
   readonly #random: Random;
   readonly #steps: Generator<Step, never, StepResult>;
 
-  constructor(members: AnyMember, history: History, seed: number) {
+  constructor(members: MemberPicker, history: History, seed: number) {
     this.#members = members;
-    this.#random = seededRandom(seed);
+    this.#random = createSeededRandom(seed);
     this.#steps = administer(() => history.tick(), this.grants);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     for (let step = this.#steps.next().value; !signal.aborted; ) {
       if (step.type === "pause") await pause(this.#random.below(REST_MS), signal);
-      const heard: StepResult =
-        step.type === "pause" ? { type: "unknown" } : await this.#hear(requestOf(step), signal);
-      step = this.#steps.next(heard).value;
+      const stepResult: StepResult =
+        step.type === "pause" ? { type: "unknown" } : await this.#send(toRequest(step), signal);
+      step = this.#steps.next(stepResult).value;
     }
   }
 
-  async #hear(request: Ask, signal: AbortSignal): Promise<StepResult> {
+  async #send(request: RpcCall, signal: AbortSignal): Promise<StepResult> {
     while (!signal.aborted) {
-      const reply = await askAs(this.#members.any(this.#random), ROOT, request);
+      const reply = await sendAs(this.#members.pick(this.#random), ROOT, request);
       if (reply.type === "notDone") {
         await pause(AGAIN_MS);
         continue;
@@ -60,24 +60,24 @@ export class Administrator {
   }
 }
 
-function requestOf(step: Exclude<Step, { type: "pause" }>): Ask {
+function toRequest(step: Exclude<Step, { type: "pause" }>): RpcCall {
   switch (step.type) {
     case "readRevision":
-      return ask("range", encodeRangeRequest, newRangeRequest({ key: bytesOf("nothing") }));
+      return buildCall("range", encodeRangeRequest, newRangeRequest({ key: encodeText("nothing") }));
     case "authUserAdd":
-      return ask("userAdd", encodeAuthUserAddRequest, step.request);
+      return buildCall("userAdd", encodeAuthUserAddRequest, step.request);
     case "authRoleAdd":
-      return ask("roleAdd", encodeAuthRoleAddRequest, step.request);
+      return buildCall("roleAdd", encodeAuthRoleAddRequest, step.request);
     case "authRoleGrantPermission":
-      return ask("roleGrantPermission", encodeAuthRoleGrantPermissionRequest, step.request);
+      return buildCall("roleGrantPermission", encodeAuthRoleGrantPermissionRequest, step.request);
     case "authUserGrantRole":
-      return ask("userGrantRole", encodeAuthUserGrantRoleRequest, step.request);
+      return buildCall("userGrantRole", encodeAuthUserGrantRoleRequest, step.request);
     case "authUserRevokeRole":
-      return ask("userRevokeRole", encodeAuthUserRevokeRoleRequest, step.request);
+      return buildCall("userRevokeRole", encodeAuthUserRevokeRoleRequest, step.request);
     case "authRoleDelete":
-      return ask("roleDelete", encodeAuthRoleDeleteRequest, step.request);
+      return buildCall("roleDelete", encodeAuthRoleDeleteRequest, step.request);
     case "authEnable":
-      return ask("authEnable", encodeAuthEnableRequest, step.request);
+      return buildCall("authEnable", encodeAuthEnableRequest, step.request);
     default:
       return step satisfies never;
   }

@@ -1,13 +1,13 @@
 /** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
 
-import { anyCall, isRead } from "#test/linearizability/v3/calls.ts";
+import { drawCall, isRead } from "#test/linearizability/v3/calls.ts";
 import type { Operation } from "#test/linearizability/v3/check.ts";
 import { type Denial, GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Call } from "#test/linearizability/v3/keyspace.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { pause } from "../node-faults/pause.ts";
-import { askAs, heard, requestOf } from "./calls.ts";
-import type { AnyMember } from "./members.ts";
+import { sendAs, toOutcome, toRequest } from "./calls.ts";
+import type { MemberPicker } from "./members.ts";
 
 /** The longest pause between a client's calls. */
 const THINK_MS = 12;
@@ -37,23 +37,23 @@ interface CallOptions {
 
 export class Client {
   readonly #name: string;
-  readonly #members: AnyMember;
+  readonly #members: MemberPicker;
   readonly #history: History;
   readonly #random: Random;
   /** The last observed state of each key. */
   readonly #seen = new Map<string, number>();
   #numbers = 0;
 
-  constructor(name: string, members: AnyMember, history: History, seed: number) {
+  constructor(name: string, members: MemberPicker, history: History, seed: number) {
     this.#name = name;
     this.#members = members;
     this.#history = history;
-    this.#random = seededRandom(seed);
+    this.#random = createSeededRandom(seed);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.call(anyCall(this.#random, this.#seen, this.#nextValue()), {
+      await this.call(drawCall(this.#random, this.#seen, this.#nextValue()), {
         mayBeSerializable: this.#random.chance(0.2),
       });
       await pause(this.#random.below(THINK_MS));
@@ -61,7 +61,7 @@ export class Client {
   }
 
   /** Writes as the guest, whether or not that is currently permitted. */
-  async visit(signal: AbortSignal): Promise<void> {
+  async runAsGuest(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const put = { type: "put", key: `${GUARDED}a`, value: this.#nextValue() } as const;
       await this.call({ conditions: [], success: [put], failure: [] }, { user: GUEST });
@@ -83,16 +83,16 @@ export class Client {
   ): Promise<number | undefined> {
     const isSerializable = isRead(call) && mayBeSerializable;
     const called = this.#history.tick();
-    const request = requestOf(call, isSerializable, lease);
-    const member = this.#members.any(this.#random);
-    const reply = await askAs(member, user, request);
+    const request = toRequest(call, isSerializable, lease);
+    const member = this.#members.pick(this.#random);
+    const reply = await sendAs(member, user, request);
     if (user === GUEST && reply.type === "refused" && reply.code === PERMISSION_DENIED) {
       this.#history.denials.push({ called, returned: this.#history.tick() });
       return undefined;
     }
     // The lease has ended before its key was put.
     if (lease !== 0n && reply.type === "refused" && reply.code === NOT_FOUND) return undefined;
-    const outcome = heard(request, reply);
+    const outcome = toOutcome(request, reply);
     if (outcome === undefined || (outcome.type === "unknown" && isRead(call))) return undefined;
     const returned = outcome.type === "unknown" ? Infinity : this.#history.tick();
     const client = `${this.#name} at ${member.address}`;

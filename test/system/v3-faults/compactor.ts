@@ -1,12 +1,12 @@
 /** Compacts the history under active watches, but keeps the revisions that the recorder has not received yet. */
 
-import { ask } from "#test/interop/v3/differential/rpcs.ts";
+import { buildCall } from "#test/interop/v3/differential/rpcs.ts";
 import { ROOT } from "#test/linearizability/v3/grants.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { pause } from "../node-faults/pause.ts";
-import { askAs } from "./calls.ts";
-import type { AnyMember } from "./members.ts";
+import { sendAs } from "./calls.ts";
+import type { MemberPicker } from "./members.ts";
 import type { Watcher } from "./watcher.ts";
 
 /** The longest pause between compactions. */
@@ -15,7 +15,7 @@ const PAUSE_MS = 800;
 export class Compactor {
   /** An upper bound on the compacted revision. */
   last = 0;
-  readonly #members: AnyMember;
+  readonly #members: MemberPicker;
   readonly #recorder: Watcher;
   readonly #random: Random;
   readonly #hasEtcd: boolean;
@@ -26,10 +26,10 @@ export class Compactor {
    * @param hasEtcd Whether some members are etcd. Version 3.4 loses deletions at the exact revision of a compaction,
    *   yet accepts a watch from there.
    */
-  constructor(members: AnyMember, recorder: Watcher, seed: number, hasEtcd: boolean) {
+  constructor(members: MemberPicker, recorder: Watcher, seed: number, hasEtcd: boolean) {
     this.#members = members;
     this.#recorder = recorder;
-    this.#random = seededRandom(seed);
+    this.#random = createSeededRandom(seed);
     this.#hasEtcd = hasEtcd;
   }
 
@@ -46,14 +46,14 @@ export class Compactor {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await pause(this.#random.below(PAUSE_MS), signal);
-      const news = this.#recorder.told - this.last;
+      const news = this.#recorder.lastRevision - this.last;
       if (news <= 0 || this.#holds > 0) continue;
       const revision = this.last + 1 + this.#random.below(news);
       if (this.#hasEtcd && this.#recorder.sawDeletion(revision)) continue;
       this.last = revision;
-      const request = ask("compact", encodeCompactionRequest, newCompactionRequest({ revision }));
+      const request = buildCall("compact", encodeCompactionRequest, newCompactionRequest({ revision }));
       // A lagging member may not have the revision yet. The next compaction covers it.
-      await askAs(this.#members.any(this.#random), ROOT, request);
+      await sendAs(this.#members.pick(this.#random), ROOT, request);
     }
   }
 }

@@ -5,8 +5,8 @@ import { Server } from "#test/interop/v3/differential/server.ts";
 import type { Random } from "#test/stress/torture/random.ts";
 import type { ClusterMember } from "#test/support/lab/cluster.ts";
 
-export interface AnyMember {
-  any(random: Random): Server;
+export interface MemberPicker {
+  pick(random: Random): Server;
 }
 
 export interface MemberList {
@@ -14,7 +14,7 @@ export interface MemberList {
   afterRestart?: (() => Promise<void>) | undefined;
 }
 
-export class Members implements AnyMember {
+export class Members implements MemberPicker {
   readonly #cluster: MemberList;
   readonly #servers = new Map<string, Server>();
 
@@ -23,16 +23,16 @@ export class Members implements AnyMember {
   }
 
   get all(): readonly Server[] {
-    return this.#cluster.members.map(({ clientUrl }) => this.#serverOf(clientUrl));
+    return this.#cluster.members.map(({ clientUrl }) => this.#getServer(clientUrl));
   }
 
   /** The members that are quorate nodes. */
   get nodes(): readonly Server[] {
     const nodes = this.#cluster.members.filter(({ kind }) => isQuorate(kind));
-    return nodes.map(({ clientUrl }) => this.#serverOf(clientUrl));
+    return nodes.map(({ clientUrl }) => this.#getServer(clientUrl));
   }
 
-  any(random: Random): Server {
+  pick(random: Random): Server {
     const { all } = this;
     const one = all[random.below(all.length)];
     if (one === undefined) throw new Error("an empty cluster");
@@ -43,7 +43,7 @@ export class Members implements AnyMember {
     for (const server of this.#servers.values()) server.close();
   }
 
-  #serverOf(url: string): Server {
+  #getServer(url: string): Server {
     const known = this.#servers.get(url) ?? new Server(new URL(url).host);
     this.#servers.set(url, known);
     return known;

@@ -5,12 +5,12 @@
  * `npm run soak -- --api v3 --story life --members 3.4,quorate,quorate`.
  */
 import { expect, test } from "vitest";
-import { both, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { flagsOf } from "./flags.ts";
+import { getLoadFlags } from "./flags.ts";
+import { replace, runMixedScenario } from "./mixed-scenario.ts";
 import { runV3Faults } from "./run.ts";
-import { replace, shareLife } from "./shared-life.ts";
 
 /** The scenario is long. */
 const TIMEOUT_MS = 360_000;
@@ -18,16 +18,16 @@ const TIMEOUT_MS = 360_000;
 test("an etcd cluster is replaced member by member with quorate nodes under load, and back", {
   timeout: TIMEOUT_MS,
 }, async (context) => {
-  const [lab, [theirs, ours]] = openLab(context, both(etcd35, quorateNode));
-  const cluster = await Cluster.found(lab, [theirs, theirs, theirs], { flags: flagsOf });
+  const [lab, [theirs, ours]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const cluster = await Cluster.found(lab, [theirs, theirs, theirs], { flags: getLoadFlags });
   await runV3Faults(cluster, { seed: 1, clients: 3 }, async () => {
     for (const leaving of cluster.members) {
       await replace(lab, cluster, leaving, ours);
-      if (cluster.ofKind(theirs).length > 0) await shareLife(lab, cluster, [ours, theirs]);
+      if (cluster.filterByKind(theirs).length > 0) await runMixedScenario(lab, cluster, [ours, theirs]);
     }
     expect(cluster.members.map(({ kind }) => kind)).toEqual([ours, ours, ours]);
     for (const leaving of cluster.members) await replace(lab, cluster, leaving, theirs);
   });
   for (const member of cluster.members) await cluster.put(member, `/last/${member.name}`, "last-word");
-  expect(await cluster.agreedTree()).toContain("last-word");
+  expect(await cluster.waitForSameTree()).toContain("last-word");
 });

@@ -3,16 +3,16 @@
  * compacted, it continues after the compaction and records a gap.
  */
 
-import { endOf } from "#test/linearizability/v3/calls.ts";
+import { getRangeEnd } from "#test/linearizability/v3/calls.ts";
 import type { Watched } from "#test/linearizability/v3/check.ts";
 import { WRITER } from "#test/linearizability/v3/grants.ts";
-import { bytesOf, textOf } from "#test/linearizability/v3/requests.ts";
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { decodeText, encodeText } from "#test/linearizability/v3/requests.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { EventType } from "#wire/proto/gen/kv.ts";
 import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { pause } from "../node-faults/pause.ts";
-import type { AnyMember } from "./members.ts";
+import type { MemberPicker } from "./members.ts";
 
 /** The longest time before the watcher switches members voluntarily. */
 const STAY_MS = 4000;
@@ -40,7 +40,7 @@ export class Watcher {
   readonly prefix: string;
   /** Compaction notices: the watcher needed `next`, but everything before `revision` was gone. */
   readonly gaps: { readonly next: number; readonly revision: number }[] = [];
-  readonly #members: AnyMember;
+  readonly #members: MemberPicker;
   readonly #random: Random;
   readonly #end = new AbortController();
   readonly #sleeps: boolean;
@@ -49,16 +49,16 @@ export class Watcher {
   #next = 1;
 
   /** @param sleeps Whether the watcher pauses occasionally, like a suspended machine. */
-  constructor(name: string, members: AnyMember, prefix: string, seed: number, sleeps: boolean) {
+  constructor(name: string, members: MemberPicker, prefix: string, seed: number, sleeps: boolean) {
     this.name = name;
     this.#members = members;
     this.prefix = prefix;
-    this.#random = seededRandom(seed);
+    this.#random = createSeededRandom(seed);
     this.#sleeps = sleeps;
   }
 
   /** The last revision received. */
-  get told(): number {
+  get lastRevision(): number {
     return this.#next - 1;
   }
 
@@ -80,9 +80,9 @@ export class Watcher {
   }
 
   /** Waits for this revision, which must contain an event for the watcher. */
-  async reaches(revision: number): Promise<void> {
+  async waitForRevision(revision: number): Promise<void> {
     await eventually(`${this.name} receives revision ${revision}`, () =>
-      Promise.resolve(this.told >= revision || undefined),
+      Promise.resolve(this.lastRevision >= revision || undefined),
     );
   }
 
@@ -94,7 +94,7 @@ export class Watcher {
    * Returns the runs of events that the watcher has received, for the checker.
    * @param last The newest revision, which the watcher has received.
    */
-  watched(last: number): readonly Watched[] {
+  listWatched(last: number): readonly Watched[] {
     return this.#stretches.map(({ from, events, until = last }) => ({
       watcher: this.name,
       from,
@@ -105,34 +105,34 @@ export class Watcher {
   }
 
   async #listen(stayMs: number): Promise<void> {
-    const member = this.#members.any(this.#random);
+    const member = this.#members.pick(this.#random);
     const watches = member.watch(WRITER);
-    const rangeEnd = this.prefix === "" ? "\0" : endOf(this.prefix);
+    const rangeEnd = this.prefix === "" ? "\0" : getRangeEnd(this.prefix);
     const create = {
-      key: bytesOf(this.prefix || "\0"),
-      rangeEnd: bytesOf(rangeEnd),
+      key: encodeText(this.prefix || "\0"),
+      rangeEnd: encodeText(rangeEnd),
       startRevision: this.#next,
     };
-    let isStranger = false;
-    watches.onSaid = (response) => {
-      this.#hear(response);
+    let needsLogin = false;
+    watches.onResponse = (response) => {
+      this.#handleResponse(response);
       if (!response.canceled) return;
-      isStranger = response.compactRevision === 0;
+      needsLogin = response.compactRevision === 0;
       watches.close();
     };
     watches.send(newWatchRequest({ createRequest: newWatchCreateRequest(create) }));
     await Promise.race([watches.ended, pause(stayMs, this.#end.signal)]);
-    watches.onSaid = () => {};
+    watches.onResponse = () => {};
     watches.close();
-    if (isStranger) await member.logIn(WRITER, WRITER);
+    if (needsLogin) await member.logIn(WRITER, WRITER);
   }
 
-  #hear({ header, events, compactRevision }: WatchResponse): void {
+  #handleResponse({ header, events, compactRevision }: WatchResponse): void {
     for (const { type, kv } of events) {
       if (kv === undefined || "encoded" in kv) throw new Error("an event has a key");
-      const value = type === EventType.put ? textOf(kv.value) : undefined;
+      const value = type === EventType.put ? decodeText(kv.value) : undefined;
       this.#stretch.events.push({
-        key: textOf(kv.key),
+        key: decodeText(kv.key),
         value,
         revision: kv.modRevision,
         seenAt: performance.now(),
@@ -142,7 +142,7 @@ export class Watcher {
     }
     if (compactRevision === 0) return;
     this.gaps.push({ next: this.#next, revision: compactRevision });
-    this.#stretch.until = this.told;
+    this.#stretch.until = this.lastRevision;
     this.#next = compactRevision;
     this.#stretch = { from: this.#next, events: [], until: undefined };
     this.#stretches.push(this.#stretch);

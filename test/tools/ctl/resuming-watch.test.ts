@@ -1,6 +1,6 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { cancelReasonOf, ResumingWatch } from "#tools/ctl/resuming-watch.ts";
+import { getCancelReason, ResumingWatch } from "#tools/ctl/resuming-watch.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
@@ -17,7 +17,7 @@ test("a watch that needs a leader ends without a retry when the member has no le
   };
   const watching = new ResumingWatch({ stream: open } as unknown as GrpcClient, {});
   const reasons: string[] = [];
-  for await (const response of watching.responses()) reasons.push(cancelReasonOf(response));
+  for await (const response of watching.responses()) reasons.push(getCancelReason(response));
   expect(reasons).toEqual(["etcdserver: no leader"]);
   expect(calls).toEqual([{ hasleader: "true" }]);
 });

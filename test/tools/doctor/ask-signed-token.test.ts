@@ -1,6 +1,6 @@
 /** Doctor does not let a signed token's service choose where a request goes. */
 import { expect, test } from "vitest";
-import { askSignedToken } from "#tools/doctor/ask/signed-token.ts";
+import { querySignedToken } from "#tools/doctor/ask/signed-token.ts";
 import type { HttpRequest, HttpResponse } from "#wire/client/http-client.ts";
 
 test("doctor follows no redirect from a signed token's service", async () => {
@@ -11,6 +11,6 @@ test("doctor follows no redirect from a signed token's service", async () => {
     modes.push(redirect);
     return Promise.resolve({ status: 200, headers: {}, body, bytes: Buffer.from(body) });
   };
-  await askSignedToken({ url: new URL(`http://service/${token}`), http: { request } }, token);
+  await querySignedToken({ url: new URL(`http://service/${token}`), http: { request } }, token);
   expect(modes).toEqual(["manual", "manual", "manual"]);
 });

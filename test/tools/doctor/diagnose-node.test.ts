@@ -4,20 +4,20 @@ import { readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { codesOf, commandOf, examine, folderWith, freeUrl } from "./support.ts";
+import { buildMemberCommand, createFolderWith, examine, getFreeUrl, listCodes } from "./support.ts";
 
-const peerUrl = await freeUrl();
-const clientUrl = await freeUrl();
-const otherUrl = await freeUrl();
+const peerUrl = await getFreeUrl();
+const clientUrl = await getFreeUrl();
+const otherUrl = await getFreeUrl();
 const MEMBER = { name: "a", dataDir: "@DIR@/data", peerUrl, clientUrl };
 const command = (...flags: readonly string[]): string[] =>
-  commandOf({ ...MEMBER, dataDir: folderWith() }, ...flags);
+  buildMemberCommand({ ...MEMBER, dataDir: createFolderWith() }, ...flags);
 
 test("correct settings have no findings, and doctor leaves nothing behind", async () => {
-  const dataDir = folderWith();
-  expect(await examine([], commandOf({ ...MEMBER, dataDir }, "--peer-auto-tls", "--enable-pprof"))).toEqual(
-    [],
-  );
+  const dataDir = createFolderWith();
+  expect(
+    await examine([], buildMemberCommand({ ...MEMBER, dataDir }, "--peer-auto-tls", "--enable-pprof")),
+  ).toEqual([]);
   expect(readdirSync(dataDir)).toEqual([]);
 });
 
@@ -59,7 +59,7 @@ test.each<[title: string, flags: string[], codes: string[]]>([
     ["setting_newer", "setting_newer"],
   ],
 ])("doctor checks a command line with %s", async (_title, flags, codes) => {
-  expect(codesOf(await examine([], command(...flags)))).toEqual(codes);
+  expect(listCodes(await examine([], command(...flags)))).toEqual(codes);
 });
 
 test("doctor reports a misspelt variable as an error and suggests the right name", async () => {
@@ -76,10 +76,10 @@ test("doctor reports a port that another program holds", async () => {
   );
   onTestFinished(() => server[Symbol.asyncDispose]());
   await once(server, "listening");
-  expect(codesOf(await examine([], command()))).toEqual(["port_in_use"]);
+  expect(listCodes(await examine([], command()))).toEqual(["port_in_use"]);
 });
 
-const FLAGS = commandOf(MEMBER).slice(1);
+const FLAGS = buildMemberCommand(MEMBER).slice(1);
 const YAML = FLAGS.map((flag) => `${flag.slice(2).replace("=", ": ")}\n`).join("");
 const VARIABLES = FLAGS.map(
   (flag) =>
@@ -94,7 +94,7 @@ spec:
   containers:
     - name: etcd
       image: etcd:3.5.16-0
-      command: ${JSON.stringify(commandOf({ ...MEMBER, dataDir: "/var/lib/etcd" }, ...flags))}
+      command: ${JSON.stringify(buildMemberCommand({ ...MEMBER, dataDir: "/var/lib/etcd" }, ...flags))}
       volumeMounts: [{ name: data, mountPath: /var/lib/etcd }]
   volumes: [{ name: data, hostPath: { path: "@DIR@/data" } }]
 `;
@@ -192,7 +192,9 @@ test.each<[title: string, files: Record<string, string>, codes: string[]]>([
     ["certificate_not_visible"],
   ],
 ])("doctor checks %s", async (_title, files, codes) => {
-  expect(codesOf(await examine([join(folderWith(files), Object.keys(files)[0] ?? "")]))).toEqual(codes);
+  expect(listCodes(await examine([join(createFolderWith(files), Object.keys(files)[0] ?? "")]))).toEqual(
+    codes,
+  );
 });
 
 test.each([
@@ -207,13 +209,13 @@ test.each([
   "#cloud-config\npackages: [etcd]\n",
   "[Service]\nExecStart=docker run etcd\n",
 ])("doctor reports the file %j as not understood", async (text) => {
-  expect(await examine([join(folderWith({ file: text }), "file")])).toMatchObject([
+  expect(await examine([join(createFolderWith({ file: text }), "file")])).toMatchObject([
     { code: "file_not_understood", severity: "error" },
   ]);
 });
 
 test("doctor does not take a directory of other files for a data directory", async () => {
-  expect(codesOf(await examine([folderWith({ "etcd.yml": YAML })]))).toEqual(["not_a_data_dir"]);
+  expect(listCodes(await examine([createFolderWith({ "etcd.yml": YAML })]))).toEqual(["not_a_data_dir"]);
 });
 
 test.each(["container/compose.yaml", "kubernetes/cluster.yaml"])(
@@ -221,7 +223,7 @@ test.each(["container/compose.yaml", "kubernetes/cluster.yaml"])(
   async (file) => {
     const findings = await examine([join(import.meta.dirname, "../../../deploy", file)]);
     expect(findings.filter(({ severity }) => severity !== "unchecked")).toEqual([]);
-    expect(codesOf(findings)).toContain("network_not_visible");
+    expect(listCodes(findings)).toContain("network_not_visible");
   },
 );
 
@@ -240,17 +242,17 @@ test.each<[flags: string, codes: string[]]>([
     image: etcd
     command: etcd --name=${name} --listen-peer-urls=http://0.0.0.0:2380 --initial-advertise-peer-urls=http://${name}:2380
       --initial-cluster=a=http://a:2380,b=http://b:2380,c=http://c:2380`;
-  const folder = folderWith({
+  const folder = createFolderWith({
     "compose.yaml": `services:${["a", "b", "c"].map(service).join("")} ${flags}\n`,
   });
   const findings = await examine([join(folder, "compose.yaml")]);
-  expect(codesOf(findings.filter(({ severity }) => severity === "error"))).toEqual(codes);
+  expect(listCodes(findings.filter(({ severity }) => severity === "error"))).toEqual(codes);
 });
 
 test.each([
   ["coreos/etcd", true],
   ["bitnami/etcd", false],
 ])("doctor reports the published port of %s as not served by default: %s", async (image, isWrong) => {
-  const folder = folderWith({ file: `services: { etcd: { image: ${image}, ports: ["2379:2379"] } }` });
-  expect(codesOf(await examine([join(folder, "file")])).includes("advertised_not_served")).toBe(isWrong);
+  const folder = createFolderWith({ file: `services: { etcd: { image: ${image}, ports: ["2379:2379"] } }` });
+  expect(listCodes(await examine([join(folder, "file")])).includes("advertised_not_served")).toBe(isWrong);
 });

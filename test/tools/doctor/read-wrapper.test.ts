@@ -6,7 +6,7 @@ import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import { addChecksum } from "#wire/signed/secret-checksum.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { codesOf, examine, folderWith } from "./support.ts";
+import { createFolderWith, examine, listCodes } from "./support.ts";
 
 const KEY = new TokenKey(addChecksum("1".repeat(64)));
 const TOKEN_URL = `https://127.0.0.1:1/${KEY.token}`;
@@ -46,7 +46,7 @@ function writeFiles(): string {
     args: ["join"],
     env: [{ name: "QUORATE_JOIN_URL", value: URL }],
   };
-  return folderWith({
+  return createFolderWith({
     "member.env": `QUORATE_JOIN_URL=${URL}\n`,
     "quorate-member.service": readShipped("systemd/quorate-member.service").replaceAll(
       "/etc/quorate/",
@@ -70,7 +70,7 @@ test("the packaged unit, its settings alone and the cloud-init file describe the
 });
 
 test.each(["user-data", "pod.json"])("doctor finds no fault with a bare quorate join in %s", async (name) => {
-  expect(codesOf(await examine([join(writeFiles(), name)]))).toEqual([
+  expect(listCodes(await examine([join(writeFiles(), name)]))).toEqual([
     "data_dir_not_visible",
     "network_not_visible",
     "token_not_visible",
@@ -81,7 +81,7 @@ test.each([URL.replace("11", "12"), URL.replace("quorate://", ""), URL.replace("
   "doctor reports a damaged join URL without quoting it (%#)",
   async (damaged) => {
     const findings = await examine([damaged]);
-    expect(codesOf(findings)).toEqual(["token_secret"]);
+    expect(listCodes(findings)).toEqual(["token_secret"]);
     expect(JSON.stringify(findings)).not.toContain("1111");
   },
 );

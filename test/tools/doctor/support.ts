@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
 import { openAgentAccess } from "#agent/operator/agent-access.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import type { DiagnoseOptions } from "#tools/doctor/diagnose-cluster.ts";
 import type { Finding } from "#tools/doctor/finding.ts";
@@ -13,7 +13,7 @@ import { readSubject } from "#tools/doctor/subject.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 
 /** Writes files into a temporary folder, and returns the folder. `@DIR@` in a text becomes its path. */
-export function folderWith(files: Readonly<Record<string, string>> = {}): string {
+export function createFolderWith(files: Readonly<Record<string, string>> = {}): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-doctor-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   for (const [name, text] of Object.entries(files)) {
@@ -44,11 +44,11 @@ export async function examine(
     .filter(({ code }) => code !== "disk_slow" && code !== "election_timeout_short");
 }
 
-export const codesOf = (findings: readonly Finding[]): string[] => findings.map(({ code }) => code);
+export const listCodes = (findings: readonly Finding[]): string[] => findings.map(({ code }) => code);
 
-export const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`;
+export const getFreeUrl = async (): Promise<string> => `http://127.0.0.1:${await getFreePort()}`;
 
-export function commandOf(
+export function buildMemberCommand(
   member: Readonly<Record<"name" | "dataDir" | "peerUrl" | "clientUrl", string>>,
   ...flags: readonly string[]
 ): string[] {

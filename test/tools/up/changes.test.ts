@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { describeChanges } from "#tools/up/changes.ts";
 import type { ProcessState, ProcessStatus } from "#tools/up/process-state.ts";
-import { tableOf } from "#tools/up/table.ts";
+import { formatStatusTable } from "#tools/up/table.ts";
 
 const FOUNDERS = new Set(["a", "b", "c"]);
 const killed: ProcessState = { type: "ended", reason: "killed by SIGKILL", errorLines: [] };
@@ -72,7 +72,7 @@ test("up reports a member that exited before the first status check", () => {
 
 test("up's status table has one row per member, with its lag", () => {
   const state = [member("10", "10", 12), member("2", "10", 12, 7), killed];
-  expect(tableOf(statuses(...state))).toEqual([
+  expect(formatStatusTable(statuses(...state))).toEqual([
     "NAME  ROLE      TERM  INDEX  LAG  ADDRESS",
     "a     leader      12      9    0  http://127.0.0.1:0",
     "b     follower    12      7    2  http://127.0.0.1:1",

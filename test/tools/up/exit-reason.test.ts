@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { exitReason } from "#tools/up/exit-reason.ts";
+import { extractExitReason } from "#tools/up/exit-reason.ts";
 
 const line = (level: string, msg: string, error?: string): string => JSON.stringify({ level, msg, error });
 
@@ -7,22 +7,26 @@ test("the exit reason of a JSON log is its warnings and errors, with their error
   const log = [line("warn", "first"), line("fatal", "no way", "disk full"), line("info", "bye"), ""].join(
     "\n",
   );
-  expect(exitReason(log)).toEqual(["first", "no way: disk full"]);
+  expect(extractExitReason(log)).toEqual(["first", "no way: disk full"]);
 });
 
 test("the exit reason of a plain log is its last lines, truncated", () => {
-  expect(exitReason(`one\ntwo\nthree\n\n${"x".repeat(1000)}\n`)).toEqual(["two", "three", "x".repeat(300)]);
-  expect(exitReason("")).toEqual([]);
+  expect(extractExitReason(`one\ntwo\nthree\n\n${"x".repeat(1000)}\n`)).toEqual([
+    "two",
+    "three",
+    "x".repeat(300),
+  ]);
+  expect(extractExitReason("")).toEqual([]);
 });
 
 test("the exit reason of a usage error omits the help text", () => {
-  expect(exitReason("not defined: -x\nUsage: node [FLAGS]\n\n  --help  lists them\n")).toEqual([
+  expect(extractExitReason("not defined: -x\nUsage: node [FLAGS]\n\n  --help  lists them\n")).toEqual([
     "not defined: -x",
   ]);
 });
 
 test("the exit reason of a crash is the error line, without the stack trace", () => {
-  expect(exitReason("file:///x.js:1\n\nError [E_X]: no such module\n    at y (z.js)\n\nNode.js v26")).toEqual(
-    ["Error [E_X]: no such module"],
-  );
+  expect(
+    extractExitReason("file:///x.js:1\n\nError [E_X]: no such module\n    at y (z.js)\n\nNode.js v26"),
+  ).toEqual(["Error [E_X]: no such module"]);
 });

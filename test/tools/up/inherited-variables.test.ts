@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
-import { type FlagTable, variablesOf } from "#lib/flags/flags.ts";
+import { type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
 import { dropSettings, HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
 
 const AGENT_VARIABLES = Object.values<FlagTable>(JOIN_FLAGS)
   .flatMap((group) => Object.entries(group))
-  .flatMap(([name, flag]) => variablesOf(name, flag));
+  .flatMap(([name, flag]) => listFlagVariables(name, flag));
 const INHERITED = Object.fromEntries(
   [...AGENT_VARIABLES, "QUORATE_JOIN_URL", "QUORATE_PREVIOUS_JOIN_URL", "ETCD_DISCOVERY"].map((name) => [
     name,

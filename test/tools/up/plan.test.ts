@@ -1,10 +1,14 @@
 import { expect, test } from "vitest";
-import { hintsFor } from "#tools/up/hints.ts";
-import { memberFlags, memberNames, newTokenOf, type Plan } from "#tools/up/plan.ts";
+import { listOpenTokenHints } from "#tools/up/hints.ts";
+import { buildTokenOptions, listMemberFlags, listMemberNames, type Plan } from "#tools/up/plan.ts";
 
 const plan: Plan = {
   size: 2,
-  members: memberNames(3).map((name, at) => ({ name, clientPort: 2379 + 10 * at, peerPort: 2380 + 10 * at })),
+  members: listMemberNames(3).map((name, at) => ({
+    name,
+    clientPort: 2379 + 10 * at,
+    peerPort: 2380 + 10 * at,
+  })),
   bootstrap: "token",
   etcd: "",
   servicePort: 8087,
@@ -13,15 +17,15 @@ const plan: Plan = {
 };
 const byDns: Plan = { ...plan, bootstrap: "dns", domain: "xyz.discovery.internal" };
 
-function flagsOf(of: Plan, at: number): readonly string[] {
-  const member = of.members[at];
+function getFlagsAt(clusterPlan: Plan, at: number): readonly string[] {
+  const member = clusterPlan.members[at];
   if (member === undefined) throw new Error(`no member ${at}`);
-  return memberFlags(of, member, "up/data", ["--more"]);
+  return listMemberFlags(clusterPlan, member, "up/data", ["--more"]);
 }
 
 test("up starts token members with their own addresses and the same discovery URL", () => {
-  expect(newTokenOf(plan)).toEqual({ size: 2, members: [] });
-  expect(flagsOf(plan, 1)).toEqual([
+  expect(buildTokenOptions(plan)).toEqual({ size: 2, members: [] });
+  expect(getFlagsAt(plan, 1)).toEqual([
     "--name=infra2",
     "--data-dir=up/data",
     "--listen-peer-urls=http://127.0.0.1:2390",
@@ -34,33 +38,33 @@ test("up starts token members with their own addresses and the same discovery UR
 });
 
 test("up declares DNS members by address, and starts undeclared ones as proxies", () => {
-  const declared = newTokenOf(byDns).members;
+  const declared = buildTokenOptions(byDns).members;
   expect(declared).toEqual(["infra1=http://127.0.0.1:2380", "infra2=http://127.0.0.1:2390"]);
-  expect(flagsOf(byDns, 1)).toContain("--initial-advertise-peer-urls=http://127.0.0.1:2390");
-  expect(flagsOf(byDns, 1).slice(-2)).toEqual(["--discovery-srv=xyz.discovery.internal", "--more"]);
-  expect(flagsOf(byDns, 2).slice(-2)).toEqual(["--proxy=on", "--more"]);
-  expect(flagsOf(byDns, 2)).toContain("--name-server=127.0.0.1:8053");
+  expect(getFlagsAt(byDns, 1)).toContain("--initial-advertise-peer-urls=http://127.0.0.1:2390");
+  expect(getFlagsAt(byDns, 1).slice(-2)).toEqual(["--discovery-srv=xyz.discovery.internal", "--more"]);
+  expect(getFlagsAt(byDns, 2).slice(-2)).toEqual(["--proxy=on", "--more"]);
+  expect(getFlagsAt(byDns, 2)).toContain("--name-server=127.0.0.1:8053");
 });
 
 test("up's hints list the endpoints, repeat a custom directory, and omit --kill for two members", () => {
-  const hints = hintsFor({ ...plan, size: 3 }, "bin/quorate", " --data x");
+  const hints = listOpenTokenHints({ ...plan, size: 3 }, "bin/quorate", " --data x");
   expect(hints).toContain("  export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399");
   expect(hints).toContain("  bin/quorate up --data x --kill leader");
   // A cluster of two tolerates no failure.
-  expect(hintsFor(plan, "quorate", "").join("\n")).not.toContain("--kill");
+  expect(listOpenTokenHints(plan, "quorate", "").join("\n")).not.toContain("--kill");
 });
 
 test("up's hints use the proxy only if it forwards v3, and query the domain that the service named", () => {
   const viaProxy = "  ETCDCTL_ENDPOINTS=127.0.0.1:2399 quorate ctl get greeting";
-  expect(hintsFor(plan, "quorate", "")).toContain(viaProxy);
-  expect(hintsFor({ ...plan, etcd: "etcd" }, "quorate", "")).not.toContain(viaProxy);
-  expect(hintsFor(byDns, "quorate", "")).toContain(
+  expect(listOpenTokenHints(plan, "quorate", "")).toContain(viaProxy);
+  expect(listOpenTokenHints({ ...plan, etcd: "etcd" }, "quorate", "")).not.toContain(viaProxy);
+  expect(listOpenTokenHints(byDns, "quorate", "")).toContain(
     "  dig @127.0.0.1 -p 8053 +short SRV _etcd-server._tcp.xyz.discovery.internal",
   );
 });
 
 test("up's dig hint asks for the TLS records when a real etcd looks up its peers", () => {
-  expect(hintsFor({ ...byDns, etcd: "etcd" }, "quorate", "").join("\n")).toContain(
+  expect(listOpenTokenHints({ ...byDns, etcd: "etcd" }, "quorate", "").join("\n")).toContain(
     "SRV _etcd-server-ssl._tcp.",
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { dialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 
 test.for([
   ["http://10.0.1.10:2380", { secure: false, host: "10.0.1.10", port: 2380, socketPath: undefined }],
@@ -10,8 +10,8 @@ test.for([
   ["http://[fd00::1]:80", { secure: false, host: "fd00::1", port: 80, socketPath: undefined }],
   ["unix://localhost:2380", { secure: false, host: "", port: 0, socketPath: "localhost:2380" }],
   ["unixs:///run/etcd.sock", { secure: true, host: "", port: 0, socketPath: "/run/etcd.sock" }],
-] as const)("dialTarget parses %s", ([text, parts]) => {
-  expect(dialTarget(text)).toEqual({ text, ...parts });
+] as const)("parseDialTarget parses %s", ([text, parts]) => {
+  expect(parseDialTarget(text)).toEqual({ text, ...parts });
 });
 
 test.for([
@@ -28,6 +28,6 @@ test.for([
   "http://a\r\nX: y:2380",
   "ftp://10.0.1.10:21",
   "unix://",
-])("dialTarget rejects %j", (text) => {
-  expect(dialTarget(text)).toBeUndefined();
+])("parseDialTarget rejects %j", (text) => {
+  expect(parseDialTarget(text)).toBeUndefined();
 });

@@ -8,13 +8,13 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { getVersion } from "#node/peer/cluster-http.ts";
-import { MessageType, message, proposal } from "#raft/message.ts";
+import { MessageType, proposal, raftMessage } from "#raft/message.ts";
 import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
 import { heartbeat, openWire } from "#test/node/peer/support/wire.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 const VERSION = '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}';
-const answers: RequestListener = (_request, response) => response.end(VERSION);
+const respondWithVersion: RequestListener = (_request, response) => response.end(VERSION);
 
 function folder(): string {
   const path = mkdtempSync(join(tmpdir(), "quorate-peer-"));
@@ -23,19 +23,19 @@ function folder(): string {
 }
 
 test("peers are dialed over TLS with certificates loaded for each request", async () => {
-  const files = await selfSigned(folder(), ["127.0.0.1"], 1, silentLogger);
+  const files = await ensureSelfSigned(folder(), ["127.0.0.1"], 1, silentLogger);
   const cert = readFileSync(files.certFile);
   const key = readFileSync(files.keyFile);
-  const port = await listen(createTlsServer({ cert, key }, answers));
+  const port = await listen(createTlsServer({ cert, key }, respondWithVersion));
   const url = `https://127.0.0.1:${port}`;
-  let asked = 0;
+  let loads = 0;
   const tls = (): { readonly ca: Buffer } => {
-    asked += 1;
+    loads += 1;
     return { ca: cert };
   };
   for (let i = 1; i <= 2; i += 1) {
     expect(await getVersion(url, { tls, timeoutMs: 5_000 })).toMatchObject({ server: "3.5.16" });
-    expect(asked).toBe(i);
+    expect(loads).toBe(i);
   }
   await expect(getVersion(url, { tls: undefined, timeoutMs: 5_000 })).rejects.toThrow(/certificate/);
   await expect(getVersion(url.replace("https", "http"), { tls, timeoutMs: 5_000 })).rejects.toThrow(
@@ -46,12 +46,12 @@ test("peers are dialed over TLS with certificates loaded for each request", asyn
 test.for(["unix", "unixs"] as const)("peers are dialed through a %s socket file", async (scheme) => {
   const dir = folder();
   const path = join(dir, "localhost:2380");
-  const files = await selfSigned(dir, ["localhost"], 1, silentLogger);
+  const files = await ensureSelfSigned(dir, ["localhost"], 1, silentLogger);
   const ca = readFileSync(files.certFile);
   const server =
     scheme === "unix"
-      ? createServer(answers)
-      : createTlsServer({ cert: ca, key: readFileSync(files.keyFile) }, answers);
+      ? createServer(respondWithVersion)
+      : createTlsServer({ cert: ca, key: readFileSync(files.keyFile) }, respondWithVersion);
   await new Promise<void>((resolve) => {
     server.listen(path, resolve);
   });
@@ -69,7 +69,7 @@ test("a stalled TLS handshake with a peer fails at the dial timeout", async () =
   const { port } = await listenTcp((socket) => socket.resume());
   one.transport.addPeer(2n, [`https://127.0.0.1:${port}`]);
   one.transport.send([heartbeat(one, { id: 2n })]);
-  await one.sink.until("the loss", () => one.sink.unreachable.length > 0);
+  await one.sink.waitUntil("the loss", () => one.sink.unreachable.length > 0);
   expect(lines.join("")).toContain(`no connection to https://127.0.0.1:${port} within 150 ms`);
 });
 
@@ -87,22 +87,28 @@ test("a message is sent again when the peer has closed the reused connection", a
       seen.push(connection);
       if (isSecond) request.socket.destroy();
       else response.writeHead(204).end();
-      one.sink.changed();
+      one.sink.notifyWaiters();
     }),
   );
   one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
-  const { sentBytes } = one.stats.counters(2n);
+  const { sentBytes } = one.stats.getCounters(2n);
   one.transport.send([heartbeat(one, { id: 2n })]);
-  await one.sink.until("the first", () => one.stats.counters(2n).sentBytes > sentBytes || later());
-  const first = one.stats.counters(2n).sentBytes;
+  await one.sink.waitUntil(
+    "the first",
+    () => one.stats.getCounters(2n).sentBytes > sentBytes || checkAgainSoon(),
+  );
+  const first = one.stats.getCounters(2n).sentBytes;
   one.transport.send([heartbeat(one, { id: 2n })]);
-  await one.sink.until("the second", () => one.stats.counters(2n).sentBytes > first || later());
+  await one.sink.waitUntil(
+    "the second",
+    () => one.stats.getCounters(2n).sentBytes > first || checkAgainSoon(),
+  );
   expect(seen).toEqual([seen[0], seen[0], expect.any(String)]);
   expect(one.sink.unreachable).toEqual([]);
 
   /** Schedules another check of the condition, because the sink is not notified when a peer accepts a message. */
-  function later(): boolean {
-    setTimeout(() => one.sink.changed(), 5);
+  function checkAgainSoon(): boolean {
+    setTimeout(() => one.sink.notifyWaiters(), 5);
     return false;
   }
 });
@@ -127,9 +133,9 @@ test("a proposal is not sent again after a broken connection, since it could be 
   );
   one.transport.addPeer(2n, [`http://127.0.0.1:${port}`]);
   one.transport.send([heartbeat(one, { id: 2n })]);
-  await expect.poll(() => one.stats.counters(2n).sentBytes).toBeGreaterThan(0);
+  await expect.poll(() => one.stats.getCounters(2n).sentBytes).toBeGreaterThan(0);
   const entries = [proposal(new Uint8Array(1))];
-  one.transport.send([message(MessageType.prop, one.id, 2n, 0, { entries })]);
-  await one.sink.until("the loss", () => one.sink.unreachable.length > 0);
+  one.transport.send([raftMessage(MessageType.prop, one.id, 2n, 0, { entries })]);
+  await one.sink.waitUntil("the loss", () => one.sink.unreachable.length > 0);
   expect(taken).toBe(2);
 });

@@ -5,7 +5,7 @@ import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
@@ -41,8 +41,10 @@ function connect(endpoints: readonly string[], options?: Partial<GrpcClientOptio
   return client;
 }
 
-const clientOf = async (handler: Handler, options?: Partial<GrpcClientOptions>): Promise<GrpcClient> =>
-  connect([await serve(handler)], options);
+const connectToHandler = async (
+  handler: Handler,
+  options?: Partial<GrpcClientOptions>,
+): Promise<GrpcClient> => connect([await serve(handler)], options);
 
 const call = async (client: GrpcClient, timeoutMs = 30_000): Promise<string> =>
   client.call(ECHO, "hi", { timeoutMs });
@@ -59,23 +61,25 @@ function framed(text: string): Buffer {
 
 test("the gRPC client leaves a learner for another endpoint, even with a call that is not repeatable", async () => {
   const message = "etcdserver: rpc not supported for learner";
-  const refuse: Handler = (stream) =>
+  const rejectAsLearner: Handler = (stream) =>
     stream.respond({ ...HEAD, "grpc-status": "9", "grpc-message": message }, { endStream: true });
   // Either endpoint may connect first, so whichever gets the first call acts as the learner.
   let learner: number | undefined;
   const member = (id: number): Promise<string> =>
     serve((stream, ...rest) => {
       learner ??= id;
-      if (learner === id) refuse(stream, ...rest);
+      if (learner === id) rejectAsLearner(stream, ...rest);
       else reply(stream, framed("hello"));
     });
   const client = connect([await member(1), await member(2)]);
   expect([await call(client), await call(client)]).toEqual(["hello", "hello"]);
-  await expect(call(connect([await serve(refuse), await serve(refuse)]))).rejects.toThrow(message);
+  await expect(call(connect([await serve(rejectAsLearner), await serve(rejectAsLearner)]))).rejects.toThrow(
+    message,
+  );
 });
 
 test("the gRPC client reassembles a response that arrives byte by byte", async () => {
-  const client = await clientOf((stream) => {
+  const client = await connectToHandler((stream) => {
     stream.respond(HEAD, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
     for (const byte of framed("hello")) stream.write(Buffer.of(byte));
@@ -113,13 +117,13 @@ test.for<[string, (stream: ServerHttp2Stream) => void, string, number]>([
   ],
   ["a connection that breaks", (stream) => stream.session?.destroy(), "error reading from server: EOF", 14],
 ])("the gRPC client reports the status and message for %s", async ([, answer, message, code]) => {
-  await expect(call(await clientOf(answer))).rejects.toMatchObject({ message, code });
+  await expect(call(await connectToHandler(answer))).rejects.toMatchObject({ message, code });
 });
 
 test("a call without a response is reset at its deadline", async () => {
   stopClock("setTimeout", "clearTimeout");
   const arrived = Promise.withResolvers<ServerHttp2Stream>();
-  const failure = call(await clientOf(arrived.resolve), 50).catch((error: unknown) => error);
+  const failure = call(await connectToHandler(arrived.resolve), 50).catch((error: unknown) => error);
   const stream = await arrived.promise;
   const resetCode = new Promise((resolve) => stream.once("aborted", () => resolve(stream.rstCode)));
   vi.advanceTimersByTime(50);
@@ -128,7 +132,7 @@ test("a call without a response is reset at its deadline", async () => {
 });
 
 test("a rejected stream is retried even if the method is not repeatable", async () => {
-  const client = await clientOf((stream, turn) => {
+  const client = await connectToHandler((stream, turn) => {
     if (turn === 0) stream.close(7);
     else reply(stream, framed("hello"));
   });
@@ -136,7 +140,7 @@ test("a rejected stream is retried even if the method is not repeatable", async 
 });
 
 test("closing the gRPC client cancels its open and pending streams", async () => {
-  const client = await clientOf((stream) => {
+  const client = await connectToHandler((stream) => {
     stream.respond(HEAD);
     stream.on("data", (bytes: Buffer) => stream.write(bytes));
   });
@@ -152,7 +156,7 @@ test("closing the gRPC client cancels its open and pending streams", async () =>
 });
 
 test("canceling a client stream rejects its pending read", async () => {
-  const client = await clientOf((stream) => stream.respond(HEAD));
+  const client = await connectToHandler((stream) => stream.respond(HEAD));
   const open = await client.stream(BIDI);
   const next = open[Symbol.asyncIterator]().next();
   open.cancel();
@@ -161,7 +165,7 @@ test("canceling a client stream rejects its pending read", async () => {
 
 test("each bidirectional stream gets a new token", async () => {
   const tokens: unknown[] = [];
-  const client = await clientOf(
+  const client = await connectToHandler(
     (stream, turn, headers) => {
       stream.respond(HEAD, { waitForTrailers: true });
       stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
@@ -180,7 +184,7 @@ test("each bidirectional stream gets a new token", async () => {
 });
 
 test("only a repeatable call is retried after a lost connection", async () => {
-  const client = await clientOf((stream, turn) =>
+  const client = await connectToHandler((stream, turn) =>
     turn < 2 ? stream.session?.destroy() : reply(stream, framed("ok")),
   );
   await expect(call(client)).rejects.toMatchObject({ code: 14 });
@@ -188,7 +192,7 @@ test("only a repeatable call is retried after a lost connection", async () => {
 });
 
 test("a call waits for an endpoint, unless its attempts are limited or its signal aborts", async () => {
-  const port = await freePort();
+  const port = await getFreePort();
   const endpoints = [`127.0.0.1:${port}`];
   const client = connect(endpoints);
   const waiting = call(client);
@@ -202,7 +206,7 @@ test("a call waits for an endpoint, unless its attempts are limited or its signa
 
 test("the gRPC client skips an unreachable endpoint and stays with one of the others", async () => {
   const servers = ["a", "b"].map((name) => serve((stream) => reply(stream, framed(name))));
-  const client = connect([`127.0.0.1:${await freePort()}`, ...(await Promise.all(servers))]);
+  const client = connect([`127.0.0.1:${await getFreePort()}`, ...(await Promise.all(servers))]);
   expect(new Set([await call(client), await call(client), await call(client)]).size).toBe(1);
 });
 
@@ -212,7 +216,7 @@ test("an open stream survives GOAWAY", async () => {
     stream.respond(HEAD, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" })).pipe(stream);
   };
-  const client = await clientOf(echo);
+  const client = await connectToHandler(echo);
   const stream = await client.stream(BIDI);
   const responses = stream[Symbol.asyncIterator]();
   stream.write("before");
@@ -232,14 +236,14 @@ test("an expired token is replaced once per call", async () => {
     if (headers[":path"] === ECHO.path) stream.respond(expired, { endStream: true });
     else reply(stream, framed(`\x12\x02t${turn}`));
   };
-  const client = await clientOf(handler, { user: { name: "root", password: "secret" } });
+  const client = await connectToHandler(handler, { user: { name: "root", password: "secret" } });
   await client.logIn({});
   await expect(call(client)).rejects.toThrow("invalid auth token");
   expect(tokens).toEqual([undefined, "t0", undefined, "t2"]);
 });
 
 test("messages over the limits fail the call", async () => {
-  const client = await clientOf((stream) => reply(stream, framed("hello")), {
+  const client = await connectToHandler((stream) => reply(stream, framed("hello")), {
     sendBytesMax: 2,
     receiveBytesMax: 4,
   });
@@ -251,7 +255,7 @@ test("an unread stream holds up only itself, and its error follows its messages"
   const message = Buffer.alloc(65_536);
   message.writeUInt32BE(message.length - 5, 1);
   let isSent = false;
-  const client = await clientOf((stream, turn) => {
+  const client = await connectToHandler((stream, turn) => {
     if (turn > 0) return reply(stream, framed("ok"));
     stream.on("wantTrailers", () => {
       isSent = true;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { grpcTarget } from "#wire/client/grpc-target.ts";
+import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
 
 test.for([
   ["etcd:2379", false, { text: "http://etcd:2379", host: "etcd", port: 2379, secure: false }],
@@ -12,6 +12,6 @@ test.for([
   ["unix:///run/etcd", true, { socketPath: "/run/etcd", host: "", secure: false }],
   ["unix:/run/etcd", false, { text: "unix:///run/etcd", socketPath: "/run/etcd" }],
   ["unixs://etcd.sock:1", false, { socketPath: "etcd.sock:1", host: "", secure: true }],
-] as const)("grpcTarget parses %s (TLS by default: %s)", ([endpoint, isSecure, target]) => {
-  expect(grpcTarget(endpoint, isSecure)).toMatchObject(target);
+] as const)("parseGrpcTarget parses %s (TLS by default: %s)", ([endpoint, isSecure, target]) => {
+  expect(parseGrpcTarget(endpoint, isSecure)).toMatchObject(target);
 });

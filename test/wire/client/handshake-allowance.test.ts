@@ -7,11 +7,11 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { listenTcp } from "#test/node/peer/support/serve.ts";
 import { openWire } from "#test/node/peer/support/wire.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { HandshakeAllowance } from "#wire/client/handshake-allowance.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 const HANDSHAKE_MS = 7000;
 const STEP_MS = 250;
@@ -19,7 +19,12 @@ const tls = (): { rejectUnauthorized: false } => ({ rejectUnauthorized: false })
 
 /** Starts a server that needs HANDSHAKE_MS of fake time for each handshake. `served` is the path of its first request. */
 async function slowServer(): Promise<{ url: string; served: Promise<string> }> {
-  const { certFile, keyFile } = await selfSigned(temporaryFolder(), ["127.0.0.1"], 1, silentLogger);
+  const { certFile, keyFile } = await ensureSelfSigned(
+    createTemporaryFolder(),
+    ["127.0.0.1"],
+    1,
+    silentLogger,
+  );
   const served = Promise.withResolvers<string>();
   const material = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
   const server = createSecureServer({ ...material, allowHTTP1: true }, (request, response) => {

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
@@ -28,7 +28,7 @@ const serve = (listener: RequestListener): Promise<URL> => listen(createServer(l
 
 const client = (): HttpClient => HttpClient.fromFiles(NO_TLS);
 
-async function reasonOf(request: Promise<unknown>): Promise<string> {
+async function catchReason(request: Promise<unknown>): Promise<string> {
   const error: unknown = await request.catch((thrown: unknown) => thrown);
   if (!(error instanceof UnreachableError)) throw new Error("expected UnreachableError", { cause: error });
   return error.reason;
@@ -68,12 +68,12 @@ test("redirects are followed, up to a limit", async () => {
     if (target === undefined) response.end("there");
     else response.writeHead(307, { Location: target }).end();
   });
-  const ask = (path: string): ReturnType<HttpClient["request"]> =>
+  const get = (path: string): ReturnType<HttpClient["request"]> =>
     client().request(new URL(path, url), { method: "GET", timeoutMs: 5000 });
-  expect(await ask("/")).toMatchObject({ status: 200, body: "there" });
+  expect(await get("/")).toMatchObject({ status: 200, body: "there" });
   for (const path of ["/a", "/ftp"])
-    expect(await reasonOf(ask(path))).toBe("it redirects in a loop or to a non-HTTP URL");
-  expect((await ask("/on")).status).toBe(307);
+    expect(await catchReason(get(path))).toBe("it redirects in a loop or to a non-HTTP URL");
+  expect((await get("/on")).status).toBe(307);
 });
 
 test("an absolute redirect is followed", async () => {
@@ -98,14 +98,14 @@ test("credentials follow a redirect only within their origin", async () => {
 
 describe("HttpClient explains the failure", () => {
   test("when the connection is refused", async () => {
-    const url = new URL(`http://127.0.0.1:${await freePort()}/`);
+    const url = new URL(`http://127.0.0.1:${await getFreePort()}/`);
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
-    expect(await reasonOf(request)).toBe("connection refused; is the service running there?");
+    expect(await catchReason(request)).toBe("connection refused; is the service running there?");
   });
 
   test("of a refused connection even on a port that browsers block", async () => {
     const request = client().request(new URL("http://127.0.0.1:1/"), { method: "GET", timeoutMs: 5000 });
-    expect(await reasonOf(request)).toBe("connection refused; is the service running there?");
+    expect(await catchReason(request)).toBe("connection refused; is the service running there?");
   });
 
   test("when the host does not exist", async () => {
@@ -113,7 +113,7 @@ describe("HttpClient explains the failure", () => {
       method: "GET",
       timeoutMs: 5000,
     });
-    expect(await reasonOf(request)).toMatch(/no such host|name server does not answer/);
+    expect(await catchReason(request)).toMatch(/no such host|name server does not answer/);
   });
 
   test("when the request times out in the middle of the body", async () => {
@@ -131,7 +131,7 @@ describe("HttpClient explains the failure", () => {
       response.write("half", () => response.destroy());
     });
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
-    expect(await reasonOf(request)).toBe("the connection closed before the response was complete");
+    expect(await catchReason(request)).toBe("the connection closed before the response was complete");
   });
 
   test("when the response exceeds the size limit", async () => {
@@ -145,7 +145,7 @@ describe("HttpClient explains the failure", () => {
       more();
     });
     const request = client().request(url, { method: "GET", timeoutMs: 5000 });
-    expect(await reasonOf(request)).toMatch(/^the response is longer than \d+ bytes$/);
+    expect(await catchReason(request)).toMatch(/^the response is longer than \d+ bytes$/);
   });
 
   test("when the server does not use TLS", async () => {
@@ -154,7 +154,7 @@ describe("HttpClient explains the failure", () => {
       method: "GET",
       timeoutMs: 5000,
     });
-    expect(await reasonOf(request)).toBe(
+    expect(await catchReason(request)).toBe(
       "it does not use TLS on that port; try http://, or quorate+http:// in a join URL",
     );
   });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
-import { selfSigned } from "#wire/pki/self-signed.ts";
+import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 const servers: Server[] = [];
 
@@ -25,7 +25,7 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function bodyOf(url: string, route: { tls?: { ca: Buffer }; proxyUrl: URL }): Promise<string> {
+async function fetchBody(url: string, route: { tls?: { ca: Buffer }; proxyUrl: URL }): Promise<string> {
   const client = new HttpClient({ tls: () => route.tls ?? {}, proxyFor: () => route.proxyUrl });
   return (await client.request(new URL(url), { method: "PUT", body: "value=x", timeoutMs: 5000 })).body;
 }
@@ -37,7 +37,7 @@ describe("HttpClient with a proxy", () => {
       response.end([request.method, request.url, host, user, authorization].join(" "));
     });
     const proxyUrl = new URL(`http://me:p%40ss@127.0.0.1:${await listen(proxy)}`);
-    expect(await bodyOf("http://discovery.internal:8087/t/1?a=b#c", { proxyUrl })).toBe(
+    expect(await fetchBody("http://discovery.internal:8087/t/1?a=b#c", { proxyUrl })).toBe(
       `PUT http://discovery.internal:8087/t/1?a=b discovery.internal:8087 Basic ${btoa("me:p@ss")} `,
     );
   });
@@ -45,7 +45,7 @@ describe("HttpClient with a proxy", () => {
   test("tunnels HTTPS requests with CONNECT, and reports a rejected tunnel", async () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
-    const files = await selfSigned(folder, ["discovery.internal"], 1, silentLogger);
+    const files = await ensureSelfSigned(folder, ["discovery.internal"], 1, silentLogger);
     const cert = readFileSync(files.certFile);
     const key = readFileSync(files.keyFile);
     const service = await listen(
@@ -60,9 +60,9 @@ describe("HttpClient with a proxy", () => {
       } else socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
     });
     const route = { tls: { ca: cert }, proxyUrl: new URL(`http://127.0.0.1:${await listen(proxy)}`) };
-    expect(await bodyOf("https://discovery.internal/t", route)).toBe("value=x");
+    expect(await fetchBody("https://discovery.internal/t", route)).toBe("value=x");
     expect(asked).toEqual(["discovery.internal:443"]);
-    await expect(bodyOf("https://elsewhere.internal:1/t", route)).rejects.toThrow(
+    await expect(fetchBody("https://elsewhere.internal:1/t", route)).rejects.toThrow(
       "the proxy refused to connect to elsewhere.internal:1: 403 Forbidden",
     );
   });

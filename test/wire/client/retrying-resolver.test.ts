@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { NameResolver } from "#lib/resolver.ts";
-import { recordingLogger, zone } from "#test/node/bootstrap/support.ts";
+import { createRecordingLogger, fakeResolver } from "#test/node/bootstrap/support.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 
 const NEVER = new AbortController().signal;
@@ -21,14 +21,14 @@ function failing(times: number, code = "ENOTFOUND"): NameResolver & { asked: num
 
 test("RetryingResolver caches a resolved host", async () => {
   const names = failing(0);
-  const resolver = new RetryingResolver(names, recordingLogger().logger, NEVER);
+  const resolver = new RetryingResolver(names, createRecordingLogger().logger, NEVER);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
   expect(names.asked).toBe(1);
 });
 
 test("RetryingResolver retries a host that does not resolve yet, and logs it", async () => {
-  const { logger, lines } = recordingLogger();
+  const { logger, lines } = createRecordingLogger();
   const resolver = new RetryingResolver(failing(1), logger, NEVER);
   expect(await resolver.addresses("a")).toEqual(["192.0.2.1"]);
   expect(lines.map(({ msg, error }) => [msg, error])).toEqual([
@@ -44,7 +44,7 @@ test.each([
   ["EAI_AGAIN", "lookup a: i/o timeout"],
   ["EOTHER", "lookup a: x"],
 ])("RetryingResolver gives up on %s with Go's error message", async (code, message) => {
-  const { logger, lines } = recordingLogger();
+  const { logger, lines } = createRecordingLogger();
   const resolver = new RetryingResolver(failing(Number.POSITIVE_INFINITY, code), logger, NEVER, 0);
   await expect(resolver.addresses("a")).rejects.toThrow(message);
   expect(lines.map(({ msg }) => msg)).toEqual(["failed to resolve URL Host; returning"]);
@@ -52,7 +52,11 @@ test.each([
 
 test("RetryingResolver stops waiting when its signal aborts", async () => {
   const controller = new AbortController();
-  const resolver = new RetryingResolver(zone({}, {}), recordingLogger().logger, controller.signal);
+  const resolver = new RetryingResolver(
+    fakeResolver({}, {}),
+    createRecordingLogger().logger,
+    controller.signal,
+  );
   const asked = resolver.addresses("a");
   controller.abort();
   await expect(asked).rejects.toThrow(/abort/i);

@@ -60,10 +60,10 @@ test.each([
 ])("a gRPC call with %s fails with grpc-go's status", async (_what, frames, code, text) => {
   const client = await connect();
   client.send(...frames);
-  const trailers = await client.trailers(1);
+  const trailers = await client.waitForTrailers(1);
   expect(trailers).toMatchObject({ "grpc-status": code, "grpc-message": text });
   // A response without messages has its headers and trailers in one block.
-  expect(client.of("headers", 1)).toHaveLength(1);
+  expect(client.listFrames("headers", 1)).toHaveLength(1);
 });
 
 test("a gRPC message with invalid gzip data fails with a decompression error", async () => {
@@ -72,7 +72,7 @@ test("a gRPC message with invalid gzip data fails with a decompression error", a
     headers(1, grpcHeaders("Echo", "grpc-encoding", "gzip")),
     data(1, message(Buffer.from("no gzip"), 1)),
   );
-  expect((await client.trailers(1))["grpc-message"]).toMatch(
+  expect((await client.waitForTrailers(1))["grpc-message"]).toMatch(
     /^grpc: failed to decompress the received message: /,
   );
 });
@@ -80,26 +80,26 @@ test("a gRPC message with invalid gzip data fails with a decompression error", a
 test("a gRPC response is compressed only if the client both sends and accepts gzip", async () => {
   const client = await connect();
   const body = Buffer.alloc(5000, "x");
-  const ask = (id: number, ...more: string[]): void =>
+  const sendCall = (id: number, ...more: string[]): void =>
     client.send(
       headers(id, grpcHeaders("Echo", "grpc-encoding", "gzip", ...more)),
       data(id, message(gzipSync(body), 1)),
     );
-  ask(1, "grpc-accept-encoding", "identity,deflate,gzip");
-  expect(await client.trailers(1)).toMatchObject({ "grpc-encoding": "gzip", "grpc-status": "0" });
-  const [packed] = client.of("data", 1);
+  sendCall(1, "grpc-accept-encoding", "identity,deflate,gzip");
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-encoding": "gzip", "grpc-status": "0" });
+  const [packed] = client.listFrames("data", 1);
   expect(packed?.payload[0]).toBe(1);
   expect(gunzipSync(packed?.payload.subarray(5) ?? NOTHING).equals(body)).toBe(true);
-  ask(3, "grpc-accept-encoding", "identity");
-  expect(await client.trailers(3)).not.toHaveProperty("grpc-encoding");
-  expect(client.of("data", 3)[0]?.payload.length).toBe(5005);
+  sendCall(3, "grpc-accept-encoding", "identity");
+  expect(await client.waitForTrailers(3)).not.toHaveProperty("grpc-encoding");
+  expect(client.listFrames("data", 3)[0]?.payload.length).toBe(5005);
 });
 
 test("a gRPC response has the content type of its request", async () => {
   const client = await connect();
   const list = grpcHeaders("Echo").with(9, "application/grpc+proto");
   client.send(headers(1, list), data(1, one));
-  expect(await client.trailers(1)).toMatchObject({ "content-type": "application/grpc+proto" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "content-type": "application/grpc+proto" });
 });
 
 test("an expired deadline notifies both client and handler", async () => {
@@ -115,7 +115,7 @@ test("an expired deadline notifies both client and handler", async () => {
   ]);
   const client = await connect(methods);
   client.send(headers(1, grpcHeaders("Wait", "grpc-timeout", "30m")), data(1, one));
-  expect(await client.trailers(1)).toMatchObject({
+  expect(await client.waitForTrailers(1)).toMatchObject({
     "grpc-status": "4",
     "grpc-message": "context deadline exceeded",
   });
@@ -133,7 +133,7 @@ test("a failed call gets one header block, with its message percent-encoded", as
   ]);
   const client = await connect(detailed);
   client.send(call(1, "Detailed"));
-  expect(await client.trailers(1)).toEqual({
+  expect(await client.waitForTrailers(1)).toEqual({
     ":status": "200",
     "content-type": "application/grpc",
     "grpc-status": "10",
@@ -162,14 +162,14 @@ test("a paused gRPC stream delivers nothing until resumed, and delivers its end 
   ]);
   const client = await connect(methods);
   client.send(headers(1, grpcHeaders("Slow")), data(1, Buffer.concat([one, message(Buffer.from("two"))])));
-  await client.settled();
+  await client.roundTrip();
   expect(seen).toEqual(["one"]);
   go?.();
   // A resumed stream may wait for its client's turn.
   await expect.poll(() => seen, { interval: 1 }).toEqual(["one", "two"]);
   go?.();
   await expect.poll(() => seen, { interval: 1 }).toEqual(["one", "two", "end"]);
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
 test("a message listener added late gets buffered messages, and its exception fails the call", async () => {
@@ -187,11 +187,11 @@ test("a message listener added late gets buffered messages, and its exception fa
   ]);
   const client = await connect(methods);
   client.send(headers(1, grpcHeaders("Late")), data(1, one, false));
-  await client.settled();
+  await client.roundTrip();
   listen?.();
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "9", "grpc-message": "too late" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "9", "grpc-message": "too late" });
   // The client had not half-closed the stream.
-  expect(await client.reset(1)).toBe("noError");
+  expect(await client.waitForReset(1)).toBe("noError");
 });
 
 test("client pings that follow sent data do not count as too many pings", async () => {
@@ -206,14 +206,14 @@ test("client pings that follow sent data do not count as too many pings", async 
   ]);
   const client = await connect(methods);
   client.send(call(1, "Watch"));
-  await client.settled();
+  await client.roundTrip();
   for (let times = 1; times <= 10; times++) {
     say?.();
-    await client.until(() => client.of("data", 1).length === times);
+    await client.waitForFrame(() => client.listFrames("data", 1).length === times);
     client.send(frame(FrameType.ping, 0, 0, "0000000000000001"));
-    await client.until(() => client.of("ping").length === times);
+    await client.waitForFrame(() => client.listFrames("ping").length === times);
   }
-  expect(client.of("goAway")).toEqual([]);
+  expect(client.listFrames("goAway")).toEqual([]);
 });
 
 test("a handler's writes have no effect after the client has reset the stream", async () => {
@@ -235,10 +235,10 @@ test("a handler's writes have no effect after the client has reset the stream", 
   client.send(call(1, "Watch"));
   await expect.poll(() => finish).toBeDefined();
   client.send(frame(FrameType.rstStream, 0, 1, "00000008"));
-  await client.settled();
+  await client.roundTrip();
   finish?.();
-  await client.settled();
+  await client.roundTrip();
   expect(done).toEqual([true, true]);
-  expect(client.of("data")).toEqual([]);
-  expect(client.of("headers", 1)).toEqual([]);
+  expect(client.listFrames("data")).toEqual([]);
+  expect(client.listFrames("headers", 1)).toEqual([]);
 });

@@ -15,8 +15,8 @@ function recorder(lengthMax = Number.POSITIVE_INFINITY): {
 } {
   const seen: [number, Buffer][] = [];
   const reader = new MessageReader({
-    begins: (length) => length <= lengthMax,
-    message(flag, bytes) {
+    handlePrefix: (length) => length <= lengthMax,
+    handleMessage(flag, bytes) {
       seen.push([flag, Buffer.from(bytes)]);
       return true;
     },
@@ -63,11 +63,11 @@ test("MessageReader stops reading after a rejected message", () => {
 test("MessageReader reads the length prefix as unsigned", () => {
   const lengths: number[] = [];
   const reader = new MessageReader({
-    begins(length) {
+    handlePrefix(length) {
       lengths.push(length);
       return false;
     },
-    message: () => true,
+    handleMessage: () => true,
   });
   reader.read(Uint8Array.of(0, 255, 255, 255, 255), 0, 5);
   expect(lengths).toEqual([2 ** 32 - 1]);

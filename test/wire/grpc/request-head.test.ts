@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { readHead, valuesOf } from "#wire/grpc/request-head.ts";
+import { getHeaderValues, parseRequestHead } from "#wire/grpc/request-head.ts";
 
 const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authority", "host:1"];
-const grpc = (...fields: string[]): ReturnType<typeof readHead> =>
-  readHead([...base, "content-type", "application/grpc", ...fields]);
+const grpc = (...fields: string[]): ReturnType<typeof parseRequestHead> =>
+  parseRequestHead([...base, "content-type", "application/grpc", ...fields]);
 
 test("readHead parses a gRPC request's method, path, timeout and encodings", () => {
   const head = grpc(
@@ -28,7 +28,7 @@ test("readHead parses a gRPC request's method, path, timeout and encodings", () 
       rejection: undefined,
     },
   });
-  expect(valuesOf(head?.fields ?? [], "te")).toEqual(["trailers"]);
+  expect(getHeaderValues(head?.fields ?? [], "te")).toEqual(["trailers"]);
 });
 
 test.each([
@@ -39,7 +39,7 @@ test.each([
   ["application/json", undefined],
   ["", undefined],
 ])("content-type %j is answered with %j", (type, answered) => {
-  expect(readHead([...base, "content-type", type])?.grpc?.contentType).toBe(answered);
+  expect(parseRequestHead([...base, "content-type", type])?.grpc?.contentType).toBe(answered);
 });
 
 /** RFC 9113 §8.2, §8.3. */
@@ -64,7 +64,7 @@ test.each([
   ["two lengths", [...base, "content-length", "1", "content-length", "2"]],
   ["an invalid length", [...base, "content-length", "-1"]],
 ])("readHead rejects a request with %s", (_what, headers) => {
-  expect(readHead(headers)).toBeUndefined();
+  expect(parseRequestHead(headers)).toBeUndefined();
 });
 
 test.each([
@@ -76,7 +76,7 @@ test.each([
 });
 
 test("a gRPC request with a method other than POST gets 405", () => {
-  const head = readHead([":method", "GET", ...base.slice(2), "content-type", "application/grpc"]);
+  const head = parseRequestHead([":method", "GET", ...base.slice(2), "content-type", "application/grpc"]);
   expect(head?.grpc?.rejection).toMatchObject({
     httpStatus: "405",
     message: 'Received a HEADERS frame with :method "GET" which should be POST',
@@ -84,6 +84,6 @@ test("a gRPC request with a method other than POST gets 405", () => {
 });
 
 test("readHead uses the Host header when :authority is missing", () => {
-  expect(readHead([...base.slice(0, 6), "host", "h"])?.authority).toBe("h");
-  expect(readHead([":method", "CONNECT", ":authority", "h"])?.authority).toBe("h");
+  expect(parseRequestHead([...base.slice(0, 6), "host", "h"])?.authority).toBe("h");
+  expect(parseRequestHead([":method", "CONNECT", ":authority", "h"])?.authority).toBe("h");
 });

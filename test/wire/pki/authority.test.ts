@@ -17,18 +17,18 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { HAS_OPENSSL } from "#test/support/certificates.ts";
 import {
   type Authority,
-  certificateFiles,
   createAuthority,
-  filesOf,
+  getKeyPairFiles,
   isRevoked,
   issuePair,
+  listCertificateFiles,
   openAuthority,
   readCertificates,
   renewCertificate,
   revoke,
 } from "#wire/pki/authority.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { revokedSerials } from "#wire/pki/revocation-list.ts";
+import { parseRevokedSerials } from "#wire/pki/revocation-list.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");
@@ -43,7 +43,7 @@ const authorityIn = (folder: string, days = 100, now = NOW): Authority =>
   createAuthority(folder, "test authority", days * DAY_MS, now);
 
 function issue(authority: Authority, folder: string, name: string, days = 10, now = NOW): KeyPairFiles {
-  const files = filesOf(folder, name);
+  const files = getKeyPairFiles(folder, name);
   const wanted = {
     commonName: name,
     hosts: ["a.example", "10.0.0.1"],
@@ -74,7 +74,7 @@ test("an issued certificate is signed by the CA, names its hosts, and has a key 
   expect([folder, keyFile, join(folder, "ca.key")].map((path) => statSync(path).mode & 0o777)).toEqual([
     0o700, 0o600, 0o600,
   ]);
-  expect(certificateFiles(folder)).toEqual([join(folder, "ca.pem"), certFile]);
+  expect(listCertificateFiles(folder)).toEqual([join(folder, "ca.pem"), certFile]);
 });
 
 test("the CA never overwrites an existing certificate or key", () => {
@@ -95,7 +95,7 @@ test("a new CA is not created beside an old CA's revocation list", () => {
   const folder = emptyFolder();
   const { crlFile, caFile } = authorityIn(folder);
   rmSync(caFile);
-  rmSync(filesOf(folder, "ca").keyFile);
+  rmSync(getKeyPairFiles(folder, "ca").keyFile);
   expect(() => authorityIn(folder)).toThrow(`${crlFile} already exists; remove it`);
   expect(existsSync(caFile)).toBe(false);
 });
@@ -158,7 +158,7 @@ test("revoked certificates stay on the revocation list when more are added", () 
   const [one, two] = ["one", "two"].map((name) => only(issue(authority, folder, name).certFile));
   const listed = (): bigint[] => {
     const { crlFile: path } = authority;
-    return [...revokedSerials({ path, content: readFileSync(path) })];
+    return [...parseRevokedSerials({ path, content: readFileSync(path) })];
   };
   const serials = [one, two].map((each) => BigInt(`0x${each?.serialNumber}`));
   expect(listed()).toEqual([]);
@@ -197,7 +197,7 @@ test("revoking a certificate also revokes the ones that it was renewed from", ()
     false,
   ]);
   const { crlFile: path } = authority;
-  expect(revokedSerials({ path, content: readFileSync(path) }).size).toBe(3);
+  expect(parseRevokedSerials({ path, content: readFileSync(path) }).size).toBe(3);
 });
 
 test("a revoked certificate cannot be renewed, and a CA revokes only certificates that it issued", () => {
@@ -206,9 +206,9 @@ test("a revoked certificate cannot be renewed, and a CA revokes only certificate
   const authority = authorityIn(folder);
   const { certFile } = issue(authority, folder, "infra1");
   const certificate = only(certFile);
-  const strangers = authorityIn(other);
-  expect(() => revoke(strangers, [certificate], NOW)).toThrow(/CN=infra1 was not signed by the CA in/);
-  expect(() => revoke(strangers, [strangers.certificate], NOW)).toThrow(/is a CA and cannot be revoked/);
+  const otherCa = authorityIn(other);
+  expect(() => revoke(otherCa, [certificate], NOW)).toThrow(/CN=infra1 was not signed by the CA in/);
+  expect(() => revoke(otherCa, [otherCa.certificate], NOW)).toThrow(/is a CA and cannot be revoked/);
   revoke(authority, [certificate], NOW);
   expect(isRevoked(authority, certificate)).toBe(true);
   expect(() => renewCertificate(authority, certFile, NOW)).toThrow(/infra1\.pem was revoked/);
@@ -247,7 +247,7 @@ test("the CA carries the entries of a crl.pem over to crl.der, and keeps both cu
   appendFileSync(pem, `-----BEGIN X509 CRL-----\n${readFileSync(der, "base64")}\n-----END X509 CRL-----\n`);
   rmSync(der);
   expect(isRevoked(authority, first)).toBe(true);
-  const count = (path: string): number => revokedSerials({ path, content: readFileSync(path) }).size;
+  const count = (path: string): number => parseRevokedSerials({ path, content: readFileSync(path) }).size;
   const second = only(issue(authority, folder, "second").certFile);
   expect(count(der)).toBe(1);
   revoke(authority, [second], NOW);

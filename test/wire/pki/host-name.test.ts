@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { issueCertificate } from "#wire/pki/certificate.ts";
-import { alternativeNames, matchesHost } from "#wire/pki/host-name.ts";
+import { matchesHost, parseAlternativeNames } from "#wire/pki/host-name.ts";
 
 function certificate(name: string, names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue(name, 1, names).certFile));
@@ -17,7 +17,7 @@ describe.skipIf(!HAS_OPENSSL)("host name matching (needs openssl)", () => {
     expect(hosts.filter((host) => matchesHost(one, host))).toEqual(hosts);
     const others = ["b.test", "x.y.b.test", "a.test.evil", "10.0.0.2", "fd00::2", "", "c"];
     expect(others.filter((host) => matchesHost(one, host))).toEqual([]);
-    expect(alternativeNames(one)).toEqual({
+    expect(parseAlternativeNames(one)).toEqual({
       dns: ["a.test", "*.b.test"],
       ip: ["10.0.0.1", "FD00:0:0:0:0:0:0:1"],
     });
@@ -26,7 +26,7 @@ describe.skipIf(!HAS_OPENSSL)("host name matching (needs openssl)", () => {
   test("ignores the common name, even without alternative names", () => {
     const one = certificate("a.test", "");
     expect(matchesHost(one, "a.test")).toBe(false);
-    expect(alternativeNames(one)).toEqual({ dns: [], ip: [] });
+    expect(parseAlternativeNames(one)).toEqual({ dns: [], ip: [] });
   });
 
   test("accepts a wildcard only as a whole label", () => {
@@ -36,7 +36,7 @@ describe.skipIf(!HAS_OPENSSL)("host name matching (needs openssl)", () => {
   test("does not take text inside a URI name for a DNS name", () => {
     const names = certificate("c", "@all\n[all]\nURI.1=u://x/, DNS:evil.test\nDNS.1=a.test");
     expect(names.subjectAltName).toContain("DNS:evil.test");
-    expect(alternativeNames(names).dns).toEqual(["a.test"]);
+    expect(parseAlternativeNames(names).dns).toEqual(["a.test"]);
   });
 });
 

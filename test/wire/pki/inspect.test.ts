@@ -6,25 +6,25 @@ import { expect, onTestFinished, test } from "vitest";
 import {
   type Authority,
   createAuthority,
-  filesOf,
+  getKeyPairFiles,
   issuePair,
   readCertificates,
   revoke,
 } from "#wire/pki/authority.ts";
-import { certificateFaults } from "#wire/pki/certificate-faults.ts";
+import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
 import { inspectFile } from "#wire/pki/inspect.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");
 const after = (days: number): Date => new Date(NOW.getTime() + days * DAY_MS);
 
-interface Made {
+interface Fixture {
   readonly folder: string;
   readonly authority: Authority;
   readonly issue: (name: string, usages?: readonly ("server" | "client")[]) => string;
 }
 
-function make(): Made {
+function make(): Fixture {
   const folder = mkdtempSync(join(tmpdir(), "quorate-inspect-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const authority = createAuthority(folder, "test authority", 1000 * DAY_MS, NOW);
@@ -32,7 +32,7 @@ function make(): Made {
     folder,
     authority,
     issue(name, usages = ["server", "client"]) {
-      const files = filesOf(folder, name);
+      const files = getKeyPairFiles(folder, name);
       issuePair(authority, files, { commonName: name, hosts: ["10.0.0.1"], usages }, 100 * DAY_MS, NOW);
       return files.certFile;
     },
@@ -69,7 +69,11 @@ test("certificate inspection reports a missing usage or host name", () => {
   expect(codes(issue("infra1-peer", ["server"]))).toEqual(["usage_missing"]);
   const [certificate] = readCertificates(issue("infra2"));
   if (certificate === undefined) throw new Error("none was made");
-  const faults = certificateFaults(certificate, { now: NOW, usages: [], hosts: ["10.0.0.1", "a.example"] });
+  const faults = findCertificateFaults(certificate, {
+    now: NOW,
+    usages: [],
+    hosts: ["10.0.0.1", "a.example"],
+  });
   expect(faults).toMatchObject([
     { code: "name_missing", what: "is not valid for a.example: its names are 10.0.0.1" },
   ]);
@@ -79,7 +83,7 @@ test.for(["8e9e05c52164694d.dns1.zone", "e9e05c52164694d-client.dns1.zone."])(
   "the advice for the SRV target %s names its domain, which is known in advance",
   (host) => {
     const faults = readCertificates(make().issue("a")).flatMap((certificate) =>
-      certificateFaults(certificate, { now: NOW, usages: [], hosts: [host] }),
+      findCertificateFaults(certificate, { now: NOW, usages: [], hosts: [host] }),
     );
     expect(faults.map(({ fix }) => fix)).toEqual([expect.stringContaining("`--discovery-srv dns1.zone`")]);
   },

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
-import { openRevocations, refuseRevoked } from "#wire/pki/revocation.ts";
+import { checkNotRevoked, openRevocations } from "#wire/pki/revocation.ts";
 
 const read = ({ certFile }: Issued): X509Certificate => new X509Certificate(readFileSync(certFile));
 
@@ -17,8 +17,8 @@ describe.skipIf(!HAS_OPENSSL)("a revocation list (needs openssl)", () => {
     const { pem, der } = authority.revoke(bad);
     for (const file of [pem, der]) {
       const revoked = await openRevocations(file, silentLogger);
-      expect(() => refuseRevoked(revoked(), read(good))).not.toThrow();
-      expect(() => refuseRevoked(revoked(), read(bad))).toThrow(
+      expect(() => checkNotRevoked(revoked(), read(good))).not.toThrow();
+      expect(() => checkNotRevoked(revoked(), read(bad))).toThrow(
         `transport: certificate serial ${read(bad).serialNumber.toLowerCase()} revoked`,
       );
     }
@@ -48,7 +48,7 @@ describe.skipIf(!HAS_OPENSSL)("a revocation list (needs openssl)", () => {
     const leaf = read(authority.issue("leaf"));
     const above = new X509Certificate(readFileSync(authority.caFile));
     const chained = { serialNumber: leaf.serialNumber, issuerCertificate: above } as X509Certificate;
-    expect(() => refuseRevoked(new Set([BigInt(`0x${above.serialNumber}`)]), chained)).toThrow("revoked");
+    expect(() => checkNotRevoked(new Set([BigInt(`0x${above.serialNumber}`)]), chained)).toThrow("revoked");
   });
 
   test("that is malformed fails with an error that names the file", async () => {

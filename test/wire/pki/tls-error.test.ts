@@ -1,6 +1,6 @@
 /** The wording of TLS errors. */
 import { expect, test } from "vitest";
-import { tlsErrorText } from "#wire/pki/tls-error.ts";
+import { describeTlsError } from "#wire/pki/tls-error.ts";
 
 const failed = (code: string, message: string): Error => Object.assign(new Error(message), { code });
 
@@ -21,5 +21,5 @@ test.each([
   ],
   [new Error("something else"), "something else"],
 ])("the TLS failure %s is reported in Go's wording", (error, text) => {
-  expect(tlsErrorText(error)).toBe(text);
+  expect(describeTlsError(error)).toBe(text);
 });

@@ -5,7 +5,7 @@ import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
-import { camel, PROTO_FILES } from "#scripts/proto/files.ts";
+import { PROTO_FILES, toCamelCase } from "#scripts/proto/files.ts";
 import { decodeEvent, encodeKeyValue, type KeyValue, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   decodeCompare,
@@ -51,7 +51,7 @@ interface Codec {
 }
 
 /** Every message of every generated file. */
-async function codecs(): Promise<Codec[]> {
+async function loadCodecs(): Promise<Codec[]> {
   const all: Codec[] = [];
   const packages: Record<string, string> = {
     auth: "authpb",
@@ -81,7 +81,7 @@ async function codecs(): Promise<Codec[]> {
   }
   return all;
 }
-const all = await codecs();
+const all = await loadCodecs();
 
 /** Generates random 64-bit numbers, including both ends of the range. */
 const wide = (signed: boolean): fc.Arbitrary<bigint> =>
@@ -90,7 +90,7 @@ const wide = (signed: boolean): fc.Arbitrary<bigint> =>
     : fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 
 /** Converts a bigint to protobufjs's representation of 64 bits. */
-const asLong = (value: bigint, unsigned: boolean): unknown => ({
+const toLong = (value: bigint, unsigned: boolean): unknown => ({
   low: Number(BigInt.asIntN(32, value)),
   high: Number(BigInt.asIntN(32, value >> 32n)),
   unsigned,
@@ -119,9 +119,9 @@ function scalar(field: protobuf.Field): fc.Arbitrary<{ ours: unknown; theirs: un
       if (isNumber)
         return (unsigned ? fc.maxSafeNat() : fc.maxSafeInteger()).map((value) => ({
           ours: value,
-          theirs: asLong(BigInt(value), unsigned),
+          theirs: toLong(BigInt(value), unsigned),
         }));
-      return wide(!unsigned).map((value) => ({ ours: value, theirs: asLong(value, unsigned) }));
+      return wide(!unsigned).map((value) => ({ ours: value, theirs: toLong(value, unsigned) }));
     }
     default:
       throw new Error(`no values for ${field.fullName}`);
@@ -154,7 +154,7 @@ function messages(type: protobuf.Type, depth = 0): fc.Arbitrary<{ ours: Message;
       if (rivals !== undefined && rivals[choice % rivals.length] !== field) continue;
       const value = values[at];
       if (value === undefined) continue;
-      ours[camel(field.name)] = value.ours;
+      ours[toCamelCase(field.name)] = value.ours;
       // In proto3, zero and empty values are omitted, except in a oneof.
       const isZero = (item: unknown): boolean =>
         item === 0 ||

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
-import { Reader, varintSize, varintSize64, Writer } from "#wire/proto/wire.ts";
+import { getVarintSize, getVarintSize64, Reader, Writer } from "#wire/proto/wire.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 /** Removes the spaces that separate the parts of a hex string. */
@@ -35,12 +35,12 @@ describe("protobuf varints", () => {
     );
   });
 
-  test("round-trip any safe integer, in the size that varintSize predicts", () => {
+  test("round-trip any safe integer, in the size that getVarintSize predicts", () => {
     fc.assert(
       fc.property(safe, (value) => {
         const writer = new Writer();
         writer.uint(1, value);
-        expect(writer.length).toBe(1 + varintSize(value));
+        expect(writer.length).toBe(1 + getVarintSize(value));
         expect(first(writer.finish()).uint()).toBe(value);
       }),
     );
@@ -51,7 +51,7 @@ describe("protobuf varints", () => {
       fc.property(uint64, (value) => {
         const writer = new Writer();
         writer.uint64(1, value);
-        expect(writer.length).toBe(1 + varintSize64(value));
+        expect(writer.length).toBe(1 + getVarintSize64(value));
         const written = writer.finish();
         expect(first(written).uint64()).toBe(value);
         expect(first(written).int64()).toBe(BigInt.asIntN(64, value));

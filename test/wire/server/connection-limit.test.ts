@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
-import { connectionLimit, divideConnectionLimit } from "#wire/server/connection-limit.ts";
+import { divideConnectionLimit, getConnectionLimit } from "#wire/server/connection-limit.ts";
 
 const limits = (soft: string): string =>
   `Limit                     Soft Limit           Hard Limit           Units\nMax open files            ${soft}                 1048576              files\n`;
 
 test("the connection limit is the open-file limit less a reserve, or 20,000 if there is none", () => {
-  expect(connectionLimit(limits("1024"))).toBe(874);
-  expect(connectionLimit(limits("100"))).toBe(1);
-  expect(connectionLimit(limits("unlimited"))).toBe(20_000);
-  expect(connectionLimit("")).toBe(20_000);
-  expect(connectionLimit()).toBeGreaterThan(0);
+  expect(getConnectionLimit(limits("1024"))).toBe(874);
+  expect(getConnectionLimit(limits("100"))).toBe(1);
+  expect(getConnectionLimit(limits("unlimited"))).toBe(20_000);
+  expect(getConnectionLimit("")).toBe(20_000);
+  expect(getConnectionLimit()).toBeGreaterThan(0);
 });
 
 test("peers or DNS clients get a tenth of the limit and a part of the reserve, and API clients the rest", () => {

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { pauseProcess } from "#test/support/pause-process.ts";
-import { holdToDeadlines } from "#wire/server/deadlines.ts";
+import { enforceDeadlines } from "#wire/server/deadlines.ts";
 
 /** Both ends of one connection. */
 async function pair(): Promise<{ readonly here: Socket; readonly there: Socket }> {
@@ -28,7 +28,7 @@ const failure = (socket: Socket): Promise<Error> => new Promise((resolve) => soc
 test("the write deadline closes a connection that the peer does not read, even as writes continue", async () => {
   const { here, there } = await pair();
   there.pause();
-  holdToDeadlines(here, { writeMs: 50, readMs: 0, reading: () => false });
+  enforceDeadlines(here, { writeMs: 50, readMs: 0, reading: () => false });
   const failed = failure(here);
   const writing = setInterval(() => here.write(Buffer.alloc(1024 * 1024)), 5);
   expect((await failed).message).toBe("write: i/o timeout");
@@ -38,7 +38,7 @@ test("the write deadline closes a connection that the peer does not read, even a
 test("the read deadline closes a silent connection only while a read is pending", async () => {
   const { here, there } = await pair();
   let isReading = false;
-  holdToDeadlines(here, { writeMs: 0, readMs: 30, reading: () => isReading });
+  enforceDeadlines(here, { writeMs: 0, readMs: 30, reading: () => isReading });
   here.resume();
   const quiet = new Promise((resolve) => {
     setTimeout(resolve, 100);
@@ -50,17 +50,17 @@ test("the read deadline closes a silent connection only while a read is pending"
   expect((await failure(here)).message).toBe("read: i/o timeout");
 });
 
-test("holdToDeadlines installs nothing when both deadlines are 0", async () => {
+test("enforceDeadlines installs nothing when both deadlines are 0", async () => {
   const { here } = await pair();
   const before = here.listenerCount("close");
-  holdToDeadlines(here, { writeMs: 0, readMs: 0, reading: () => true });
+  enforceDeadlines(here, { writeMs: 0, readMs: 0, reading: () => true });
   expect(here.listenerCount("close")).toBe(before);
 });
 
 test("input that arrives during a pause of the process meets the read deadline", async () => {
   const { here, there } = await pair();
   await setImmediate();
-  holdToDeadlines(here, { writeMs: 0, readMs: 20, reading: () => true });
+  enforceDeadlines(here, { writeMs: 0, readMs: 20, reading: () => true });
   const received = once(here, "data");
   there.write("x");
   pauseProcess(40);

@@ -1,9 +1,9 @@
 /** Which protocol a connection speaks. */
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { type DetectedProtocol, whenProtocolIsKnown } from "#wire/server/detect-protocol.ts";
+import { type DetectedProtocol, detectProtocol } from "#wire/server/detect-protocol.ts";
 
-interface Known {
+interface Detection {
   readonly protocol: DetectedProtocol;
   /** The first bytes, as the next reader of the socket sees them. */
   readonly seen: string;
@@ -11,13 +11,13 @@ interface Known {
 
 async function open(
   timeoutMs: number,
-): Promise<{ readonly client: Socket; readonly known: Promise<Known>; readonly gone: Promise<void> }> {
-  let tell: (known: Known) => void;
-  const known = new Promise<Known>((resolve) => {
+): Promise<{ readonly client: Socket; readonly known: Promise<Detection>; readonly gone: Promise<void> }> {
+  let tell: (known: Detection) => void;
+  const known = new Promise<Detection>((resolve) => {
     tell = resolve;
   });
   const server = createServer({ allowHalfOpen: true }, (socket) =>
-    whenProtocolIsKnown(socket, timeoutMs, (protocol) => {
+    detectProtocol(socket, timeoutMs, (protocol) => {
       expect(socket.isPaused()).toBe(true);
       socket.once("data", (chunk: Buffer) => tell({ protocol, seen: chunk.toString("latin1") })).resume();
     }),

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { joinHostPort } from "#lib/host-port.ts";
-import { boundTo, type ListenAddress, listen } from "#wire/server/listen.ts";
+import { getBoundAddress, type ListenAddress, listen } from "#wire/server/listen.ts";
 
 async function open(address: ListenAddress, reusePort = false): Promise<Server> {
   const server = createServer();
@@ -16,7 +16,7 @@ async function open(address: ListenAddress, reusePort = false): Promise<Server> 
   return server;
 }
 
-const portOf = (server: Server): number => Number(boundTo(server).split(":").at(-1));
+const getPort = (server: Server): number => Number(getBoundAddress(server).split(":").at(-1));
 
 function emptyFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "quorate-listen-"));
@@ -25,14 +25,14 @@ function emptyFolder(): string {
 }
 
 test("listen binds IPv4 and IPv6 addresses, and prefers IPv4 for a host name", async () => {
-  expect(boundTo(await open({ host: "127.0.0.1", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
-  expect(boundTo(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
-  expect(boundTo(await open({ host: "localhost", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
+  expect(getBoundAddress(await open({ host: "127.0.0.1", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
+  expect(getBoundAddress(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
+  expect(getBoundAddress(await open({ host: "localhost", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
   expect([joinHostPort("::", 1), joinHostPort("a.test", 1)]).toEqual(["[::]:1", "a.test:1"]);
 });
 
 test("listen explains a port in use, a foreign address and an unknown host", async () => {
-  const port = portOf(await open({ host: "127.0.0.1", port: 0 }));
+  const port = getPort(await open({ host: "127.0.0.1", port: 0 }));
   await expect(open({ host: "127.0.0.1", port })).rejects.toThrow(
     /^cannot listen on --flag URL: the port is in use, probably by .* or choose another port with --flag$/,
   );
@@ -45,7 +45,7 @@ test("listen explains a port in use, a foreign address and an unknown host", asy
 });
 
 test("a port can be shared only if every listener sets reusePort", async () => {
-  const port = portOf(await open({ host: "127.0.0.1", port: 0 }, true));
+  const port = getPort(await open({ host: "127.0.0.1", port: 0 }, true));
   await open({ host: "127.0.0.1", port }, true);
   await expect(open({ host: "127.0.0.1", port })).rejects.toThrow("the port is in use");
 });
@@ -53,7 +53,7 @@ test("a port can be shared only if every listener sets reusePort", async () => {
 test("a socket file is removed on close, and a stale one is replaced", async () => {
   const path = join(emptyFolder(), "localhost:2379");
   const first = await open({ path });
-  expect(boundTo(first)).toBe(path);
+  expect(getBoundAddress(first)).toBe(path);
   await expect(open({ path })).rejects.toThrow("another program listens on that socket file");
   await new Promise((resolve) => first.close(resolve));
   expect(existsSync(path)).toBe(false);

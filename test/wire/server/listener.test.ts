@@ -57,13 +57,13 @@ interface Wire {
   readonly closed: Promise<string>;
 }
 
-function wireOf(socket: Socket): Wire {
+function wrapSocket(socket: Socket): Wire {
   let text = "";
-  const looks = new Set<() => void>();
+  const checks = new Set<() => void>();
   socket.setEncoding("latin1").on("error", () => undefined);
   socket.on("data", (chunk: string) => {
     text += chunk;
-    for (const look of looks) look();
+    for (const check of checks) check();
   });
   onTestFinished(() => {
     socket.destroy();
@@ -74,17 +74,17 @@ function wireOf(socket: Socket): Wire {
     closed,
     until: (pattern) =>
       new Promise((resolve, reject) => {
-        const look = (): void => (pattern.test(text) ? resolve(text) : undefined);
-        looks.add(look);
-        look();
+        const check = (): void => (pattern.test(text) ? resolve(text) : undefined);
+        checks.add(check);
+        check();
         void closed.then(() => reject(new Error(`closed before ${String(pattern)}: ${text}`)));
       }),
   };
 }
 
-const wire = ({ port }: Opened): Wire => wireOf(connect({ port, host: "127.0.0.1" }));
+const wire = ({ port }: Opened): Wire => wrapSocket(connect({ port, host: "127.0.0.1" }));
 const secureWire = ({ port }: Opened, options: ConnectionOptions): Wire =>
-  wireOf(connectTls({ port, host: "127.0.0.1", ...options }));
+  wrapSocket(connectTls({ port, host: "127.0.0.1", ...options }));
 
 const GET = "GET /a HTTP/1.1\r\nHost: q\r\n\r\n";
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -209,46 +209,49 @@ describe("a listener without TLS", () => {
         onRequest: ({ url }, outgoing) => (url === "/wait" ? outgoing.flushHeaders() : outgoing.end()),
         ...options,
       });
-      const dial = (localAddress: string): Wire => wireOf(connect({ port, host: "127.0.0.1", localAddress }));
-      const ask = async (localAddress: string, path: string, client = ""): Promise<Wire> => {
+      const dial = (localAddress: string): Wire =>
+        wrapSocket(connect({ port, host: "127.0.0.1", localAddress }));
+      const requestFrom = async (localAddress: string, path: string, client = ""): Promise<Wire> => {
         const opened = dial(localAddress);
         opened.socket.write(`GET ${path} HTTP/1.1\r\nHost: q\r\nFrom: ${client}\r\n\r\n`);
         await opened.until(/200 OK/);
         return opened;
       };
-      return { dial, ask };
+      return { dial, requestFrom };
     }
 
     test("a new network replaces a connection of the heaviest one, and an idle one first", async () => {
-      const { ask } = await openSmall(5);
-      const modest = await ask("127.0.1.1", "/");
-      const neighbour = await ask("127.0.2.1", "/");
-      const busy = await ask("127.0.2.2", "/wait");
-      const idle = await ask("127.0.2.2", "/");
-      await ask("127.0.2.2", "/wait");
-      await ask("127.0.3.1", "/wait");
+      const { requestFrom } = await openSmall(5);
+      const modest = await requestFrom("127.0.1.1", "/");
+      const neighbour = await requestFrom("127.0.2.1", "/");
+      const busy = await requestFrom("127.0.2.2", "/wait");
+      const idle = await requestFrom("127.0.2.2", "/");
+      await requestFrom("127.0.2.2", "/wait");
+      await requestFrom("127.0.3.1", "/wait");
       await idle.closed;
       expect(busy.socket.closed).toBe(false);
-      await ask("127.0.4.1", "/wait");
+      await requestFrom("127.0.4.1", "/wait");
       await busy.closed;
       expect([modest.socket.closed, neighbour.socket.closed]).toEqual([false, false]);
     });
 
     test("the heaviest address keeps its busy connections and loses the new one, with a warning", async () => {
       const lines: string[] = [];
-      const { ask, dial } = await openSmall(1, { logger: createLogger("warn", (line) => lines.push(line)) });
-      const busy = await ask("127.0.0.1", "/wait");
+      const { requestFrom, dial } = await openSmall(1, {
+        logger: createLogger("warn", (line) => lines.push(line)),
+      });
+      const busy = await requestFrom("127.0.0.1", "/wait");
       expect(await dial("127.0.0.1").closed).toBe("");
       expect(busy.socket.closed).toBe(false);
       expect(lines.join("")).toContain("too many open connections");
     });
 
     test("a proxy's connections count for the clients behind it", async () => {
-      const { ask } = await openSmall(3, { forwardedFor: ({ headers }) => headers.from });
-      const member = await ask("127.0.0.1", "/wait", "192.0.2.1");
-      const greedy = await ask("127.0.0.1", "/wait", "198.51.100.1");
-      await ask("127.0.0.1", "/wait", "198.51.100.1");
-      await ask("127.0.0.1", "/wait", "203.0.113.1");
+      const { requestFrom } = await openSmall(3, { forwardedFor: ({ headers }) => headers.from });
+      const member = await requestFrom("127.0.0.1", "/wait", "192.0.2.1");
+      const greedy = await requestFrom("127.0.0.1", "/wait", "198.51.100.1");
+      await requestFrom("127.0.0.1", "/wait", "198.51.100.1");
+      await requestFrom("127.0.0.1", "/wait", "203.0.113.1");
       await greedy.closed;
       expect(member.socket.closed).toBe(false);
     });
@@ -342,7 +345,7 @@ describe("closing a listener", () => {
 });
 
 describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
-  async function secured(
+  async function openWithTls(
     options: Partial<ListenerOptions> = {},
     more: Partial<ServerTlsOptions> & { readonly mutual?: boolean } = {},
   ): Promise<{
@@ -361,7 +364,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   }
 
   test("serves http and https on one port", async () => {
-    const { listener, ca } = await secured({ plain: true });
+    const { listener, ca } = await openWithTls({ plain: true });
     expect(listener.urls.map((url) => url.replace(/\d+$/, ""))).toEqual([
       "http://127.0.0.1:",
       "https://127.0.0.1:",
@@ -384,7 +387,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
       stalledMs: 10_000,
       logger: silentLogger,
     });
-    const { listener, ca } = await secured({ onHttp2: (socket) => http2.serve(socket) });
+    const { listener, ca } = await openWithTls({ onHttp2: (socket) => http2.serve(socket) });
     const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca });
     onTestFinished(() => session.destroy());
     const stream = session.request({ ":path": "/b" });
@@ -401,7 +404,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
     const onHttp2 = (socket: Socket): void => {
       socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
     };
-    const { listener, ca } = await secured({ onHttp2 });
+    const { listener, ca } = await openWithTls({ onHttp2 });
     secureWire(listener, { ca }).socket.write(`${PREFACE}and more`);
     expect(await taken.promise).toBe(`${PREFACE}and more`);
   });
@@ -410,7 +413,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
     [undefined, "h2"],
     [true, "http/1.1"],
   ])("chooses the protocol when the client offers both (preferHttp1: %s)", async (preferHttp1, chosen) => {
-    const { listener, ca } = await secured({
+    const { listener, ca } = await openWithTls({
       onHttp2: (socket) => socket.destroy(),
       ...(preferHttp1 === undefined ? {} : { preferHttp1 }),
     });
@@ -420,27 +423,27 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   });
 
   test("logs a rejected client with etcd's fields", async () => {
-    const { listener, authority, ca } = await secured(
+    const { listener, authority, ca } = await openWithTls(
       {},
       { mutual: true, allowed: { commonNames: ["good"], hostnames: [] } },
     );
-    const shown = (name: string): ConnectionOptions => {
+    const clientOptions = (name: string): ConnectionOptions => {
       const { certFile, keyFile } = authority.issue(name, 1, "IP:127.0.0.1,DNS:x.test");
       return { ca, cert: readFileSync(certFile), key: readFileSync(keyFile) };
     };
-    const good = secureWire(listener, shown("good"));
+    const good = secureWire(listener, clientOptions("good"));
     good.socket.write(GET);
     await good.until(/served/);
     expect(listener.rejected).toEqual([]);
 
     await secureWire(listener, {
-      ...shown("bad"),
+      ...clientOptions("bad"),
       servername: "d.test",
       checkServerIdentity: () => undefined,
     }).closed;
     await secureWire(listener, { ca }).closed;
-    const stranger = makeAuthority().issue("good");
-    const strange = { cert: readFileSync(stranger.certFile), key: readFileSync(stranger.keyFile) };
+    const untrusted = makeAuthority().issue("good");
+    const strange = { cert: readFileSync(untrusted.certFile), key: readFileSync(untrusted.keyFile) };
     await secureWire(listener, { ca, ...strange }).closed;
     const plain = wire(listener);
     plain.socket.write(GET);
@@ -464,7 +467,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   });
 
   test("times out a partial or missing handshake", async () => {
-    const { listener } = await secured({ limits: { ...LIMITS, headersMs: 50 } });
+    const { listener } = await openWithTls({ limits: { ...LIMITS, headersMs: 50 } });
     const half = wire(listener);
     const silent = wire(listener);
     half.socket.write("\x16\x03\x01\x02\x00\x01", "latin1");
@@ -476,7 +479,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   });
 
   test("closes a connection whose body stalls", async () => {
-    const { listener, ca } = await secured({
+    const { listener, ca } = await openWithTls({
       limits: { ...LIMITS, readMs: 60 },
       onRequest: (incoming) => incoming.resume(),
     });
@@ -486,7 +489,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   });
 
   test("closes a connection that is idle after its handshake when the listener closes", async () => {
-    const { listener, ca } = await secured();
+    const { listener, ca } = await openWithTls();
     const quiet = secureWire(listener, { ca });
     await new Promise((resolve) => quiet.socket.once("secureConnect", resolve));
     await listener.close(60_000);

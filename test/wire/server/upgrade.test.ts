@@ -20,7 +20,7 @@ const LIMITS = {
 /**
  * Sends the text to a listener whose handler takes over connections at `/taken`. Returns everything that comes back.
  */
-async function tell(text: string): Promise<string> {
+async function exchange(text: string): Promise<string> {
   const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },
     namedBy: "--test",
@@ -40,23 +40,29 @@ async function tell(text: string): Promise<string> {
   onTestFinished(() => listener.close(0));
   const socket = connect(Number(listener.urls[0]?.split(":").at(-1)), "127.0.0.1");
   socket.write(text);
-  let heard = "";
-  for await (const chunk of socket) heard += String(chunk);
-  return heard;
+  let received = "";
+  for await (const chunk of socket) received += String(chunk);
+  return received;
 }
 
-const asking = (path: string, protocol: string, more = ""): string =>
+const upgradeRequest = (path: string, protocol: string, more = ""): string =>
   `GET ${path} HTTP/1.1\r\nHost: q\r\nConnection: Upgrade${more}\r\nUpgrade: ${protocol}\r\n\r\n`;
 
 test("a handler may take over a WebSocket upgrade or answer it normally", async () => {
-  expect(await tell(`${asking("/taken", "WebSocket")}more`)).toBe("taken with more");
-  expect(await tell(asking("/other", "websocket"))).toMatch(/^HTTP\/1\.1 200 OK[^]*served \/other$/);
+  expect(await exchange(`${upgradeRequest("/taken", "WebSocket")}more`)).toBe("taken with more");
+  expect(await exchange(upgradeRequest("/other", "websocket"))).toMatch(
+    /^HTTP\/1\.1 200 OK[^]*served \/other$/,
+  );
 });
 
 test("an upgrade to a protocol other than WebSocket is served as a normal request", async () => {
-  expect(await tell(asking("/taken", "h2c", ", close"))).toMatch(/^HTTP\/1\.1 200 OK[^]*served \/taken$/);
+  expect(await exchange(upgradeRequest("/taken", "h2c", ", close"))).toMatch(
+    /^HTTP\/1\.1 200 OK[^]*served \/taken$/,
+  );
 });
 
 test("a WebSocket upgrade closes a connection that has responses pending", async () => {
-  expect(await tell(`GET /never HTTP/1.1\r\nHost: q\r\n\r\n${asking("/taken", "websocket")}`)).toBe("");
+  expect(
+    await exchange(`GET /never HTTP/1.1\r\nHost: q\r\n\r\n${upgradeRequest("/taken", "websocket")}`),
+  ).toBe("");
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { member, report } from "#test/discovery/support/signed-messages.ts";
-import { isNewer, type ReportedMember, sameMembers } from "#wire/signed/messages.ts";
+import { hasSameMembers, isNewerReport, type ReportedMember } from "#wire/signed/messages.ts";
 
 test("reports are ordered by generation and then by sequence, and a replay is not newer", () => {
   const at = (generation: number, sequence: number) => ({
@@ -8,13 +8,20 @@ test("reports are ordered by generation and then by sequence, and a replay is no
     token: "",
   });
   const others = [undefined, at(1, 9), at(2, 4), at(2, 5), at(2, 6), at(3, 1)];
-  expect(others.map((other) => isNewer(at(2, 5), other))).toEqual([true, true, true, false, false, false]);
+  expect(others.map((other) => isNewerReport(at(2, 5), other))).toEqual([
+    true,
+    true,
+    true,
+    false,
+    false,
+    false,
+  ]);
 });
 
 test("two lists have the same members in any order, but not if one lacks a member", () => {
   const both = [member(1), member(2)];
-  expect(sameMembers(both, both.toReversed())).toBe(true);
-  expect([sameMembers(both, [member(1)]), sameMembers([member(1)], both)]).toEqual([false, false]);
+  expect(hasSameMembers(both, both.toReversed())).toBe(true);
+  expect([hasSameMembers(both, [member(1)]), hasSameMembers([member(1)], both)]).toEqual([false, false]);
 });
 
 test.for<Partial<ReportedMember>>([
@@ -25,5 +32,5 @@ test.for<Partial<ReportedMember>>([
   { isLearner: true },
   { agentPort: 2385 },
 ])("a list whose member has changed to %j is another list", (change) => {
-  expect(sameMembers([member(1), member(2)], [member(1), member(2, change)])).toBe(false);
+  expect(hasSameMembers([member(1), member(2)], [member(1), member(2, change)])).toBe(false);
 });

@@ -7,7 +7,7 @@ import {
   registration,
   report,
 } from "#test/discovery/support/signed-messages.ts";
-import { parseMessage, reportedText } from "#wire/signed/parse-message.ts";
+import { parseMessage, toReportedText } from "#wire/signed/parse-message.ts";
 
 const token = "0".repeat(48);
 const MALFORMED: Error = expect.objectContaining({ code: "value_malformed" });
@@ -72,11 +72,11 @@ test("a rejection names the field's path, and stays short however large the valu
 test.for(["a\r\nb", "x".repeat(1000), "😀".repeat(200), "a\ud800b"])(
   "any error text can become a reason in a report (%#)",
   (text) => {
-    const found = { backupFault: reportedText(text) };
+    const found = { backupFault: toReportedText(text) };
     expect(parse(report(1, 1, { health: health(1, found) }))).toMatchObject({ health: found });
   },
 );
 
 test("a reason keeps its words apart when it loses its line breaks", () => {
-  expect(reportedText("disk\r\nfull")).toBe("disk full");
+  expect(toReportedText("disk\r\nfull")).toBe("disk full");
 });

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
-import { signAsStranger } from "#test/discovery/support/signed-messages.ts";
+import { signWithForeignKey } from "#test/discovery/support/signed-messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 
@@ -27,7 +27,7 @@ test.each([
 });
 
 test("an attacker's message that names another token verifies for neither token", () => {
-  const forged = signAsStranger(key.token, { purpose: "deletion", time: 1 });
+  const forged = signWithForeignKey(key.token, { purpose: "deletion", time: 1 });
   for (const token of [key.token, forged.ownToken])
     expect(() => verifyMessage(token, forged.envelope)).toThrow(BAD_SIGNATURE);
 });

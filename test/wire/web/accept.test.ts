@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { wantedBy } from "#wire/web/accept.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
 
 test.for([
   ["text/html,application/xhtml+xml,application/xml;q=0.9,image/webp,*/*;q=0.8", "page"],
@@ -25,5 +25,5 @@ test.for([
   ["TEXT/HTML", "data"],
   [`text/html${",a/b".repeat(1000)}`, "data"],
 ] as const)("the header Accept: %s selects %s", ([accept, wanted]) => {
-  expect(wantedBy(accept)).toBe(wanted);
+  expect(negotiateResponseKind(accept)).toBe(wanted);
 });

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { assetName, findAsset } from "#wire/web/assets.ts";
+import { findAsset, getAssetName } from "#wire/web/assets.ts";
 
 test("an asset is cacheable indefinitely, under a name with its content hash", () => {
-  const name = assetName("page.css");
+  const name = getAssetName("page.css");
   expect(name).toMatch(/^page\.[0-9a-f]{8}\.css$/);
   const asset = findAsset(name);
   expect(Buffer.from(asset?.body ?? [])).toEqual(readFileSync("public/page.css"));
@@ -16,5 +16,5 @@ test("an asset is cacheable indefinitely, under a name with its content hash", (
 test("an asset is not served without its hash or with a wrong one", () => {
   for (const name of ["page.css", "page.00000000.css", "../package.json", ""])
     expect(findAsset(name)).toBeUndefined();
-  expect(() => assetName("absent.css")).toThrow("there is no public/absent.css");
+  expect(() => getAssetName("absent.css")).toThrow("there is no public/absent.css");
 });

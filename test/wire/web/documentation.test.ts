@@ -51,12 +51,12 @@ test("every documentation page stays below 60 KB with its styles and scripts", a
 });
 
 test("a page is rendered once, and unknown paths share a page", async () => {
-  const textOf = async (name: string) =>
+  const fetchText = async (name: string) =>
     (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
-  const first = [await textOf("internals/raft"), await textOf("one")];
+  const first = [await fetchText("internals/raft"), await fetchText("one")];
   const reads = vi.spyOn(DOCUMENTS, "get");
   onTestFinished(() => reads.mockRestore());
-  expect([await textOf("internals/raft"), await textOf("another")]).toEqual(first);
+  expect([await fetchText("internals/raft"), await fetchText("another")]).toEqual(first);
   expect(reads).not.toHaveBeenCalled();
 });
 

@@ -1,7 +1,7 @@
 /** Streams of server-sent events as a browser reads them, with fake views. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { type EventStreamOptions, EventStreams, type View } from "#wire/web/event-stream.ts";
+import { type EventStreamOptions, EventStreams, type LiveView } from "#wire/web/event-stream.ts";
 
 const options: EventStreamOptions = {
   streamsMax: 100,
@@ -12,10 +12,10 @@ const options: EventStreamOptions = {
   },
 };
 
-const unnoticed = () => () => undefined;
+const ignoreOpening = () => () => undefined;
 
 /** Returns a function that reads the next chunk, or undefined once the stream has ended. */
-function reading(response: Response): () => Promise<string | undefined> {
+function createReader(response: Response): () => Promise<string | undefined> {
   const reader = (response.body ?? new ReadableStream()).getReader();
   return async () => {
     const { value } = await reader.read();
@@ -24,7 +24,7 @@ function reading(response: Response): () => Promise<string | undefined> {
 }
 
 /** Fakes a view that the test can change, and that counts how often it is rendered. */
-function changeable(content: string): { now: View; looks: number; look: () => Promise<View> } {
+function fakeView(content: string): { now: LiveView; looks: number; look: () => Promise<LiveView> } {
   const view = {
     now: { content, over: false },
     looks: 0,
@@ -41,23 +41,23 @@ const event = (content: string, name = "view"): string =>
 
 test("an event stream sends the current view and each change, rendered once for all subscribers", async () => {
   const streams = new EventStreams(options);
-  const view = changeable("one\nline");
-  const pages = [1, 2, 3].map(() => reading(streams.open("t", "", view.look, unnoticed)));
+  const view = fakeView("one\nline");
+  const pages = [1, 2, 3].map(() => createReader(streams.open("t", "", view.look, ignoreOpening)));
   for (const next of pages) expect(await next()).toBe(`retry: 2000\n${event("one\nline")}`);
   const before = view.looks;
   view.now = { content: "two", over: false };
   // Many changes in one turn of the event loop cause only one event.
-  for (let n = 0; n < 50; n++) streams.changed("t");
-  streams.changed("other");
+  for (let n = 0; n < 50; n++) streams.notifyChange("t");
+  streams.notifyChange("other");
   for (const next of pages) expect(await next()).toBe(event("two"));
   expect(view.looks - before).toBe(1);
 });
 
 test("an event stream ends after a final view", async () => {
   const streams = new EventStreams(options);
-  const view = changeable("gone");
+  const view = fakeView("gone");
   view.now = { content: "gone", over: true };
-  const next = reading(streams.open("t", "", view.look, unnoticed));
+  const next = createReader(streams.open("t", "", view.look, ignoreOpening));
   expect(await next()).toBe(`retry: 2000\n${event("gone", "over")}`);
   expect(await next()).toBeUndefined();
   expect(streams.size).toBe(0);
@@ -65,8 +65,8 @@ test("an event stream ends after a final view", async () => {
 
 test("an idle event stream sends keep-alive comments and refreshes its view periodically", async () => {
   const streams = new EventStreams({ ...options, refreshMs: 1 });
-  const view = changeable("a minute ago");
-  const next = reading(streams.open("t", "", view.look, unnoticed));
+  const view = fakeView("a minute ago");
+  const next = createReader(streams.open("t", "", view.look, ignoreOpening));
   await next();
   expect(await next()).toBe(": still here\n\n");
   view.now = { content: "2 minutes ago", over: false };
@@ -76,28 +76,28 @@ test("an idle event stream sends keep-alive comments and refreshes its view peri
 
 test("a view is not rendered after its last subscriber has left", async () => {
   const streams = new EventStreams({ ...options, refreshMs: 1 });
-  const view = changeable("x");
-  const { body } = streams.open("t", "", view.look, unnoticed);
+  const view = fakeView("x");
+  const { body } = streams.open("t", "", view.look, ignoreOpening);
   const reader = (body ?? new ReadableStream()).getReader();
   await reader.read();
   await reader.cancel();
   // Let a rendering that has already started finish.
   await sleep(5);
   const { looks } = view;
-  streams.changed("t");
+  streams.notifyChange("t");
   await sleep(20);
   expect([view.looks - looks, streams.size]).toEqual([0, 0]);
 });
 
 test("a slow event stream reader skips to the newest view", async () => {
   const streams = new EventStreams(options);
-  const view = changeable("0");
-  const next = reading(streams.open("t", "", view.look, unnoticed));
+  const view = fakeView("0");
+  const next = createReader(streams.open("t", "", view.look, ignoreOpening));
   await next();
   for (let n = 1; n <= 5; n++) {
     view.now = { content: String(n), over: false };
     const before = view.looks;
-    streams.changed("t");
+    streams.notifyChange("t");
     await expect.poll(() => view.looks, { interval: 1 }).toBeGreaterThan(before);
   }
   expect(await next()).toBe(event("1"));
@@ -111,8 +111,8 @@ test("the oldest event stream ends when a limit is reached, and all end when the
     return () => ends.delete(end);
   };
   const streams = new EventStreams({ ...options, streamsMax: 3, topicStreamsMax: 2 });
-  const open = (topic: string): ReturnType<typeof reading> =>
-    reading(streams.open(topic, "", changeable(topic).look, opened));
+  const open = (topic: string): ReturnType<typeof createReader> =>
+    createReader(streams.open(topic, "", fakeView(topic).look, opened));
   const a1 = open("a");
   const a2 = open("a");
   await a1();
@@ -132,7 +132,7 @@ test("beyond the total, the heaviest network loses a page", () => {
   const streams = new EventStreams({ ...options, streamsMax: 2 });
   const ended: string[] = [];
   const open = (topic: string, from: string): Response =>
-    streams.open(topic, "", changeable(topic).look, () => () => ended.push(topic), from);
+    streams.open(topic, "", fakeView(topic).look, () => () => ended.push(topic), from);
   open("modest", "192.0.2.1");
   open("first", "198.51.100.1");
   open("second", "198.51.100.2");
@@ -143,22 +143,22 @@ test("an event stream stays open when rendering fails, and resumes after the nex
   const errors: unknown[] = [];
   const streams = new EventStreams({ ...options, onError: (error) => errors.push(error) });
   let broken = true;
-  const look = (): Promise<View> =>
+  const look = (): Promise<LiveView> =>
     broken ? Promise.reject(new Error("disk")) : Promise.resolve({ content: "back", over: false });
-  const next = reading(streams.open("t", "", look, unnoticed));
+  const next = createReader(streams.open("t", "", look, ignoreOpening));
   await expect.poll(() => errors, { interval: 1 }).toHaveLength(1);
   broken = false;
-  streams.changed("t");
+  streams.notifyChange("t");
   expect(await next()).toBe(`retry: 2000\n${event("back")}`);
 });
 
 test("pages share the bytes of their view", async () => {
   const streams = new EventStreams(options);
-  const view = changeable("x".repeat(100_000));
+  const view = fakeView("x".repeat(100_000));
   const [one, other] = await Promise.all(
     [1, 2].map(
       async () =>
-        (await streams.open("t", "", view.look, unnoticed).body?.getReader().read())?.value as Uint8Array,
+        (await streams.open("t", "", view.look, ignoreOpening).body?.getReader().read())?.value as Uint8Array,
     ),
   );
   expect(one?.buffer).toBe(other?.buffer);
@@ -166,9 +166,9 @@ test("pages share the bytes of their view", async () => {
 
 test("a topic has four views at most, and the others are never rendered", async () => {
   const streams = new EventStreams(options);
-  const view = changeable("x");
+  const view = fakeView("x");
   const pages = Array.from({ length: 50 }, (_, n) =>
-    reading(streams.open("t", `host ${n}`, view.look, unnoticed)),
+    createReader(streams.open("t", `host ${n}`, view.look, ignoreOpening)),
   );
   const events = await Promise.all(pages.map((next) => next()));
   expect([events.filter(Boolean).length, view.looks, streams.size]).toEqual([4, 4, 4]);
@@ -177,7 +177,9 @@ test("a topic has four views at most, and the others are never rendered", async 
 test("when all views together are too large, the pages of the largest one end", async () => {
   const streams = new EventStreams(options);
   const pages = [10, 0, 7].map((megabytes) =>
-    reading(streams.open(String(megabytes), "", changeable("x".repeat(megabytes * 2 ** 20)).look, unnoticed)),
+    createReader(
+      streams.open(String(megabytes), "", fakeView("x".repeat(megabytes * 2 ** 20)).look, ignoreOpening),
+    ),
   );
   await Promise.all(pages.map((next) => next()));
   expect(await pages[0]?.()).toBeUndefined();

@@ -4,18 +4,18 @@ import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { renderMarkdown } from "#wire/web/render-markdown.ts";
 
-const urlOf = (target: string) => (target === "a.md" ? "a" : undefined);
+const resolveLink = (target: string) => (target === "a.md" ? "a" : undefined);
 const block = (code: string, label: string) => (copyable(raw(code), label) as Awaited<Markup>).toString();
 
 test("Markdown headings get GitHub's anchors", async () => {
   const source = "# Use `--data-dir`, *now*!\n## etcd 3.6\n## etcd 3.6\n## `a: … <b>` & c's";
-  const { parts } = await renderMarkdown(source, urlOf);
+  const { parts } = await renderMarkdown(source, resolveLink);
   expect(parts.map(({ id }) => id)).toEqual(["use---data-dir-now", "etcd-36", "etcd-36-1", "a--b--cs"]);
 });
 
 test("a table's row that defines a flag or a term gets an anchor", async () => {
   const source = "# A\n\n| B | C |\n|-|-|\n| `--name TEXT` | d |\n| **front end** | e |\n| f | g |";
-  const { content } = await renderMarkdown(source, urlOf);
+  const { content } = await renderMarkdown(source, resolveLink);
   expect(String(await content).match(/(?<=<tr id=")[^"]+/g)).toEqual([":--name", ":front-end"]);
 });
 
@@ -36,11 +36,11 @@ test.for([
     block("<samp><kbd>a \\\n\n  b</kbd>\nc\n&gt; d</samp>", "Copy the commands"),
   ],
 ] as const)("in rendered Markdown, %s", async ([, source, expected]) => {
-  const { content } = await renderMarkdown(source, urlOf);
+  const { content } = await renderMarkdown(source, resolveLink);
   expect(String(await content).trim()).toBe(expected);
 });
 
 test("the search sees a callout's text without its marker", async () => {
-  const { parts } = await renderMarkdown("# A\n\n> [!WARNING]\n> b", urlOf);
+  const { parts } = await renderMarkdown("# A\n\n> [!WARNING]\n> b", resolveLink);
   expect(parts[0]?.passages).toEqual(["b"]);
 });

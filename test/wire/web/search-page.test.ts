@@ -9,8 +9,8 @@ import { SearchIndex } from "#wire/web/search-index.ts";
 import { SearchPage } from "#wire/web/search-page.ts";
 
 const search = new SearchPage();
-const htmlOf = async (query: string): Promise<string> =>
-  String(await (await search.content(query, "", ownLane)).main);
+const renderSearch = async (query: string): Promise<string> =>
+  String(await (await search.render(query, "", ownLane)).main);
 
 const SMALL = new Map([["a", Buffer.from("# A\n\nshown <b>\n\n<!-- test: hidden -->\n")]]);
 
@@ -37,17 +37,17 @@ test.for([
     /#request-cluster-id-mismatch$/,
   ],
 ] as const)("a search for %s has %s among its first three results", async ([query, expected]) => {
-  const links = (await htmlOf(query)).match(/(?<=<li><a href=")[^"]+/g) ?? [];
+  const links = (await renderSearch(query)).match(/(?<=<li><a href=")[^"]+/g) ?? [];
   expect(links.slice(0, 3)).toContainEqual(expect.stringMatching(expected));
 });
 
 test("a result highlights the match and escapes the text, and comments are not searched", async () => {
   spyOnBuilds();
   const page = new SearchPage();
-  expect(String(await (await page.content("show", "", ownLane)).main)).toContain(
+  expect(String(await (await page.render("show", "", ownLane)).main)).toContain(
     "<p><mark>shown</mark> &lt;b&gt;</p>",
   );
-  expect((await page.content("hidden", "", ownLane)).title).toBe("No results");
+  expect((await page.render("hidden", "", ownLane)).title).toBe("No results");
 });
 
 test("no query makes the search fail or adds markup to its page", async () => {
@@ -66,7 +66,7 @@ test("no query makes the search fail or adds markup to its page", async () => {
   );
   await fc.assert(
     fc.asyncProperty(fc.array(pieces), async (parts) => {
-      expect(await htmlOf(parts.join(""))).not.toContain("<script");
+      expect(await renderSearch(parts.join(""))).not.toContain("<script");
     }),
     { numRuns: 30 },
   );
@@ -92,10 +92,10 @@ test("the search index is built once at the first query, and freed when nobody s
   onTestFinished(() => void vi.useRealTimers());
   const page = new SearchPage();
   expect(builds).toHaveBeenCalledTimes(0);
-  await Promise.all([page.content("a", "", ownLane), page.content("b", "", ownLane)]);
+  await Promise.all([page.render("a", "", ownLane), page.render("b", "", ownLane)]);
   expect(builds).toHaveBeenCalledTimes(1);
   vi.runOnlyPendingTimers();
-  await page.content("a", "", ownLane);
+  await page.render("a", "", ownLane);
   expect(builds).toHaveBeenCalledTimes(2);
 });
 
@@ -104,12 +104,12 @@ test("a search is answered before the searches of a client that has sent many", 
   spyOnBuilds();
   const documentation = new Documentation([], "/");
   const order: string[] = [];
-  const ask = (name: string, lane: Lane) =>
+  const sendSearch = (name: string, lane: Lane) =>
     documentation.respond("http://service/docs/search?q=shown", lane).then(() => order.push(name));
   const greedy = new Lane("192.0.2.1");
   await Promise.all([
-    ...Array.from({ length: 50 }, () => ask("greedy", greedy)),
-    ask("other", new Lane("192.0.2.2")),
+    ...Array.from({ length: 50 }, () => sendSearch("greedy", greedy)),
+    sendSearch("other", new Lane("192.0.2.2")),
   ]);
   expect(order.indexOf("other")).toBeLessThan(10);
 });

@@ -7,19 +7,19 @@ import { Readable } from "node:stream";
 import type { SecureContext } from "node:tls";
 import { buildQueryString, type HttpRequest, HttpResponse } from "@smithy/core/protocols";
 import { readBody } from "#lib/bytes/read-body.ts";
-import { codeOf, EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { nodeTls } from "#lib/node-tls.ts";
-import { urlTarget } from "#wire/client/dial-target.ts";
-import { explainFailure } from "#wire/client/http-client.ts";
-import { finishRequest, responseOf } from "#wire/client/http-request.ts";
-import { chooseProxy, describeRoute } from "#wire/client/proxy-for.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import { chooseProxy, describeRoute } from "#wire/client/choose-proxy.ts";
+import { toDialTarget } from "#wire/client/dial-target.ts";
+import { explainNetworkFailure } from "#wire/client/http-client.ts";
+import { finishRequest, waitForResponse } from "#wire/client/http-request.ts";
 import { routeRequest } from "#wire/client/route-request.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 import { withoutGuard } from "./guard-metadata-requests.ts";
 
 /** The library passes the options of `send` on to the handler. */
-export interface CallOptions {
+export interface AwsCallOptions {
   readonly abortSignal?: AbortSignal;
   /** If present, a successful response is streamed, and fails beyond this size. */
   readonly downloadBytesMax?: number;
@@ -60,11 +60,11 @@ export class AwsHttpHandler {
     return withoutGuard(() => this.#send(request, options));
   }
 
-  async #send(request: HttpRequest, options: CallOptions): Promise<{ response: HttpResponse }> {
+  async #send(request: HttpRequest, options: AwsCallOptions): Promise<{ response: HttpResponse }> {
     const { abortSignal, downloadBytesMax, steps = 1, onResponse } = options;
     const { protocol, hostname, port, method, headers } = request;
     const url = new URL(`${protocol}//${hostname}${port === undefined ? "" : `:${port}`}`);
-    const target = urlTarget(url);
+    const target = toDialTarget(url);
     const proxy = chooseProxy(target);
     const query = buildQueryString(request.query);
     // We never give the library a stream to send.
@@ -73,7 +73,7 @@ export class AwsHttpHandler {
     const limitMs = this.#stepMs * (steps + Math.floor((body?.length ?? 0) / STEP_BYTES));
     const timeout = new AbortController();
     const timer = new IoTimeout(limitMs, () =>
-      timeout.abort(timeoutError(`no complete response within ${limitMs / 1000} s`)),
+      timeout.abort(createTimeoutError(`no complete response within ${limitMs / 1000} s`)),
     );
     let outgoing: ClientRequest | undefined;
     try {
@@ -88,7 +88,7 @@ export class AwsHttpHandler {
         signal: AbortSignal.any(abortSignal ? [timeout.signal, abortSignal] : [timeout.signal]),
       });
       outgoing.setTimeout(this.#stepMs, () =>
-        timeout.abort(timeoutError(`no progress for ${this.#stepMs / 1000} s`)),
+        timeout.abort(createTimeoutError(`no progress for ${this.#stepMs / 1000} s`)),
       );
       const incoming = await sendBody(outgoing, body);
       const { statusCode = 0, statusMessage } = incoming;
@@ -107,7 +107,7 @@ export class AwsHttpHandler {
       outgoing?.destroy();
       abortSignal?.throwIfAborted();
       const cause: unknown = timeout.signal.reason ?? error;
-      const problem = `the request to ${url.origin}${describeRoute(proxy)} failed: ${explainFailure(cause).problem}`;
+      const problem = `the request to ${url.origin}${describeRoute(proxy)} failed: ${explainNetworkFailure(cause).problem}`;
       throw new EnvironmentError("unreachable", problem, { advice: this.#advise(cause), cause });
     } finally {
       timer.clear();
@@ -122,12 +122,12 @@ export class AwsHttpHandler {
   }
 
   #getSecureContext(): SecureContext {
-    this.#secureContext ??= nodeTls().createSecureContext(chooseTrust(this.#ca));
+    this.#secureContext ??= loadNodeTls().createSecureContext(chooseTrust(this.#ca));
     return this.#secureContext;
   }
 
   #advise(cause: unknown): string | undefined {
-    const code = codeOf(cause);
+    const code = getErrorCode(cause);
     if (code === "ERR_SSL_WRONG_VERSION_NUMBER") return "try http:// in the endpoint";
     if (!/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(code)) return undefined;
     return this.#ca === undefined
@@ -147,7 +147,7 @@ function sendBody(request: ClientRequest, body: Uint8Array | string | undefined)
   };
   const timer = setTimeout(send, CONTINUE_TIMEOUT_MS);
   request.once("continue", send);
-  return responseOf(request).finally(() => clearTimeout(timer));
+  return waitForResponse(request).finally(() => clearTimeout(timer));
 }
 
 async function* limitDownload(
@@ -171,15 +171,19 @@ async function* limitDownload(
       yield chunk;
     }
   } catch (cause) {
-    throw new EnvironmentError("unreachable", `the download failed: ${explainFailure(cause).problem}`, {
-      cause,
-    });
+    throw new EnvironmentError(
+      "unreachable",
+      `the download failed: ${explainNetworkFailure(cause).problem}`,
+      {
+        cause,
+      },
+    );
   } finally {
     timer.clear();
   }
 }
 
 /** Creates an error whose cause has the code ETIMEDOUT, which makes the library retry. */
-function timeoutError(message: string): Error {
+function createTimeoutError(message: string): Error {
   return new Error(message, { cause: Object.assign(new Error(message), { code: "ETIMEDOUT" }) });
 }

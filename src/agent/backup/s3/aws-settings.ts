@@ -3,8 +3,8 @@ import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { loadSharedConfigFiles } from "@smithy/core/config";
-import { codeOf, EnvironmentError, messageOf } from "#lib/errors.ts";
-import { certificateIn } from "#wire/pki/key-pair.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
+import { parsePemCertificate } from "#wire/pki/key-pair.ts";
 
 export interface AwsSettings {
   /** The config file and the credentials file, which need not exist. */
@@ -42,7 +42,7 @@ export async function readAwsSettings(env: Section): Promise<AwsSettings> {
   });
   const profile = env["AWS_PROFILE"] || env["AWS_DEFAULT_PROFILE"] || "default";
   if (profile !== "default" && !(profile in configFile) && !(profile in credentialsFile))
-    throw invalid(
+    throw createSettingError(
       `the AWS profile ${JSON.stringify(profile)} is in neither ${files.join(" nor ")}`,
       "check AWS_PROFILE and AWS_CONFIG_FILE",
     );
@@ -53,7 +53,7 @@ export async function readAwsSettings(env: Section): Promise<AwsSettings> {
   const services = section["services"];
   const servicesSection = services === undefined ? {} : configFile[`services.${services}`];
   if (servicesSection === undefined)
-    throw invalid(
+    throw createSettingError(
       `the profile ${profile} names [services ${services}], which is not in ${files[0]}`,
       "add that section",
     );
@@ -71,7 +71,7 @@ export async function readAwsSettings(env: Section): Promise<AwsSettings> {
 
   const style = section["s3.addressing_style"] ?? "auto";
   if (!["auto", "path", "virtual"].includes(style))
-    throw invalid(
+    throw createSettingError(
       `addressing_style in the profile ${profile} is ${JSON.stringify(style)}`,
       "expected auto, path or virtual",
     );
@@ -104,14 +104,14 @@ function locateFile(env: Section, variable: string, name: string): string {
   try {
     if (given || existsSync(file)) accessSync(file, constants.R_OK);
   } catch (error) {
-    if (codeOf(error) !== "ENOENT") throw unreadable(file, variable, error);
+    if (getErrorCode(error) !== "ENOENT") throw createUnreadableError(file, variable, error);
   }
   return file;
 }
 
 function checkEndpoint([url, source]: Setting): string | undefined {
   if (url === undefined || (/^https?:\/\//i.test(url) && URL.canParse(url))) return url;
-  throw invalid(
+  throw createSettingError(
     `${source} is ${JSON.stringify(url)}, which is not an http or https URL`,
     url.includes("://") ? "expected https://HOST or https://HOST:PORT" : `write https://${url}`,
   );
@@ -123,9 +123,9 @@ function readBundle([file, source]: Setting): Buffer | undefined {
   try {
     bundle = readFileSync(file);
   } catch (error) {
-    throw unreadable(file, source, error);
+    throw createUnreadableError(file, source, error);
   }
-  certificateIn(`${file} (${source})`, bundle);
+  parsePemCertificate(`${file} (${source})`, bundle);
   return bundle;
 }
 
@@ -137,12 +137,12 @@ function readKeys(env: Section): AwsSettings["keys"] {
   return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
 }
 
-function invalid(problem: string, advice: string): EnvironmentError {
+function createSettingError(problem: string, advice: string): EnvironmentError {
   return new EnvironmentError("backup_failed", problem, { advice });
 }
 
-function unreadable(file: string, source: string, cause: unknown): EnvironmentError {
-  const problem = `cannot read ${file} (${source}): ${codeOf(cause) || messageOf(cause)}`;
+function createUnreadableError(file: string, source: string, cause: unknown): EnvironmentError {
+  const problem = `cannot read ${file} (${source}): ${getErrorCode(cause) || getErrorMessage(cause)}`;
   const advice = "for the files that a systemd unit can read, see `quorate docs reference/s3`";
   return new EnvironmentError("file_unreadable", problem, { advice, cause });
 }

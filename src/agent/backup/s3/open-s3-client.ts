@@ -1,7 +1,7 @@
 /** Configures the S3 library as the AWS CLI would be configured. */
 import { S3Client, type S3ServiceException } from "@aws-sdk/client-s3";
 import { defaultProvider } from "@aws-sdk/credential-provider-node";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { AwsHttpHandler } from "./aws-http-handler.ts";
 import { type AwsSettings, readAwsSettings } from "./aws-settings.ts";
 import { guardMetadataRequests } from "./guard-metadata-requests.ts";
@@ -37,7 +37,7 @@ function explainResponse(cause: unknown, { isPathStyle, files }: AwsSettings): u
   const status = $metadata?.httpStatusCode;
   if (status === undefined) return cause;
   if (isPathStyle && /virtual.?host|PathStyle/i.test(`${name} ${message}`))
-    return new EnvironmentError("backup_failed", messageOf(cause), {
+    return new EnvironmentError("backup_failed", getErrorMessage(cause), {
       advice: `set addressing_style = virtual under "s3 =" in ${files[0]}`,
       cause,
     });
@@ -68,7 +68,7 @@ function findCredentials(
   const provider = defaultProvider({ profile, configFilepath, filepath, clientConfig: { requestHandler } });
   return (options) =>
     guardMetadataRequests(() => provider(options)).catch((cause: unknown) => {
-      if (!messageOf(cause).includes("from any providers")) throw cause;
+      if (!getErrorMessage(cause).includes("from any providers")) throw cause;
       throw new EnvironmentError(
         "backup_failed",
         `found no credentials in ${configFilepath}, ${filepath} or the machine's metadata`,

@@ -1,8 +1,8 @@
 /** Where a machine keeps its member's data, the data that it has moved aside, and the data that it has staged. */
 import { existsSync, readdirSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { agentFolder } from "../agent-folder.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getAgentFolder } from "../agent-folder.ts";
 
 /** A data directory. An empty `walDir` means `member/wal`. */
 export interface DataLocation {
@@ -26,7 +26,7 @@ export function locateAside(own: DataLocation, folder: string): DataLocation {
 }
 
 export function locateStaged(own: DataLocation): DataLocation {
-  return relocate(own, join(agentFolder(own.dataDir), "staged"), "staged");
+  return relocate(own, join(getAgentFolder(own.dataDir), "staged"), "staged");
 }
 
 /**
@@ -34,7 +34,7 @@ export function locateStaged(own: DataLocation): DataLocation {
  * gets a suffix, because a rename cannot cross file systems.
  */
 function relocate(own: DataLocation, dataDir: string, suffix: string): DataLocation {
-  const paths = dataPaths(own);
+  const paths = getDataPaths(own);
   const wal = resolve(paths.wal);
   const isInside = wal.startsWith(resolve(paths.member) + sep);
   return { dataDir, walDir: isInside ? join(dataDir, relative(own.dataDir, wal)) : `${wal}.${suffix}` };

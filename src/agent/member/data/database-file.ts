@@ -2,14 +2,14 @@
 
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { readBbolt } from "#etcd/bbolt/reader.ts";
-import { codeOf, EnvironmentError, RefusedError, toProblem } from "#lib/errors.ts";
-import type { Bucket, StoredRevision } from "#node/storage/backend.ts";
+import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";
+import type { BackendBucket, StoredRevision } from "#node/storage/backend.ts";
 import { decodeRevisionKey } from "#node/storage/revision-key.ts";
 import { type FileContents, readSqlite } from "#node/storage/sqlite-file.ts";
 
 export interface DatabaseFile {
-  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
-  values(bucket: Bucket): Uint8Array[];
+  get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined;
+  values(bucket: BackendBucket): Uint8Array[];
   revisions(): Iterable<StoredRevision>;
 }
 
@@ -26,8 +26,8 @@ export function readDatabaseFile<T>(path: string, read: (file: DatabaseFile) => 
     if (isSqlite(path)) return readSqlite(path, (file) => read(wrapSqlite(file)));
     return readBbolt(path, (file) => read(wrapBbolt(file)));
   } catch (cause) {
-    if (cause instanceof EnvironmentError || codeOf(cause) === "") throw cause;
-    const isDamage = cause instanceof RefusedError || codeOf(cause).startsWith("SQLITE_CORRUPT");
+    if (cause instanceof EnvironmentError || getErrorCode(cause) === "") throw cause;
+    const isDamage = cause instanceof RefusedError || getErrorCode(cause).startsWith("SQLITE_CORRUPT");
     const problem = `cannot use the database ${path}: ${toProblem(cause).problem}`;
     throw new EnvironmentError(isDamage ? "backend_damaged" : "data_dir", problem, { cause });
   }

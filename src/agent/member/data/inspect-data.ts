@@ -11,7 +11,7 @@ import { statData } from "./stat-data.ts";
 import { statDatabase } from "./stat-database.ts";
 
 /** The inspection fails if the files have changed during this many reads in a row. */
-const READINGS_MAX = 5;
+const READS_MAX = 5;
 
 /**
  * Inspects the data, even while the member runs. A concurrent write can make a file look damaged, so damage only counts
@@ -21,7 +21,7 @@ const READINGS_MAX = 5;
  */
 export function inspectData(location: DataLocation): StoredData | undefined {
   let suspected: string | undefined;
-  for (let count = 0; count < READINGS_MAX; count += 1) {
+  for (let count = 0; count < READS_MAX; count += 1) {
     const { fingerprint } = statData(location);
     const data = describeData(location, readContents);
     if (data?.damage === undefined || statData(location).fingerprint === suspected) return data;

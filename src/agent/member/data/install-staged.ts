@@ -1,7 +1,7 @@
 /** Replaces the member's data with the recovered cluster's data. */
 import { existsSync } from "node:fs";
-import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { type DataLocation, locateStaged } from "./data-location.ts";
 import { clearData, moveDurably } from "./move-data-aside.ts";
@@ -12,11 +12,11 @@ import { clearData, moveDurably } from "./move-data-aside.ts";
  * @throws EnvironmentError, or a system error.
  */
 export function installStaged(location: DataLocation, logger: Logger): void {
-  const own = dataPaths(location);
-  const staged = dataPaths(locateStaged(location));
+  const own = getDataPaths(location);
+  const staged = getDataPaths(locateStaged(location));
   if (existsSync(staged.member)) {
     clearData(location, "a recovery or a restore has built a new cluster on this machine", logger);
-    forgetProxy(location.dataDir);
+    removeProxyFolder(location.dataDir);
     moveDurably(staged.member, own.member);
   }
   if (existsSync(staged.wal)) moveDurably(staged.wal, own.wal);

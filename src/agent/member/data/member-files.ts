@@ -6,10 +6,10 @@ import { hasBboltData } from "#etcd/bbolt/reader.ts";
 import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";
-import { paddedHex } from "#lib/bytes/padded-hex.ts";
+import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { consistentIndexOf } from "#node/storage/consistent-index.ts";
-import { generationPath, newestGeneration } from "#node/storage/generations.ts";
+import { readFileConsistentIndex } from "#node/storage/consistent-index.ts";
+import { findNewestGeneration, getGenerationPath } from "#node/storage/generations.ts";
 import type { Entry } from "#raft/message.ts";
 import { readDatabaseFile } from "./database-file.ts";
 import { StoredLog } from "./stored-log.ts";
@@ -37,7 +37,7 @@ export function openMemberFiles({ wal, snapshots }: DataPaths): MemberFiles {
   const log = new StoredLog(wal);
   const own = findOwnDatabase(snapshots);
   const toPath = ({ term, index }: LogPosition): string =>
-    join(snapshots, `${paddedHex(term)}-${paddedHex(index)}.snap`);
+    join(snapshots, `${toPaddedHex(term)}-${toPaddedHex(index)}.snap`);
   const start =
     log.marks.find((mark) => mark.index <= (own?.index ?? 0) || existsSync(toPath(mark))) ?? EMPTY_LOG;
   const database = chooseDatabase(snapshots, own, start.index);
@@ -56,8 +56,8 @@ export function openMemberFiles({ wal, snapshots }: DataPaths): MemberFiles {
 
 /** After an interrupted migration, the folder has both etcd's database and a node's. The newer one counts. */
 function findOwnDatabase(folder: string): DatabaseHead | undefined {
-  const generation = existsSync(folder) ? newestGeneration(folder) : 0;
-  const paths = generation > 0 ? [generationPath(folder, generation)] : [];
+  const generation = existsSync(folder) ? findNewestGeneration(folder) : 0;
+  const paths = generation > 0 ? [getGenerationPath(folder, generation)] : [];
   if (hasBboltData(join(folder, "db"))) paths.push(join(folder, "db"));
   return paths.map(readHead).toSorted((a, b) => b.index - a.index)[0];
 }
@@ -70,7 +70,7 @@ function chooseDatabase(
   if ((own?.index ?? 0) >= needed) return own;
   // A crash may have interrupted the installation of the leader's database.
   const received = ["db", "sqlite"]
-    .map((format) => join(folder, `${paddedHex(needed)}.snap.${format}`))
+    .map((format) => join(folder, `${toPaddedHex(needed)}.snap.${format}`))
     .find((path) => existsSync(path));
   if (received !== undefined) return readHead(received);
   // Accept a database that has no index because it was never used. If it has no members either, etcd has created it in
@@ -85,7 +85,7 @@ function chooseDatabase(
 function readHead(path: string): DatabaseHead {
   return readDatabaseFile(path, (file) => ({
     path,
-    index: consistentIndexOf(file),
+    index: readFileConsistentIndex(file),
     members: file.values("members").flatMap((value) => decodeContext(value)?.member ?? []),
   }));
 }

@@ -2,8 +2,8 @@
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -17,8 +17,8 @@ import { type DataLocation, listAside } from "./data-location.ts";
  */
 export function moveDataAside(config: DataLocation, reason: string, logger: Pick<Logger, "warn">): string {
   const dataDir = resolve(config.dataDir);
-  const { member } = dataPaths({ ...config, dataDir });
-  const wal = resolve(dataPaths(config).wal);
+  const { member } = getDataPaths({ ...config, dataDir });
+  const wal = resolve(getDataPaths(config).wal);
   try {
     makeDirectory(member);
     const lock = lockDataDir(dataDir, wal);
@@ -39,7 +39,7 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
     }
   } catch (cause) {
     if (cause instanceof EnvironmentError) throw cause;
-    const message = `cannot move the data in ${dataDir} aside: ${messageOf(cause)}`;
+    const message = `cannot move the data in ${dataDir} aside: ${getErrorMessage(cause)}`;
     throw new EnvironmentError("data_dir", message, { cause });
   }
 }
@@ -49,7 +49,7 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
  * @throws the errors of `moveDataAside`, or a system error.
  */
 export function clearData(location: DataLocation, reason: string, logger: Pick<Logger, "warn">): void {
-  const { member, snapshots, wal } = dataPaths(location);
+  const { member, snapshots, wal } = getDataPaths(location);
   const hasData = [snapshots, wal, join(member, "wal")].some((path) => existsSync(path));
   if (hasData) moveDataAside(location, reason, logger);
   // Without data, the folder holds only a lock or a registration mark.

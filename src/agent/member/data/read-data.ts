@@ -4,15 +4,15 @@ import { resolve } from "node:path";
 import type { Disk } from "#agent/ports/disk.ts";
 import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { DataLocation } from "./data-location.ts";
+import { explainDiskError } from "./disk-errors.ts";
 import { type MemberFiles, openMemberFiles } from "./member-files.ts";
-import { explainDiskError } from "./on-disk.ts";
 import { replayMembers } from "./replay-members.ts";
 import { statDatabase } from "./stat-database.ts";
 
@@ -27,7 +27,7 @@ const DAMAGE = ["wal_corrupt", "wal_mismatch", "log_gone", "backend_damaged", "b
  */
 export function readData(location: DataLocation): StoredData | undefined {
   const data = describeData(location);
-  const { member, wal } = dataPaths(location);
+  const { member, wal } = getDataPaths(location);
   // A running member's files change while we read them, and can look damaged. Taking the lock throws in that case.
   if (data?.damage !== undefined && existsSync(member)) lockDataDir(location.dataDir, wal).release();
   return data;
@@ -36,7 +36,7 @@ export function readData(location: DataLocation): StoredData | undefined {
 /** Reads the IDs at the head of the log, which may be in use. Returns undefined if they cannot be read. */
 export function readIdentity(location: DataLocation): ReturnType<Disk["readIdentity"]> {
   try {
-    const { clusterId, nodeId } = readMetadata(dataPaths(location).wal);
+    const { clusterId, nodeId } = readMetadata(getDataPaths(location).wal);
     const path = resolve(location.dataDir);
     return { clusterId: formatId(clusterId), memberId: formatId(nodeId), members: [], path };
   } catch {
@@ -54,7 +54,7 @@ export function describeData(
   location: DataLocation,
   readContents?: (files: MemberFiles, memberId: bigint) => DataContents,
 ): StoredData | undefined {
-  const paths = dataPaths(location);
+  const paths = getDataPaths(location);
   let data: StoredData = readIdentity(location) ?? { members: [], path: resolve(location.dataDir) };
   try {
     if (!hasMemberData(location)) return undefined;
@@ -73,7 +73,7 @@ export function describeData(
       throw explainDiskError("read the member's data", error);
     if (error.code !== "log_gone") return { ...data, damage: error.problem };
     // If the log is in its default place, then --wal-dir is wrong and the data is not damaged.
-    if (walExists(dataPaths({ ...location, walDir: "" }).wal)) throw error;
+    if (walExists(getDataPaths({ ...location, walDir: "" }).wal)) throw error;
     return { ...data, damage: `${error.problem} (--wal-dir)` };
   }
 }

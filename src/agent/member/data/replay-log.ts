@@ -6,18 +6,18 @@ import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:f
 import { join } from "node:path";
 import type { LogPosition } from "#agent/rules/log-position.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { dataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
-import { EnvironmentError, orRefusal, RefusedError } from "#lib/errors.ts";
+import { getDataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
+import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { readVersion } from "#node/replica/member-buckets.ts";
 import { DEFAULT_COST, hashPassword } from "#node/state/auth/bcrypt.ts";
-import { commandIn } from "#node/state/command.ts";
+import { toV3Command } from "#node/state/command.ts";
 import { mayHaveOldMembers } from "#node/state/old-members.ts";
 import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { exportDatabase } from "#node/storage/export-backend.ts";
-import { generationPath } from "#node/storage/generations.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
 import { importBbolt } from "#node/storage/import-bbolt.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile } from "#node/storage/sqlite-file.ts";
@@ -46,7 +46,7 @@ export async function replayLog<T>(
   workFolder: string,
   use: (path: string, lastEntry: LogPosition) => Promise<T>,
 ): Promise<T> {
-  const paths = dataPaths(location);
+  const paths = getDataPaths(location);
   makeDataFolder(paths.member);
   const folder = mkdtempSync(join(workFolder, "replay-"));
   const lock = lockDataDir(location.dataDir, paths.wal);
@@ -66,7 +66,7 @@ async function completeDatabase(files: MemberFiles, workFolder: string): Promise
 
   const folder = join(workFolder, "copy");
   makeDataFolder(folder);
-  await copyToSqlite(source, generationPath(folder, 1));
+  await copyToSqlite(source, getGenerationPath(folder, 1));
   if (isBehind) {
     const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
     try {
@@ -102,7 +102,7 @@ async function copyToSqlite(source: string | undefined, target: string): Promise
  * applied twice, exactly as they would be when it restarts.
  */
 function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
-  const machine = runToEnd(V3Machine.opening(backend, OPTIONS));
+  const machine = runToEnd(V3Machine.openInSteps(backend, OPTIONS));
   // The cluster version selects which checks apply. We do not store it, because the new cluster's member decides on its
   // own version.
   let clusterVersion = readVersion(backend) || undefined;
@@ -123,14 +123,14 @@ function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
 function readPayload({ type, index, data }: Entry): EntryPayload {
   if (type !== EntryType.normal) return { type: "empty" };
   // Copy the data, because the state machines keep views into a request, and the log's reader reuses its buffer.
-  const payload = orRefusal(() => decodePayload(new Uint8Array(data)));
-  if (payload instanceof RefusedError) throw unknownEntryError(index, payload.problem);
-  if (payload.type === "v3" && commandIn(payload.request) === undefined)
-    throw unknownEntryError(index, `it holds the unknown request ${JSON.stringify(payload.name)}`);
+  const payload = catchRejection(() => decodePayload(new Uint8Array(data)));
+  if (payload instanceof RefusedError) throw createUnknownEntryError(index, payload.problem);
+  if (payload.type === "v3" && toV3Command(payload.request) === undefined)
+    throw createUnknownEntryError(index, `it holds the unknown request ${JSON.stringify(payload.name)}`);
   return payload;
 }
 
-function unknownEntryError(index: number, reason: string): EnvironmentError {
+function createUnknownEntryError(index: number, reason: string): EnvironmentError {
   return new EnvironmentError("unknown_entry", `cannot apply entry ${index} of the member's log: ${reason}`, {
     advice:
       "upgrade quorate if etcd is newer than it; otherwise choose another machine's data with " +

@@ -3,13 +3,13 @@ import { existsSync, readFileSync } from "node:fs";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
-import { orRefusal, RefusedError } from "#lib/errors.ts";
-import { Cluster } from "#node/membership/cluster.ts";
+import { catchRejection, RefusedError } from "#lib/errors.ts";
+import { RaftCluster } from "#node/membership/raft-cluster.ts";
 import { attributesKey } from "#node/membership/store-keys.ts";
-import { clusterIn } from "#node/replica/replicated-state.ts";
+import { parseSnapshotMembership } from "#node/replica/replicated-state.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { confChangeV1 } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
@@ -28,7 +28,7 @@ export function replayMembers(files: MemberFiles): ReportedMember[] {
   const cluster = restored ?? createCluster(stored);
   for (const entry of files.readEntries(restored === undefined ? files.appliedIndex : files.snapshot.index)) {
     // Skip an unreadable entry, which cannot have changed a member: etcd stops at such an entry, and a node skips it.
-    orRefusal(() =>
+    catchRejection(() =>
       entry.type === EntryType.normal ? applyAttributes(cluster, entry) : applyChange(cluster, entry, stored),
     );
   }
@@ -40,14 +40,14 @@ export function replayMembers(files: MemberFiles): ReportedMember[] {
   }));
 }
 
-function readSnapshot(path: string): Cluster | undefined {
+function readSnapshot(path: string): RaftCluster | undefined {
   if (!existsSync(path)) return undefined;
-  const cluster = orRefusal(() => clusterIn(decodeSnapFile(readFileSync(path)).data));
+  const cluster = catchRejection(() => parseSnapshotMembership(decodeSnapFile(readFileSync(path)).data));
   return cluster instanceof RefusedError || cluster.members.length === 0 ? undefined : cluster;
 }
 
-function createCluster(members: readonly Member[]): Cluster {
-  const cluster = new Cluster(0n, new TreeStore());
+function createCluster(members: readonly Member[]): RaftCluster {
+  const cluster = new RaftCluster(0n, new TreeStore());
   for (const member of members)
     cluster.applyChecked(confChangeV1("addNode", member.id, encodeMemberContext(member)), 0n);
   return cluster;
@@ -57,8 +57,8 @@ function createCluster(members: readonly Member[]): Cluster {
  * Applies a membership change only if it passes the check, because the log also holds changes that every member has
  * rejected.
  */
-function applyChange(cluster: Cluster, entry: Entry, stored: readonly Member[]): void {
-  const change = confChangeIn(entry);
+function applyChange(cluster: RaftCluster, entry: Entry, stored: readonly Member[]): void {
+  const change = decodeConfChangeEntry(entry);
   if (change?.version !== 1) return;
   // Only the database shows whether `--max-learners` has allowed another learner.
   const learnersMax = stored.some(({ id }) => id === change.nodeId) ? Number.POSITIVE_INFINITY : 1;
@@ -69,7 +69,7 @@ function applyChange(cluster: Cluster, entry: Entry, stored: readonly Member[]):
  * Applies a member's name and client URLs. Up to etcd 3.5 a member publishes them with a v2 request, and since then
  * with a v3 request.
  */
-function applyAttributes(cluster: Cluster, { data }: Entry): void {
+function applyAttributes(cluster: RaftCluster, { data }: Entry): void {
   const payload = decodePayload(data);
   if (payload.type === "v2") cluster.applyRequest(payload.request, 0n);
   const published = payload.type === "v3" ? payload.request.clusterMemberAttrSet : undefined;

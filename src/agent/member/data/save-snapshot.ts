@@ -2,7 +2,7 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { checkSnapshot, type DatabaseScan } from "./scan-database.ts";
@@ -37,7 +37,7 @@ async function* receive(member: MemberConnection, folder: string, copies: number
     const needed = copies * bytes + Math.min(RESERVE_BYTES.min + bytes, RESERVE_BYTES.max);
     if (needed > bavail * bsize)
       throw new Error(
-        `the member's disk needs ${humanBytes(needed)} free, but has ${humanBytes(bavail * bsize)}`,
+        `the member's disk needs ${formatHumanBytes(needed)} free, but has ${formatHumanBytes(bavail * bsize)}`,
       );
     yield blob;
   }

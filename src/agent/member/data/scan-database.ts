@@ -3,7 +3,7 @@ import { LEFT_KEY, parseLeft } from "#agent/rules/join-record.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { BUCKETS } from "#node/storage/backend.ts";
-import { consistentIndexOf } from "#node/storage/consistent-index.ts";
+import { readFileConsistentIndex } from "#node/storage/consistent-index.ts";
 import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#node/storage/revision-key.ts";
 import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
@@ -34,7 +34,7 @@ export function scanDatabase(path: string): DatabaseScan {
       const { key, value } = decodeKeyValue(stored.value);
       if (compareBytes(key, LEFT) === 0) left = utf8Decode(value);
     }
-    return { index: consistentIndexOf(file), revision, leftIds: parseLeft(left) };
+    return { index: readFileConsistentIndex(file), revision, leftIds: parseLeft(left) };
   });
 }
 

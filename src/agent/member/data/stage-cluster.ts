@@ -3,7 +3,7 @@
 import { dirname } from "node:path";
 import type { BuildOptions } from "#agent/ports/disk.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/join-record.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -38,7 +38,7 @@ export async function stageCluster(
       `the new cluster would start at revision ${revision}, but its data already has revision ${source.revision}`,
       { advice: "run the command again, because each attempt starts at a higher revision" },
     );
-  const { member, wal } = dataPaths(target);
+  const { member, wal } = getDataPaths(target);
   await restoreMember({
     path,
     founded: cluster,

@@ -4,10 +4,10 @@
  */
 
 import type { LogPosition } from "#agent/rules/log-position.ts";
-import { decoded, nextState } from "#etcd/wal/contents.ts";
+import { decodeNextState, decodeRecordData } from "#etcd/wal/contents.ts";
 import { type LocatedRecord, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
 import { decodeMark, RecordType } from "#etcd/wal/record.ts";
-import { mismatch, unusable } from "#etcd/wal/wal-error.ts";
+import { walMismatchError, walOpenError } from "#etcd/wal/wal-error.ts";
 import { EMPTY_HARD_STATE, type Entry } from "#raft/message.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
 
@@ -31,9 +31,9 @@ export class StoredLog {
     const marks: LogPosition[] = [];
     let state = EMPTY_HARD_STATE;
     for (const record of this.#readRecords(undefined)) {
-      if (record.type === RecordType.entry) this.#add(decoded(record, decodeEntry), record);
-      else if (record.type === RecordType.snapshot) marks.push(decoded(record, decodeMark));
-      else if (record.type === RecordType.state) state = nextState(state, record);
+      if (record.type === RecordType.entry) this.#add(decodeRecordData(record, decodeEntry), record);
+      else if (record.type === RecordType.snapshot) marks.push(decodeRecordData(record, decodeMark));
+      else if (record.type === RecordType.state) state = decodeNextState(state, record);
     }
     this.marks = marks.filter(({ index }) => index <= state.commit).toSorted((a, b) => b.index - a.index);
   }
@@ -44,7 +44,8 @@ export class StoredLog {
     for (const { term, first, last } of this.#runs) {
       // Terms never decrease along a log, so a leader's snapshot has superseded the entries of earlier terms.
       if (last <= snapshot.index || term < snapshot.term) continue;
-      if (first > end.index + 1) throw mismatch(this.#directory, `entry ${first} follows entry ${end.index}`);
+      if (first > end.index + 1)
+        throw walMismatchError(this.#directory, `entry ${first} follows entry ${end.index}`);
       end = { term, index: last };
     }
     return end;
@@ -60,14 +61,14 @@ export class StoredLog {
       if (run === undefined) break;
       const isBefore = record.path === run.path ? record.offset < run.offset : record.path < run.path;
       if (isBefore || record.type !== RecordType.entry) continue;
-      const entry = decoded(record, decodeEntry);
+      const entry = decodeRecordData(record, decodeEntry);
       if (entry.index !== next) continue;
       yield entry;
       if (next === last) return;
       if (next === run.last) run = runs.next().value;
       next += 1;
     }
-    throw mismatch(this.#directory, `entry ${next} is missing`);
+    throw walMismatchError(this.#directory, `entry ${next} is missing`);
   }
 
   /** Adds an entry to the runs. It replaces all entries at its index and after it. */
@@ -93,7 +94,7 @@ export class StoredLog {
       const oldest = listSegments(directory)[0]?.index ?? 0;
       yield* readRecords(directory, selectSegments(directory, Math.max(oldest, index ?? 0)));
     } catch (error) {
-      throw unusable(directory, error);
+      throw walOpenError(directory, error);
     }
   }
 }

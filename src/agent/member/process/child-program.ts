@@ -1,14 +1,14 @@
 /** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
 
 import type { ChildProcess } from "node:child_process";
-import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
-import { forgetProxy } from "#etcd/data-dir/data-dir.ts";
+import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { agentFolder } from "../agent-folder.ts";
-import type { Launch } from "../etcd-command.ts";
+import { getAgentFolder } from "../agent-folder.ts";
+import type { MemberLaunch } from "../etcd-command.ts";
 import { openPeerPort } from "../member-status.ts";
 import type { JoinCommand } from "../read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
@@ -41,7 +41,7 @@ export class ChildProgram implements MemberProgram {
     return findProxyVariable(this.#command.etcd.memberSettings, peerUrl);
   }
 
-  start({ initial, keepsLog }: StartOptions): Promise<MemberProcess> {
+  start({ initial, keepsLog }: MemberStartOptions): Promise<MemberProcess> {
     const flags = initial && {
       "initial-cluster-state": initial.type,
       "initial-cluster": initial.cluster.text,
@@ -61,16 +61,16 @@ export class ChildProgram implements MemberProgram {
   ): Promise<MemberProcess> {
     const { etcd, settings, hasJoinUrl } = this.#command;
     const { dataDir } = settings.member;
-    const folder = agentFolder(dataDir);
+    const folder = getAgentFolder(dataDir);
     // The machine may have been a proxy since it last used this data, and etcd rejects a directory with both folders.
-    if (hasJoinUrl) forgetProxy(dataDir);
+    if (hasJoinUrl) removeProxyFolder(dataDir);
     if (flags === undefined) {
       this.#logger.info(MSG.etcdRestarting, { "data-dir": dataDir });
     } else {
       const { "initial-cluster-state": state, "initial-cluster": cluster } = flags;
       this.#logger.info(MSG.etcdStarting, { "initial-cluster-state": state, "initial-cluster": cluster });
     }
-    const launch = flags === undefined ? etcd.forRestart(folder) : etcd.withSettings(flags, folder);
+    const launch = flags === undefined ? etcd.toRestartLaunch(folder) : etcd.withSettings(flags, folder);
     // Standard input is not passed on, because it may hold the secret.
     const child = await spawnMember(adaptToSystemd(launch), [
       "ignore",
@@ -114,7 +114,7 @@ export class ChildProgram implements MemberProgram {
  * Adjusts systemd's variables, so that the member reports readiness itself, while the agent stays the main process and
  * pings the watchdog.
  */
-function adaptToSystemd({ argv, environment }: Launch): Launch {
+function adaptToSystemd({ argv, environment }: MemberLaunch): MemberLaunch {
   const changes = { MAINPID: String(process.pid), WATCHDOG_USEC: undefined, WATCHDOG_PID: undefined };
   return { argv, environment: environment["NOTIFY_SOCKET"] ? { ...environment, ...changes } : environment };
 }

@@ -7,7 +7,7 @@ import type { MemberSettings } from "../agent-settings.ts";
  * The greeting is neither HTTP nor TLS, so that nobody mistakes this machine for a dead member that used to have its
  * address.
  */
-const ANSWER = "quorate: no member runs here yet\n";
+const GREETING = "quorate: no member runs here yet\n";
 /** Connections to one port beyond this number are dropped. */
 const CONNECTIONS_MAX = 256;
 
@@ -18,14 +18,14 @@ export async function holdPorts<T>(
 ): Promise<T | undefined> {
   if (urls.some(({ scheme }) => scheme === "unix" || scheme === "unixs")) return undefined;
   const sockets = new Set<Socket>();
-  const answer = (socket: Socket): void => {
+  const greet = (socket: Socket): void => {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
     socket.on("error", () => socket.destroy());
-    socket.resume().end(ANSWER);
+    socket.resume().end(GREETING);
   };
   const servers = urls.map(({ host, port }) => {
-    const server = createServer(answer);
+    const server = createServer(greet);
     server.maxConnections = CONNECTIONS_MAX;
     // In Go, 0.0.0.0 includes IPv6, and localhost prefers IPv4.
     if (host === "0.0.0.0") return server.listen(port);

@@ -1,7 +1,7 @@
 /** Measures a member's progress in receiving a snapshot, which its metrics do not show until the transfer has ended. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { MemberSettings } from "../agent-settings.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { MemberSettings } from "../agent-settings.ts";
  * @returns undefined if the folder cannot be read.
  */
 export function measureSnapshots(member: MemberSettings): number | undefined {
-  const folder = dataPaths(member).snapshots;
+  const folder = getDataPaths(member).snapshots;
   const measure = (name: string): number =>
     statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0;
   try {

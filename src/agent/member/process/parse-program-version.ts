@@ -1,6 +1,6 @@
 /** Finds the version of the wrapped program in what it has printed, which also works through a script or `docker run`. */
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
-import { versionRange } from "#node/membership/presented-version.ts";
+import { getVersionRange } from "#node/membership/presented-version.ts";
 import { ETCD_RELEASES, type MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { EtcdCommand } from "../etcd-command.ts";
 
@@ -16,7 +16,7 @@ export function parseProgramVersion(
 ): ProgramVersion | undefined {
   if (NODE_VERSION.test(output)) {
     const pinned = MINORS.find((minor) => minor === etcd.readSetting("cluster-version"));
-    const { version, newestVersion } = versionRange(pinned);
+    const { version, newestVersion } = getVersionRange(pinned);
     return { own: version, newest: newestVersion };
   }
   const [, own] = ETCD_VERSION.exec(output) ?? [];

@@ -14,7 +14,7 @@ const START_TIME_FIELD = 18;
 /** Returns a process's identity, or undefined if it has ended or the system does not say when it started. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
   try {
-    const startedAt = process.platform === "linux" ? readProc(pid) : askPs(pid);
+    const startedAt = process.platform === "linux" ? readProc(pid) : readPs(pid);
     return startedAt === undefined ? undefined : { pid, startedAt };
   } catch {
     return undefined;
@@ -57,7 +57,7 @@ function readProc(pid: number): string | undefined {
   return state === "Z" ? undefined : `${boot} ${fields[START_TIME_FIELD]}`;
 }
 
-function askPs(pid: number): string {
+function readPs(pid: number): string {
   return execFileSync("/bin/ps", ["-o", "lstart=", "-p", String(pid)], {
     encoding: "utf8",
     env: { TZ: "UTC" },

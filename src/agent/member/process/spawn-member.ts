@@ -2,17 +2,20 @@
 import { type ChildProcess, type StdioOptions, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { findProgram, requireProgram } from "#lib/files/find-program.ts";
 import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
-import type { Launch } from "../etcd-command.ts";
+import type { MemberLaunch } from "../etcd-command.ts";
 
 const MAIN = join(PACKAGE_FOLDER, import.meta.url.endsWith(".js") ? "dist/main.js" : "src/main.ts");
 /** The command that `bin/quorate` runs for a node. */
 const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
 
 /** Spawns the member, and resolves once it has started. @throws EnvironmentError program_missing */
-export async function spawnMember({ argv, environment }: Launch, stdio: StdioOptions): Promise<ChildProcess> {
+export async function spawnMember(
+  { argv, environment }: MemberLaunch,
+  stdio: StdioOptions,
+): Promise<ChildProcess> {
   const [name = "", ...args] = argv;
   const commandLine = [...findSetpriv(), ...resolveProgram(name), ...args];
   const [program = "", ...words] = commandLine;
@@ -24,7 +27,7 @@ export async function spawnMember({ argv, environment }: Launch, stdio: StdioOpt
     child.once("exit", () => process.off("exit", kill));
     return child;
   } catch (cause) {
-    throw new EnvironmentError("program_missing", `cannot run ${name}: ${messageOf(cause)}`, { cause });
+    throw new EnvironmentError("program_missing", `cannot run ${name}: ${getErrorMessage(cause)}`, { cause });
   }
 }
 

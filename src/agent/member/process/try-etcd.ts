@@ -5,11 +5,11 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
-import { memberValue } from "#client/registration/initial-cluster.ts";
+import { formatMemberValue } from "#client/registration/initial-cluster.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { printable } from "#lib/terminal/printable.ts";
-import { agentFolder } from "../agent-folder.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { getAgentFolder } from "../agent-folder.ts";
 import type { EtcdCommand } from "../etcd-command.ts";
 import { parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
@@ -22,7 +22,7 @@ const LINE_CHARACTERS_MAX = 600;
  * This error means that etcd got far enough, but could not reach our fake peer from its network, for example in a
  * container.
  */
-const HAS_ASKED = /cannot fetch cluster info/;
+const PEER_UNREACHABLE = /cannot fetch cluster info/;
 /** Go's wording. */
 const PORT_IN_USE = /listen tcp (\S+): bind: address already in use/;
 
@@ -31,10 +31,10 @@ const PORT_IN_USE = /listen tcp (\S+): bind: address already in use/;
  * @throws RefusedError flags or listen_failed, EnvironmentError, or the signal's reason.
  */
 export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<ProgramVersion | undefined> {
-  const folder = join(agentFolder(etcd.config.dataDir), "trial");
+  const folder = join(getAgentFolder(etcd.config.dataDir), "trial");
   const logged = parseProgramVersion(await runTrial(etcd, [], folder, signal), etcd);
   // The output has no version if etcd writes its log elsewhere.
-  return logged ?? askVersion(etcd, folder, signal);
+  return logged ?? readProgramVersion(etcd, folder, signal);
 }
 
 /**
@@ -43,7 +43,7 @@ export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<P
  * @param folder A temporary folder, which this function creates and removes.
  * @throws EnvironmentError, or the signal's reason.
  */
-export async function askVersion(
+export async function readProgramVersion(
   etcd: EtcdCommand,
   folder: string,
   signal: AbortSignal,
@@ -77,7 +77,7 @@ async function runTrial(
       "data-dir": join(folder, "data"),
       ...(walDir !== "" && { "wal-dir": join(folder, "wal") }),
       "initial-advertise-peer-urls": advertisePeerUrls.join(","),
-      "initial-cluster": `${memberValue(name, advertisePeerUrls)},${name}-trial=${peerUrl}`,
+      "initial-cluster": `${formatMemberValue(name, advertisePeerUrls)},${name}-trial=${peerUrl}`,
       "initial-cluster-state": "existing",
     };
     const { argv, environment } = etcd.withSettings(settings, folder);
@@ -95,7 +95,7 @@ async function runTrial(
     child.kill("SIGKILL");
     await closed;
     signal.throwIfAborted();
-    if (child.killed || child.exitCode === 0 || HAS_ASKED.test(output)) return output;
+    if (child.killed || child.exitCode === 0 || PEER_UNREACHABLE.test(output)) return output;
     const [, taken] = PORT_IN_USE.exec(output) ?? [];
     if (taken !== undefined)
       throw new RefusedError("listen_failed", `${taken} is already in use, so the cluster was not changed`, {
@@ -104,7 +104,7 @@ async function runTrial(
       });
     throw new RefusedError(
       "flags",
-      `${argv[0]} does not start with these settings, so the cluster was not changed: ${reasonIn(output)}`,
+      `${argv[0]} does not start with these settings, so the cluster was not changed: ${findFailureReason(output)}`,
     );
   } finally {
     peer.close();
@@ -116,9 +116,9 @@ async function runTrial(
  * Finds the reason in a failed start's output. That is the last line, unless etcd has gone on to print its usage after
  * a bad flag, or a stack trace after a panic.
  */
-function reasonIn(output: string): string {
+function findFailureReason(output: string): string {
   const lines = output.trim().split("\n");
   const line = lines.find((each) => /^(?:flag |invalid |panic: )/.test(each)) ?? lines.at(-1) ?? "";
   const reason = /"error":"((?:[^"\\]|\\.)+)"/.exec(line)?.[1] ?? line;
-  return printable(reason.slice(0, LINE_CHARACTERS_MAX)) || "it printed nothing; see its --log-outputs";
+  return toPrintable(reason.slice(0, LINE_CHARACTERS_MAX)) || "it printed nothing; see its --log-outputs";
 }

@@ -5,7 +5,7 @@ import { lockFile } from "#etcd/data-dir/data-dir-lock.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { agentFolder } from "../agent-folder.ts";
+import { getAgentFolder } from "../agent-folder.ts";
 import { stopOrphan } from "./orphan.ts";
 
 /**
@@ -15,7 +15,7 @@ import { stopOrphan } from "./orphan.ts";
 export async function withAgentLock<T>(dataDir: string, logger: Logger, work: () => Promise<T>): Promise<T> {
   const lock = tryLock(dataDir, logger);
   try {
-    if (lock !== undefined) await stopOrphan(agentFolder(dataDir), logger);
+    if (lock !== undefined) await stopOrphan(getAgentFolder(dataDir), logger);
     return await work();
   } finally {
     lock?.close();
@@ -23,7 +23,7 @@ export async function withAgentLock<T>(dataDir: string, logger: Logger, work: ()
 }
 
 function tryLock(dataDir: string, logger: Logger): { close(): void } | undefined {
-  const folder = agentFolder(dataDir);
+  const folder = getAgentFolder(dataDir);
   try {
     makeDirectory(folder);
     return lockFile(dataDir, join(folder, "lock"));

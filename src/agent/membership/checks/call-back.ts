@@ -5,13 +5,13 @@ import type { AgentNetwork } from "#agent/ports/network.ts";
 import { type Contact, listAgentAddresses, toContact } from "#agent/rules/contact.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { withScope } from "#agent/support/with-scope.ts";
-import { EnvironmentError, isExpected } from "#lib/errors.ts";
+import { EnvironmentError, isExpectedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 /** The maximum number of machines to ask, and of addresses to call for one machine. */
 const CALLS_MAX = 8;
 /** An agent that takes longer than this to respond counts as silent. */
-const ANSWER_MS = 6000;
+const RESPONSE_TIMEOUT_MS = 6000;
 
 /** Implements `AgentApi.callBack`. */
 export async function callBack(
@@ -52,7 +52,10 @@ async function callLearner(
   // Also call with the member's own certificate: etcd checks a caller's address against its certificate, and only the
   // member's certificate lists all of this machine's addresses.
   const asMember = machine.openMembers(() => Promise.resolve(undefined), signal);
-  const [views, answer] = await Promise.all([asMember.views([url]), machine.agents.probePeer(url, signal)]);
+  const [views, answer] = await Promise.all([
+    asMember.readViews([url]),
+    machine.agents.probePeer(url, signal),
+  ]);
   if (views.some((view) => formatId(view.clusterId) === clusterId)) return undefined;
   if (answer.type === "member") return answer.clusterId === clusterId ? undefined : "another cluster answers";
   return answer.type === "listening" ? "no response" : answer.text;
@@ -75,7 +78,7 @@ export function callAgent(
       onStatus?.(status);
       return instance === (contact.instance ?? instance) ? undefined : `the agent of ${name} answers`;
     } catch (error) {
-      if (!isExpected(error)) throw error;
+      if (!isExpectedError(error)) throw error;
       return error instanceof NoAnswerError ? error.failure.text : error.message;
     }
   });
@@ -107,7 +110,7 @@ export async function checkReachable(
   const request = { ...toContact(machine.contact), instance: machine.instance };
   const results = await machine.member.holdPeerPorts(() =>
     withScope(signal, (scope) =>
-      Promise.all(asked.map((other) => askToCall(machine, other, request, scope))),
+      Promise.all(asked.map((other) => requestCallBack(machine, other, request, scope))),
     ),
   );
   signal.throwIfAborted();
@@ -132,7 +135,7 @@ export async function checkReachable(
 }
 
 /** Asks another machine's agent to make the calls in `request`. Returns undefined if that agent does not respond. */
-export async function askToCall(
+export async function requestCallBack(
   machine: Machine,
   other: Contact,
   request: CallBackRequest,
@@ -141,7 +144,7 @@ export async function askToCall(
   const calls = listAgentAddresses(other)
     .slice(0, CALLS_MAX)
     .map((address) => machine.agents.connect(address, signal).callBack(request));
-  const timeout = machine.clock(signal).sleep(ANSWER_MS);
+  const timeout = machine.clock(signal).sleep(RESPONSE_TIMEOUT_MS);
   const result = await Promise.race([Promise.any(calls), timeout]).catch(() => undefined);
   return result === undefined ? undefined : { ...result, name: other.name };
 }

@@ -1,14 +1,14 @@
 /** Asks every member's agent whether one more machine may stop. */
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import type { Readiness } from "#agent/rules/readiness/judge-serving.ts";
-import { judgeStop, type StopEvidence } from "#agent/rules/readiness/judge-stop.ts";
-import { getOwnCluster } from "#agent/rules/status/cluster-view.ts";
+import type { Readiness } from "#agent/rules/readiness/assess-serving.ts";
+import { assessStop, type StopEvidence } from "#agent/rules/readiness/assess-stop.ts";
+import { getOwnCluster } from "#agent/rules/status/cluster-status-view.ts";
 import type { LocalMachine } from "#agent/state/local-machine.ts";
 import { withScope } from "#agent/support/with-scope.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
 /** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */
-const ANSWER_MS = 2000;
+const RESPONSE_TIMEOUT_MS = 2000;
 /** How long a lagging voter gets to apply the entries that another voter had already applied. */
 const CATCH_UP_MS = 500;
 
@@ -17,29 +17,29 @@ const CATCH_UP_MS = 500;
  * @throws the signal's reason.
  */
 export async function checkStop(local: LocalMachine, signal: AbortSignal): Promise<Readiness> {
-  const verdict = judgeStop(await askMembers(local, signal));
+  const verdict = assessStop(await queryMembers(local, signal));
   if (verdict.awaitedIndex === undefined) return verdict;
   await local.machine.clock(signal).sleep(CATCH_UP_MS);
-  return judgeStop(await askMembers(local, signal), verdict.awaitedIndex);
+  return assessStop(await queryMembers(local, signal), verdict.awaitedIndex);
 }
 
-async function askMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {
+async function queryMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {
   const own = await local.readStatus();
   const isMember = own.data?.state === "intact";
   // A spare has no member list of its own, so it takes the machines to ask from the report.
   const members = (isMember ? getOwnCluster(own) : local.token.report)?.members ?? [];
-  const ask = ({ id, peerUrls }: ReportedMember): Promise<MachineStatus | undefined> =>
+  const queryAgent = ({ id, peerUrls }: ReportedMember): Promise<MachineStatus | undefined> =>
     id === own.data?.memberId
       ? Promise.resolve(own)
       : local.askOtherAgent({ id: BigInt(`0x${id}`), peerUrls });
   return withScope(signal, async (scope) => {
     const { sleep } = local.machine.clock(scope);
-    const timeout = sleep(ANSWER_MS).then(
+    const timeout = sleep(RESPONSE_TIMEOUT_MS).then(
       () => undefined,
       () => undefined,
     );
     const answers = await Promise.all(
-      members.map(async (member) => ({ member, machine: await Promise.race([ask(member), timeout]) })),
+      members.map(async (member) => ({ member, machine: await Promise.race([queryAgent(member), timeout]) })),
     );
     return { own, answers };
   });

@@ -3,7 +3,7 @@ import type { Contact } from "#agent/rules/contact.ts";
 import { checkFounderVersions, type ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { callAgent, checkReachable } from "./call-back.ts";
-import { checkMachine, checkNoProxy, tryProgram } from "./check-machine.ts";
+import { checkLocalMachine, checkNoProxy, tryProgram } from "./check-local-machine.ts";
 
 export class FounderChecks {
   readonly #context: AgentContext;
@@ -26,7 +26,7 @@ export class FounderChecks {
   async beforeRegistration(others: readonly Contact[]): Promise<void> {
     const { machine } = this.#context;
     checkNoProxy(machine, others);
-    if (!this.#isMachineChecked) await checkMachine(this.#context, this.#signal);
+    if (!this.#isMachineChecked) await checkLocalMachine(this.#context, this.#signal);
     this.#isMachineChecked = true;
     await Promise.all([checkReachable(machine, others, this.#signal), this.#callFounders(others)]);
     this.#compareVersions(others, false);

@@ -1,16 +1,16 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 import type { MemberNetwork } from "#agent/ports/network.ts";
-import { type JoinDecision, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import { type JoinDecision, listVoters, sharesUrl } from "#agent/rules/decide-join.ts";
 import { checkQuota } from "#agent/rules/space/check-quota.ts";
 import type { Survey } from "#agent/rules/survey.ts";
 import { checkVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { hasCode } from "#lib/errors.ts";
-import { checkProtection, type Witness } from "#wire/signed/judge-protection.ts";
+import { checkProtection, type MemberProtection } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import { checkReachable } from "./call-back.ts";
-import { checkNoProxy, tryProgram } from "./check-machine.ts";
+import { checkNoProxy, tryProgram } from "./check-local-machine.ts";
 import { isPlainUrl, listRemoteUrls } from "./remote-urls.ts";
 
 /** A check that is older than this is repeated before a change, or after another failed survey. */
@@ -54,7 +54,7 @@ export class NewcomerChecks {
     const { machine, addresses, askAgent } = this.#context;
     await this.checkSettings(seen);
     if (step === "full") return;
-    const others = votersOf(seen)
+    const others = listVoters(seen)
       .filter((voter) => seen.answering.has(voter.id) && !sharesUrl(voter, machine.contact))
       .map((voter) => addresses.withPort(voter));
     const [statuses] = await Promise.all([
@@ -72,7 +72,7 @@ export class NewcomerChecks {
     checkNoProxy(machine, members);
     // Only query the members that responded to the survey. Another machine may have taken over a silent member's
     // address.
-    checkProtection(machine.protection, await this.#askVoters(members, ({ id }) => answering.has(id)));
+    checkProtection(machine.protection, await this.#queryVoters(members, ({ id }) => answering.has(id)));
   }
 
   /**
@@ -80,7 +80,7 @@ export class NewcomerChecks {
    * access.
    */
   async checkProxy(members: readonly Member[]): Promise<void> {
-    checkProtection(this.#context.machine.protection, await this.#askVoters(members), ["client"]);
+    checkProtection(this.#context.machine.protection, await this.#queryVoters(members), ["client"]);
   }
 
   /**
@@ -91,33 +91,35 @@ export class NewcomerChecks {
   async diagnose(members: readonly Member[]): Promise<void> {
     if (this.#passedAtMs !== undefined || this.#now() - this.#diagnosedAtMs < VALID_MS) return;
     this.#diagnosedAtMs = this.#now();
-    const witnesses = await this.#askVoters(members);
-    const answering = witnesses.filter(({ protection }) => protection?.peer !== undefined);
-    if (answering.length <= witnesses.length / 2) return;
+    const voters = await this.#queryVoters(members);
+    const answering = voters.filter(({ protection }) => protection?.peer !== undefined);
+    if (answering.length <= voters.length / 2) return;
     try {
-      checkProtection(this.#context.machine.protection, witnesses);
+      checkProtection(this.#context.machine.protection, voters);
     } catch (error) {
       if (!hasCode(error, "protection_unknown")) throw error;
     }
   }
 
-  async #askVoters(
+  async #queryVoters(
     members: readonly Member[],
-    mayAsk: (member: Member) => boolean = () => true,
-  ): Promise<readonly Witness[]> {
-    const ask = async (member: Member): Promise<Pick<Witness, "protection" | "isObserved">> => {
+    mayQuery: (member: Member) => boolean = () => true,
+  ): Promise<readonly MemberProtection[]> {
+    const queryProtection = async (
+      member: Member,
+    ): Promise<Pick<MemberProtection, "protection" | "isObserved">> => {
       const protection = (await this.#context.askAgent(member))?.protection;
       if (protection !== undefined) return { protection };
       return { protection: await this.#network.observeProtection(member), isObserved: true };
     };
-    const witnesses = await Promise.all(
-      votersOf({ members }).map(async (member) => ({
+    const voters = await Promise.all(
+      listVoters({ members }).map(async (member) => ({
         name: member.name || member.peerUrls.join(","),
-        ...(mayAsk(member) && (await ask(member))),
+        ...(mayQuery(member) && (await queryProtection(member))),
         plainSides: SIDES.filter((side) => listRemoteUrls(member[`${side}Urls`]).some(isPlainUrl)),
       })),
     );
     this.#signal.throwIfAborted();
-    return witnesses;
+    return voters;
   }
 }

@@ -1,12 +1,12 @@
 /** Collects the evidence for `watchLearner` from the voters, and from the learner's agent. */
-import { sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import { listVoters, sharesUrl } from "#agent/rules/decide-join.ts";
 import type { Survey } from "#agent/rules/survey.ts";
-import type { Call } from "#agent/rules/turnover/watch-learner.ts";
+import type { VoterProbeResult } from "#agent/rules/turnover/watch-learner.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { withScope } from "#agent/support/with-scope.ts";
 import type { Member } from "#etcd/members/member.ts";
 import type { ProbeLearner } from "../replacement.ts";
-import { askToCall, callBack } from "./call-back.ts";
+import { callBack, requestCallBack } from "./call-back.ts";
 
 /** Returns a function that probes a learner. That function throws only the signal's reason. */
 export function createLearnerProbe(
@@ -16,15 +16,15 @@ export function createLearnerProbe(
 ): ProbeLearner {
   return async (learner, seen) => {
     const request = { name: learner.name, peerUrls: learner.peerUrls, instance: machine.instance, clusterId };
-    const voters = votersOf(seen).filter(({ id }) => seen.answering.has(id));
-    const ask = async (voter: Member, scope: AbortSignal): Promise<Call | undefined> => {
+    const voters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
+    const queryVoter = async (voter: Member, scope: AbortSignal): Promise<VoterProbeResult | undefined> => {
       const result = sharesUrl(voter, machine.contact)
         ? await callBack(machine, request, scope)
-        : await askToCall(machine, addresses.withPort(voter), request, scope);
+        : await requestCallBack(machine, addresses.withPort(voter), request, scope);
       return result && { voter: voter.name, failure: result.peerFailure };
     };
     const [answers, status] = await Promise.all([
-      withScope(signal, (scope) => Promise.all(voters.map((voter) => ask(voter, scope)))),
+      withScope(signal, (scope) => Promise.all(voters.map((voter) => queryVoter(voter, scope)))),
       askAgent(learner),
     ]);
     signal.throwIfAborted();
@@ -42,7 +42,11 @@ export function createLearnerProbe(
  * and it does not show whether later probes have failed.
  * Source: etcd `server/etcdserver/api/rafthttp/probing_status.go`.
  */
-function readProbes(learner: Member, voters: readonly Member[], { traffic }: Survey): readonly Call[] {
+function readProbes(
+  learner: Member,
+  voters: readonly Member[],
+  { traffic }: Survey,
+): readonly VoterProbeResult[] {
   return voters.flatMap(({ id, name }) => {
     const roundTrips = traffic.get(id)?.roundTripSeconds;
     if (roundTrips === undefined) return [];

@@ -30,7 +30,7 @@ export function findOriginal(
  * @param flag The command's flag for a backup's time, which the advice names.
  * @throws RefusedError other_cluster
  */
-export function rejectCopy(backup: ListedBackup, listed: readonly ListedBackup[], flag: string): void {
+export function assertNotFromCopy(backup: ListedBackup, listed: readonly ListedBackup[], flag: string): void {
   const original = findOriginal(backup, listed);
   if (original === undefined) return;
   const choices = [original, backup].map(

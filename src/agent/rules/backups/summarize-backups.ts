@@ -1,6 +1,6 @@
 /** Summarizes the members' backup status into the two fields of a report, `lastBackup` and `backupFault`. Pure. */
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { reportedText } from "#wire/signed/parse-message.ts";
+import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import { isBackupOverdue } from "./backup-status.ts";
 
@@ -30,10 +30,10 @@ const FAULTS = [
 
 export function describeBackups(machine: MachineStatus): MemberBackups {
   const { name, backup, secrets } = machine;
-  return { name, condition: nameCondition(machine), lastAt: backup?.lastAt, secretId: secrets?.[0]?.id };
+  return { name, condition: getBackupCondition(machine), lastAt: backup?.lastAt, secretId: secrets?.[0]?.id };
 }
 
-function nameCondition(machine: MachineStatus): BackupCondition {
+function getBackupCondition(machine: MachineStatus): BackupCondition {
   if (machine.declinesBackups) return "declined";
   if (isBackupOverdue(machine)) return machine.takesBackups ? "overdue" : "dropped";
   if (!machine.takesBackups) return "unset";
@@ -79,7 +79,7 @@ export function summarizeBackups(
   const worst = FAULTS.find(({ condition }) => listNames(condition).length > 0);
   if (worst !== undefined) {
     const names = listNames(worst.condition).toSorted().join(", ");
-    return { lastBackup, backupFault: reportedText(`${worst.phrase} ${names}`) };
+    return { lastBackup, backupFault: toReportedText(`${worst.phrase} ${names}`) };
   }
   const isForgotten = areBackupsForgotten(members, lastBackup);
   return { lastBackup, backupFault: isForgotten ? "no member takes backups any more" : undefined };

@@ -3,7 +3,7 @@
  * cluster. Pure.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import type { MemberStatus } from "../machine-status.ts";
 import { QUOTA_SHARES } from "./quota-share.ts";
 
@@ -21,7 +21,7 @@ export function checkQuota(quotaBytes: number, voters: readonly MemberStatus[]):
   if (smallest === undefined || !voters.every(isTooSmall)) return;
   throw new RefusedError(
     "incompatible",
-    `this machine's quota of ${humanBytes(quotaBytes)} is too small for the cluster's database of ${humanBytes(smallest.dbBytes ?? 0)}, so the cluster was not changed`,
+    `this machine's quota of ${formatHumanBytes(quotaBytes)} is too small for the cluster's database of ${formatHumanBytes(smallest.dbBytes ?? 0)}, so the cluster was not changed`,
     { advice: `set --quota-backend-bytes to ${smallest.quotaBytes ?? -1}, as on the members` },
   );
 }

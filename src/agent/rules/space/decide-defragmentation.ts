@@ -1,7 +1,7 @@
 /** Decides whether a member needs a defragmentation, and whether it may have one now (docs/internals/space.md). Pure. */
 import type { Problem } from "#lib/errors.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
-import { labelOf } from "../decide-join.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { formatMemberLabel } from "../decide-join.ts";
 import { hasLeader, type MachineStatus, type MemberStatus } from "../machine-status.ts";
 import type { OtherMember } from "./other-member.ts";
 import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
@@ -67,7 +67,7 @@ export function checkRoomForCopy({ member, freeBytes }: MachineStatus): Problem 
   const requiredBytes = (member?.dbInUseBytes ?? 0) + RESERVE_BYTES;
   if (freeBytes >= requiredBytes) return undefined;
   return {
-    problem: `a defragmentation needs ${humanBytes(requiredBytes)} of free space, but the disk has ${humanBytes(freeBytes)}`,
+    problem: `a defragmentation needs ${formatHumanBytes(requiredBytes)} of free space, but the disk has ${formatHumanBytes(freeBytes)}`,
     advice: "free some space on the disk of its data directory, or enlarge the disk",
   };
 }
@@ -92,7 +92,7 @@ export function findReasonToWait(
   isFull: boolean,
 ): string | undefined {
   for (const { member, isRunning, status } of others) {
-    const label = labelOf(member);
+    const label = formatMemberLabel(member);
     if (status?.isDefragmenting) return `${label} is being defragmented`;
     if (isFull && (status !== undefined || !isRunning || member.isLearner)) continue;
     if (status === undefined) return `the agent of ${label} does not answer`;

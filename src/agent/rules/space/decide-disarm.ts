@@ -1,11 +1,11 @@
 /** Decides whether the NOSPACE alarm can be disarmed (docs/internals/space.md). Pure. */
 import type { Member } from "#etcd/members/member.ts";
-import { findJoiningLearner, labelOf } from "../decide-join.ts";
+import { findJoiningLearner, formatMemberLabel } from "../decide-join.ts";
 import type { JoinRecord } from "../join-record.ts";
 import type { MemberStatus } from "../machine-status.ts";
 import { checkRoomForCopy } from "./decide-defragmentation.ts";
 import type { OtherMember } from "./other-member.ts";
-import { hasRoom } from "./quota-share.ts";
+import { hasQuotaRoom } from "./quota-share.ts";
 
 export type DisarmDecision =
   | { readonly type: "disarm" }
@@ -36,12 +36,12 @@ export function decideDisarm(
   for (const { member, isRunning, status } of others) {
     if (status?.member?.dbBytes === undefined) {
       if (!isRunning || member.isLearner) continue;
-      return { type: "wait", reason: `the size of the database of ${labelOf(member)} is unknown` };
+      return { type: "wait", reason: `the size of the database of ${formatMemberLabel(member)} is unknown` };
     }
-    if (hasRoom(status.member)) continue;
+    if (hasQuotaRoom(status.member)) continue;
     if (findJoiningLearner({ members: [member], record }) === undefined)
-      return { type: "wait", reason: `the database of ${labelOf(member)} is still full` };
-    const fits = hasRoom({ ...status.member, dbBytes: leader.dbBytes });
+      return { type: "wait", reason: `the database of ${formatMemberLabel(member)} is still full` };
+    const fits = hasQuotaRoom({ ...status.member, dbBytes: leader.dbBytes });
     const canDefragment = status.managesSpace === true && checkRoomForCopy(status) === undefined;
     learner = { type: "learner", member, canShrink: fits && canDefragment };
   }

@@ -1,5 +1,5 @@
 /** How full a member's database is, and the shares of its quota at which the agent acts. Pure. */
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import type { MemberStatus } from "../machine-status.ts";
 
 export const QUOTA_SHARES = {
@@ -16,7 +16,7 @@ export function getQuotaShare({ dbBytes = 0, quotaBytes }: MemberStatus): number
   return quotaBytes === undefined ? 0 : dbBytes / quotaBytes;
 }
 
-export function hasRoom(member: MemberStatus): boolean {
+export function hasQuotaRoom(member: MemberStatus): boolean {
   return getQuotaShare(member) < QUOTA_SHARES.full;
 }
 
@@ -24,5 +24,5 @@ export function hasRoom(member: MemberStatus): boolean {
 export function formatQuotaShare(member: MemberStatus): string {
   const { dbBytes = 0, quotaBytes = 0 } = member;
   const percent = Math.floor(100 * getQuotaShare(member));
-  return `${percent}% of its quota (${humanBytes(dbBytes)} of ${humanBytes(quotaBytes)})`;
+  return `${percent}% of its quota (${formatHumanBytes(dbBytes)} of ${formatHumanBytes(quotaBytes)})`;
 }

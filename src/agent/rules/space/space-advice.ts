@@ -1,7 +1,7 @@
 /** Advises the operator when the agents cannot shrink a database any further. Pure. */
 import type { MachineStatus } from "../machine-status.ts";
 import { checkRoomForCopy } from "./decide-defragmentation.ts";
-import { hasRoom } from "./quota-share.ts";
+import { hasQuotaRoom } from "./quota-share.ts";
 
 const RAISE = "raise etcd's --quota-backend-bytes (ETCD_QUOTA_BACKEND_BYTES) on each member";
 const DEFRAGMENT = "`quorate ctl defrag --cluster`";
@@ -19,9 +19,9 @@ export function adviseNearQuota({ managesSpace }: Pick<MachineStatus, "managesSp
 export function adviseFull(leader: MachineStatus | undefined, machines: readonly MachineStatus[]): string {
   const { revision, compactRevision = 0 } = leader?.member ?? {};
   if (revision === undefined) return "once the cluster has a quorum, run `quorate status` again";
-  const straggler = machines.find(({ member }) => member !== undefined && !hasRoom(member));
+  const straggler = machines.find(({ member }) => member !== undefined && !hasQuotaRoom(member));
   // If the leader has room for the same keys, then neither a compaction nor a deletion is needed.
-  if (leader?.member !== undefined && hasRoom(leader.member) && straggler !== undefined)
+  if (leader?.member !== undefined && hasQuotaRoom(leader.member) && straggler !== undefined)
     return adviseStraggler(straggler, leader);
   const finish = leader?.managesSpace
     ? "the agents then disarm the alarm"
@@ -38,7 +38,7 @@ function adviseStraggler(machine: MachineStatus, leader: MachineStatus): string 
   const { name, member, data } = machine;
   const finish = leader.managesSpace ? "" : ", and then run `quorate ctl alarm disarm`";
   const subject = `the leader has room, but ${name} is still full`;
-  if (member !== undefined && !hasRoom({ ...member, dbBytes: leader.member?.dbBytes }))
+  if (member !== undefined && !hasQuotaRoom({ ...member, dbBytes: leader.member?.dbBytes }))
     return `${subject}, so raise its --quota-backend-bytes to that of the others${finish}`;
   if (checkRoomForCopy(machine) !== undefined)
     return `${subject}, so free some space on its disk for a defragmentation${finish}`;

@@ -5,7 +5,7 @@
 import { areBackupsForgotten, describeBackups } from "../backups/summarize-backups.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { formatTime } from "../recovery-request.ts";
-import { type ClusterView, findMembership, type TokenHints } from "./cluster-view.ts";
+import { type ClusterStatusView, findMembership, type TokenHints } from "./cluster-status-view.ts";
 import { createFinding, type StatusFinding } from "./status-finding.ts";
 
 const SWITCH_ON =
@@ -15,7 +15,7 @@ const SWITCH_ON =
  * Checks each member's backups from its own status. The report is only needed to notice that backups have stopped after
  * all machines were replaced, so that is all that the service could hide.
  */
-export function checkBackups(view: ClusterView, { report }: TokenHints): readonly StatusFinding[] {
+export function checkBackups(view: ClusterStatusView, { report }: TokenHints): readonly StatusFinding[] {
   // The finding about the quorum already explains why there are no backups.
   if (view.serving === undefined) return [];
   const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);

@@ -3,7 +3,7 @@ import { listAgentAddresses } from "../contact.ts";
 import { hasLeader } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import type { SilentMember } from "../silent-members.ts";
-import { type ClusterView, findMembership } from "./cluster-view.ts";
+import { type ClusterStatusView, findMembership } from "./cluster-status-view.ts";
 
 export interface StatusRow {
   readonly name: string;
@@ -29,7 +29,7 @@ type MemberHealth = "healthy" | "defragmenting" | "split" | "no-leader" | "start
 type MachineHealth = "waiting" | "frozen" | "failed" | "damaged" | "removed" | "left";
 
 /** One row for each machine that has answered and for each member that has not, sorted by name. */
-export function listRows(view: ClusterView): readonly StatusRow[] {
+export function listRows(view: ClusterStatusView): readonly StatusRow[] {
   const rows = [
     ...view.machines.map((machine) => toMachineRow(machine, view)),
     ...view.silent.map(toSilentRow),
@@ -37,7 +37,7 @@ export function listRows(view: ClusterView): readonly StatusRow[] {
   return rows.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
-function toMachineRow(machine: AnsweringMachine, view: ClusterView): StatusRow {
+function toMachineRow(machine: AnsweringMachine, view: ClusterStatusView): StatusRow {
   const { name, member, activity, data } = machine;
   const role = getRole(machine, view);
   const newest = view.serving?.member?.appliedIndex;
@@ -58,7 +58,7 @@ function toMachineRow(machine: AnsweringMachine, view: ClusterView): StatusRow {
   };
 }
 
-function getRole(machine: AnsweringMachine, view: ClusterView): StatusRow["role"] {
+function getRole(machine: AnsweringMachine, view: ClusterStatusView): StatusRow["role"] {
   const membership = findMembership(machine, view);
   if (membership === undefined) return "none";
   if (membership.isLearner) return "learner";
@@ -68,7 +68,7 @@ function getRole(machine: AnsweringMachine, view: ClusterView): StatusRow["role"
 
 function getHealth(
   { activity, data, member, isDefragmenting }: AnsweringMachine,
-  { clusterId }: ClusterView,
+  { clusterId }: ClusterStatusView,
 ): StatusRow["health"] {
   if (activity.type === "frozen" || activity.type === "failed") return activity.type;
   if (data !== undefined && data.state !== "intact") return data.state;

@@ -62,7 +62,7 @@ export function checkVersion(program: ProgramVersion | undefined, cluster: Clust
   );
 }
 
-export interface Founder {
+export interface FounderVersion {
   readonly name: string;
   readonly version: ProgramVersion;
 }
@@ -75,7 +75,7 @@ export interface Founder {
  */
 export function checkFounderVersions(
   program: ProgramVersion | undefined,
-  others: readonly Founder[],
+  others: readonly FounderVersion[],
   isRegistered: boolean,
 ): void {
   if (program === undefined) return;

@@ -5,14 +5,14 @@
 import type { MemberStatus } from "../machine-status.ts";
 
 /** One voter's report on whether it reaches the learner's peer port. */
-export interface Call {
+export interface VoterProbeResult {
   readonly voter: string;
   /** Absent if the voter reaches the learner. */
   readonly failure?: string | undefined;
 }
 
 export interface LearnerEvidence {
-  readonly calls: readonly Call[];
+  readonly calls: readonly VoterProbeResult[];
   /** Undefined if the learner's agent is silent. */
   readonly position: Pick<MemberStatus, "appliedIndex" | "snapshotBytes"> | undefined;
 }
@@ -41,7 +41,7 @@ const GAP_MAX_MS = 30_000;
  * The back-off after a failed learner. `min` lets another waiting machine finish its checks, and it doubles with each
  * further failure.
  */
-const STEP_BACK_MS = { min: 15_000, max: 600_000 };
+const BACKOFF_MS = { min: 15_000, max: 600_000 };
 
 /** Updates the watch with new evidence. @param previous Undefined at first, and after a survey that failed. */
 export function watchLearner(
@@ -74,15 +74,15 @@ export function getStallLimitMs(replaceAfterMs: number): number {
 }
 
 /** Returns how long a machine leaves a vacancy to the others, after this many of its learners were not promoted. */
-export function getStepBackMs(failures: number): number {
-  return failures === 0 ? 0 : Math.min(STEP_BACK_MS.min * 2 ** (failures - 1), STEP_BACK_MS.max);
+export function getVacancyBackoffMs(failures: number): number {
+  return failures === 0 ? 0 : Math.min(BACKOFF_MS.min * 2 ** (failures - 1), BACKOFF_MS.max);
 }
 
 /**
  * Returns why the learner counts as unreachable, or undefined if it does not. A single voter may have a fault of its
  * own, so a majority of those that reported decides.
  */
-function explainUnreached(calls: readonly Call[]): string | undefined {
+function explainUnreached(calls: readonly VoterProbeResult[]): string | undefined {
   const failed = calls.filter(({ failure }) => failure !== undefined);
   if (calls.length === 0) return "no voter has confirmed that it reaches its peer port";
   if (failed.length < calls.length / 2) return undefined;

@@ -4,16 +4,16 @@ import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { createSuccessor } from "#agent/token/create-successor.ts";
 import { formatSettings } from "#agent/token/format-settings.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { settingsOf } from "#cli/support/service-flags.ts";
-import { joinUrlIn, signedTokenAt } from "#cli/support/signed-token-at.ts";
+import { openSignedToken, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
+import { toTokenSettings } from "#cli/support/service-flags.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { formatJoinUrl, isJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import type { ReportContent } from "#client/signed/next-report.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { printable } from "#lib/terminal/printable.ts";
-import { reachOf } from "#tools/doctor/hosts.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { classifyReach } from "#tools/doctor/hosts.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { ADOPT_FLAGS, type AdoptValues } from "./adopt-flags.ts";
@@ -48,7 +48,7 @@ const NO_ENDPOINTS = "--endpoints is missing: set it to a member's client URL, s
 const AFTER_ADOPTION =
   "Next, restart one member at a time as `quorate join -- etcd …` or `quorate join -- quorate node …`, with its data, " +
   "its settings, and the join URL in QUORATE_JOIN_URL. These members keep the token up to date.";
-const AFTER_SUCCESSION = `Next, restart one machine at a time with ${BOTH_JOIN_URLS}. With the same two variables, \`quorate status\` says which step is safe.`;
+const AFTER_ROTATION_START = `Next, restart one machine at a time with ${BOTH_JOIN_URLS}. With the same two variables, \`quorate status\` says which step is safe.`;
 
 export const adopt = defineCommand({
   flags: ADOPT_FLAGS,
@@ -73,7 +73,7 @@ export const adopt = defineCommand({
 });
 
 async function keepToken(values: AdoptValues, server: string | undefined): Promise<void> {
-  const joinUrl = joinUrlIn(values);
+  const joinUrl = resolveJoinUrl(values);
   const token = openToken(joinUrl, values);
   if (server !== undefined && server !== getServer(joinUrl))
     throw new UsageError(`--server ${server} is not the server of --discovery`, {
@@ -85,7 +85,7 @@ async function keepToken(values: AdoptValues, server: string | undefined): Promi
     });
   const report = await adoptCluster(
     { token, readCluster: () => readEndpoints(values, token.key) },
-    { ...settingsOf(values), supersedes: values.yes },
+    { ...toTokenSettings(values), supersedes: values.yes },
   );
   printWarnings(report);
   process.stdout.write(`The ${summarize(report)}\n`);
@@ -104,8 +104,13 @@ async function createJoinUrl(values: AdoptValues, server: string | undefined): P
   if (known === undefined) return adoptEndpoints(values, newServer, oldToken.key);
   const joinUrl = formatJoinUrl(newServer, new TokenKey());
   const predecessor = { token: oldToken.key.token, isAtSameService: newServer === oldServer, known };
-  const report = await createSuccessor(openToken(joinUrl, values), cluster, predecessor, settingsOf(values));
-  printJoinUrl(joinUrl, report, AFTER_SUCCESSION);
+  const report = await createSuccessor(
+    openToken(joinUrl, values),
+    cluster,
+    predecessor,
+    toTokenSettings(values),
+  );
+  printJoinUrl(joinUrl, report, AFTER_ROTATION_START);
 }
 
 async function adoptEndpoints(values: AdoptValues, server: string, oldKey?: TokenKey): Promise<void> {
@@ -116,7 +121,7 @@ async function adoptEndpoints(values: AdoptValues, server: string, oldKey?: Toke
   const joinUrl = formatJoinUrl(server, new TokenKey());
   const report = await adoptCluster(
     { token: openToken(joinUrl, values), readCluster: () => readEndpoints(values, oldKey) },
-    { ...settingsOf(values), supersedes: false },
+    { ...toTokenSettings(values), supersedes: false },
   );
   printJoinUrl(
     joinUrl,
@@ -126,7 +131,7 @@ async function adoptEndpoints(values: AdoptValues, server: string, oldKey?: Toke
 }
 
 function openToken(joinUrl: string, values: AdoptValues): SignedToken {
-  return signedTokenAt(joinUrl, values, OPEN_TOKEN, { timeoutMs: values.timeout });
+  return openSignedToken(joinUrl, values, OPEN_TOKEN, { timeoutMs: values.timeout });
 }
 
 function getServer(joinUrl: string): string {
@@ -144,27 +149,27 @@ function printJoinUrl(joinUrl: string, report: ReportContent, nextStep: string):
 
 function summarize(report: ReportContent): string {
   const { clusterId, members, size } = report;
-  const settings = printable(formatSettings(report).join(" "));
+  const settings = toPrintable(formatSettings(report).join(" "));
   const names = members.map(({ name, id }) => name || id).toSorted();
   return `token follows cluster ${clusterId} (${names.join(", ")}), and is for ${plural(size, "member")}${settings && `, with ${settings}`}`;
 }
 
 function printWarnings({ members }: ReportContent): void {
-  for (const warning of members.flatMap(warningsAbout)) printNote(`warning: ${warning}`);
+  for (const warning of members.flatMap(listWarnings)) printNote(`warning: ${warning}`);
 }
 
 /**
  * Returns warnings about a member that would hinder a replacement. A new machine must reach the peer URLs to find the
  * cluster, and the client URLs to change its members.
  */
-function warningsAbout({ id, name, peerUrls, clientUrls }: ReportedMember): readonly string[] {
+function listWarnings({ id, name, peerUrls, clientUrls }: ReportedMember): readonly string[] {
   if (name === "") return [`member ${id} was added, but has never started; start it, or remove it`];
   const kinds = [
     [peerUrls, `\`etcdctl member update ${id} --peer-urls URL\``],
     [clientUrls, "its --advertise-client-urls"],
   ] as const;
   return kinds
-    .filter(([urls]) => urls.every((url) => reachOf(url) !== "network"))
+    .filter(([urls]) => urls.every((url) => classifyReach(url) !== "network"))
     .map(
       ([urls, remedy]) =>
         `a replacement on another machine cannot reach ${name} at ${urls.join(",") || "a Unix socket"}; change that with ${remedy}`,

@@ -1,14 +1,14 @@
 /** `quorate adopt --finish`: removes what the old secret can still use, and says what remains. */
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openStore } from "#agent/backup/open-store.ts";
-import { type ClusterVerdict, judgeCluster } from "#agent/rules/judge-cluster.ts";
+import { assessCluster, type ClusterVerdict } from "#agent/rules/assess-cluster.ts";
 import { BOTH_JOIN_URLS } from "#agent/rules/status/status-finding.ts";
 import { deletePredecessor } from "#agent/token/delete-predecessor.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import type { AdoptValues } from "./adopt-flags.ts";
 
 /**
@@ -21,7 +21,7 @@ export async function finishRotation(values: AdoptValues): Promise<void> {
   const { token, previousToken } = agents;
   if (previousToken === undefined) throw new UsageError(`--finish needs ${BOTH_JOIN_URLS}`);
   const { survey, hints } = await surveyAgents(agents, signal);
-  checkDone(judgeCluster(survey, hints));
+  checkDone(assessCluster(survey, hints));
 
   const location = values.deleteBackups;
   if (location !== "") {
@@ -60,5 +60,5 @@ function checkDone({ rotation, findings }: ClusterVerdict): void {
 }
 
 function print(line: string): void {
-  process.stdout.write(`${printable(line)}\n`);
+  process.stdout.write(`${toPrintable(line)}\n`);
 }

@@ -1,17 +1,17 @@
 /** Finds the cluster whose secret is to be replaced, and what its new token inherits. */
 import { readHints } from "#agent/recovery/find-machines.ts";
-import { judgeCluster } from "#agent/rules/judge-cluster.ts";
+import { assessCluster } from "#agent/rules/assess-cluster.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import { viewCluster } from "#agent/rules/status/cluster-view.ts";
+import { buildClusterStatusView } from "#agent/rules/status/cluster-status-view.ts";
 import type { Predecessor } from "#agent/token/create-successor.ts";
+import { decideTakeover } from "#agent/token/decide-takeover.ts";
 import { formatSettings } from "#agent/token/format-settings.ts";
-import { takeOver } from "#agent/token/take-over.ts";
 import { printNote } from "#cli/support/command.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { RefusedError, toProblem } from "#lib/errors.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import type { AdoptValues } from "./adopt-flags.ts";
 import { readEndpoints } from "./read-endpoints.ts";
 
@@ -49,30 +49,30 @@ export async function inspectPredecessor(
     const cluster = await readEndpoints(values, token.key);
     return { cluster, known: report?.clusterId === cluster.clusterId ? report : undefined };
   }
-  const { cluster, known } = await askAgents({ ...values, discovery: joinUrl });
+  const { cluster, known } = await queryAgents({ ...values, discovery: joinUrl });
   if (values.machine.length === 0) return { cluster, known: { ...report, ...known } };
   // With --machine, inherit nothing from the report. An operator uses that flag after a leak, when an intruder may have
   // written the report.
   const settings = formatSettings(report ?? {}).join(" ");
   if (settings !== "")
     printNote(
-      printable(
+      toPrintable(
         `warning: with --machine, the new token does not inherit ${settings}; give the flags that are right`,
       ),
     );
   return { cluster, known };
 }
 
-async function askAgents(values: AdoptValues): Promise<Inspection> {
+async function queryAgents(values: AdoptValues): Promise<Inspection> {
   const { signal } = new AbortController();
   const { survey, hints } = await surveyAgents(await openAgents(values, signal), signal);
-  const { serving, size } = viewCluster(survey, hints);
-  const { findings, rotation } = judgeCluster(survey, hints);
+  const { serving, size } = buildClusterStatusView(survey, hints);
+  const { findings, rotation } = assessCluster(survey, hints);
   const cluster = serving?.member?.cluster;
   if (cluster === undefined || findings.some(({ code }) => code === "split")) {
     const { problem = "no member lists the others", advice = "run `quorate status`" } = findings[0] ?? {};
-    throw new RefusedError("cluster_unavailable", printable(`cannot replace the secret: ${problem}`), {
-      advice: printable(advice),
+    throw new RefusedError("cluster_unavailable", toPrintable(`cannot replace the secret: ${problem}`), {
+      advice: toPrintable(advice),
     });
   }
   if (rotation !== undefined)
@@ -82,6 +82,6 @@ async function askAgents(values: AdoptValues): Promise<Inspection> {
       { advice: ONE_AT_A_TIME },
     );
   const { data, lineage } = serving ?? {};
-  const replaces = takeOver(cluster.clusterId, lineage, undefined)?.replaces;
+  const replaces = decideTakeover(cluster.clusterId, lineage, undefined)?.replaces;
   return { cluster, known: { size, generation: data?.generation, replaces } };
 }

@@ -1,9 +1,9 @@
 /** Reads the member list from the members in `--endpoints`. */
-import { clientAccess } from "#agent/member/cluster-access.ts";
+import { openClientAccess } from "#agent/member/cluster-access.ts";
 import { readCluster } from "#agent/member/read-cluster.ts";
 import { findLocalAgent } from "#agent/operator/local-agent.ts";
 import { openMemberAccess } from "#agent/operator/member-access.ts";
-import type { ClusterView } from "#client/signed/next-report.ts";
+import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { type ConnectionOptions, MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -15,15 +15,15 @@ import type { AdoptValues } from "./adopt-flags.ts";
  * @param key Supplies the certificates that the flags leave out.
  * @throws RefusedError other_cluster, or the errors of `readCluster` and `openClientAccess`.
  */
-export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promise<ClusterView> {
+export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promise<ObservedCluster> {
   const { endpoints, cacert, cert, dataDir } = values;
   // The operator has named these members, so a password may go to them.
   const credentials = { ...values, insecureTransport: true };
   const access =
     key === undefined
-      ? clientAccess(credentials)
+      ? openClientAccess(credentials)
       : await openMemberAccess(key, credentials, findLocalAgent(key, dataDir));
-  const read = (endpoint: string): Promise<ClusterView> => {
+  const read = (endpoint: string): Promise<ObservedCluster> => {
     if (/^(?:https?|unixs?):/.test(endpoint)) return readUrl(endpoint, access);
     // As with etcdctl, an endpoint without a scheme uses TLS if there is a certificate.
     if (cacert !== "" || cert !== "") return readUrl(`https://${endpoint}`, access);
@@ -42,7 +42,7 @@ export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promis
 }
 
 /** Tries https and then http, because a join URL does not say whether its cluster uses TLS. */
-async function readEitherScheme(address: string, access: ConnectionOptions): Promise<ClusterView> {
+async function readEitherScheme(address: string, access: ConnectionOptions): Promise<ObservedCluster> {
   const problems: string[] = [];
   for (const scheme of ["https", "http"]) {
     try {
@@ -57,7 +57,7 @@ async function readEitherScheme(address: string, access: ConnectionOptions): Pro
   });
 }
 
-function readUrl(url: string, access: ConnectionOptions): Promise<ClusterView> {
+function readUrl(url: string, access: ConnectionOptions): Promise<ObservedCluster> {
   const connection = new MemberConnection(url, access);
   return readCluster(connection).finally(() => connection.close());
 }

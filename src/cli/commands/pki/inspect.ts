@@ -3,8 +3,8 @@
 import { defineCommand } from "#cli/support/command.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { certificateFiles } from "#wire/pki/authority.ts";
-import { dayOf, daysUntil } from "#wire/pki/certificate-faults.ts";
+import { listCertificateFiles } from "#wire/pki/authority.ts";
+import { countDaysUntil, formatUtcDay } from "#wire/pki/certificate-faults.ts";
 import { type CertificateReport, inspectFile } from "#wire/pki/inspect.ts";
 import { DIR } from "./issue.ts";
 
@@ -28,7 +28,7 @@ export const pkiInspect = defineCommand({
   argumentsMax: Number.POSITIVE_INFINITY,
   run({ dir, json }, named) {
     const now = new Date();
-    const files = named.length > 0 ? named : certificateFiles(dir);
+    const files = named.length > 0 ? named : listCertificateFiles(dir);
     const found = files.flatMap((file) => inspectFile(file, now));
     process.stdout.write(
       json ? `${JSON.stringify(found, undefined, 2)}\n` : found.map((each) => describe(each, now)).join(""),
@@ -42,12 +42,12 @@ function describe(
   now: Date,
 ): string {
   const kind = usages === "authority" ? "authority" : usages.join(" and ");
-  const days = daysUntil(notAfter, now);
+  const days = countDaysUntil(notAfter, now);
   const lines = [
     `${file}: ${kind} ${subject}`,
     ...(names.length === 0 ? [] : [`  for ${names.join(", ")}`]),
     `  signed by ${issuer === subject ? "itself" : issuer}`,
-    `  valid until ${dayOf(notAfter)}${days < 0 ? "" : `, ${plural(days, "day")} left`}`,
+    `  valid until ${formatUtcDay(notAfter)}${days < 0 ? "" : `, ${plural(days, "day")} left`}`,
     ...faults.map(({ what, fix }) => `  problem: the certificate ${what}\n    fix: ${fix}`),
   ];
   return `${lines.join("\n")}\n`;

@@ -5,8 +5,14 @@ import { type Command, defineCommand, printNote } from "#cli/support/command.ts"
 import { UsageError } from "#lib/errors.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import { type Authority, filesOf, issuePair, openAuthority, readCertificates } from "#wire/pki/authority.ts";
-import { dayOf } from "#wire/pki/certificate-faults.ts";
+import {
+  type Authority,
+  getKeyPairFiles,
+  issuePair,
+  openAuthority,
+  readCertificates,
+} from "#wire/pki/authority.ts";
+import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 
 export const DIR = text("directory for the CA and its certificates", "pki", "DIR");
@@ -22,7 +28,7 @@ interface CertificateKind {
   readonly flags: (files: KeyPairFiles, authority: Authority) => readonly string[];
 }
 
-const crlFlag = (name: string, { crlFile }: Authority): readonly string[] =>
+const listCrlFlag = (name: string, { crlFile }: Authority): readonly string[] =>
   existsSync(crlFile) ? [`${name}=${crlFile}`] : [];
 
 const SERVER: CertificateKind = {
@@ -42,7 +48,7 @@ Give it only --cert-file and --key-file if members use --discovery, which sends 
     `--key-file=${keyFile}`,
     "--client-cert-auth",
     `--trusted-ca-file=${authority.caFile}`,
-    ...crlFlag("--client-crl-file", authority),
+    ...listCrlFlag("--client-crl-file", authority),
   ],
 };
 
@@ -60,7 +66,7 @@ They match a wildcard only against the PTR record of that address.
     `--peer-key-file=${keyFile}`,
     "--peer-client-cert-auth",
     `--peer-trusted-ca-file=${authority.caFile}`,
-    ...crlFlag("--peer-crl-file", authority),
+    ...listCrlFlag("--peer-crl-file", authority),
   ],
 };
 
@@ -81,7 +87,7 @@ const CLIENT: CertificateKind = {
 /** RFC 5280 appendix A.1, `ub-common-name`. */
 const NAME_CHARS_MAX = 64;
 
-function issueCommand({
+function defineIssueCommand({
   name: kind,
   summary,
   explanation,
@@ -137,13 +143,13 @@ ${explanation}`,
       if (name === "") throw new UsageError("--name is missing: set it to the user name");
       if (name.startsWith("*")) throw new UsageError("--name is required when the first host is a wildcard");
       const authority = openAuthority(dir);
-      const files = filesOf(dir, `${name}-${kind}`);
+      const files = getKeyPairFiles(dir, `${name}-${kind}`);
       // etcdctl checks the SRV target, or the domain itself with --insecure-discovery=false.
       const srvHosts = discoverySrv === "" ? [] : [discoverySrv, `*.${discoverySrv}`];
       const all = [...new Set([...hosts, ...srvHosts, ...always])];
       issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
       const [made] = readCertificates(files.certFile);
-      const until = made === undefined ? "" : `, valid until ${dayOf(made.validToDate)}`;
+      const until = made === undefined ? "" : `, valid until ${formatUtcDay(made.validToDate)}`;
       printNote(`created ${files.certFile} for ${all.length === 0 ? name : all.join(", ")}${until}`);
       if (
         kind === "peer" &&
@@ -159,9 +165,9 @@ ${explanation}`,
   });
 }
 
-export const pkiServer = issueCommand(SERVER);
-export const pkiPeer = issueCommand(PEER);
-export const pkiClient = issueCommand(CLIENT);
+export const pkiServer = defineIssueCommand(SERVER);
+export const pkiPeer = defineIssueCommand(PEER);
+export const pkiClient = defineIssueCommand(CLIENT);
 
 function isName(given: string): boolean {
   return /^[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)*$/i.test(given);

@@ -1,17 +1,17 @@
 /** `quorate pki`: selects a subcommand. The two small ones, `init` and `revoke`, are defined here. */
 
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { commandGroup } from "#cli/support/command-group.ts";
+import { defineCommandGroup } from "#cli/support/command-group.ts";
 import { UsageError } from "#lib/errors.ts";
 import { duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import {
   createAuthority,
+  listRevocationFiles,
   openAuthority,
   readCertificates,
-  revocationFiles,
   revoke,
 } from "#wire/pki/authority.ts";
-import { dayOf } from "#wire/pki/certificate-faults.ts";
+import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
 import { pkiInspect } from "./inspect.ts";
 import { DIR, pkiClient, pkiPeer, pkiServer } from "./issue.ts";
 import { pkiRenew } from "./renew.ts";
@@ -42,7 +42,7 @@ const pkiInit = defineCommand({
   run({ dir, name, validity }) {
     const { caFile, certificate } = createAuthority(dir, name, validity, new Date());
     printNote(
-      `created CA ${caFile}, valid until ${dayOf(certificate.validToDate)}; keep ${dir}/ca.key secret`,
+      `created CA ${caFile}, valid until ${formatUtcDay(certificate.validToDate)}; keep ${dir}/ca.key secret`,
     );
     return 0;
   },
@@ -73,7 +73,7 @@ const pkiRevoke = defineCommand({
       new Date(),
     );
     for (const file of files)
-      printNote(`revoked ${file}; copy ${revocationFiles(authority).join(" and ")} to every member`);
+      printNote(`revoked ${file}; copy ${listRevocationFiles(authority).join(" and ")} to every member`);
     return 0;
   },
 });
@@ -97,7 +97,7 @@ Then create two certificates for each member, and one for each client.
 Copy both ca.pem files and each member's own files to that member. Do not copy ca.key.
 `;
 
-export const pki = commandGroup("pki", HELP, COMMANDS, [
+export const pki = defineCommandGroup("pki", HELP, COMMANDS, [
   "quorate pki init",
   "quorate pki init --dir peers",
   "quorate pki server --name infra1 --hosts infra1.example.com,10.0.1.11",

@@ -4,13 +4,13 @@ import { defineCommand, printNote } from "#cli/support/command.ts";
 import { duration } from "#lib/flags/flags.ts";
 import {
   addDerList,
-  certificateFiles,
   isRevoked,
+  listCertificateFiles,
   openAuthority,
   readCertificates,
   renewCertificate,
 } from "#wire/pki/authority.ts";
-import { dayOf, EXPIRES_SOON_DAYS } from "#wire/pki/certificate-faults.ts";
+import { EXPIRES_SOON_DAYS, formatUtcDay } from "#wire/pki/certificate-faults.ts";
 import { isSignedBy } from "#wire/pki/key-pair.ts";
 import { DIR } from "./issue.ts";
 
@@ -53,12 +53,12 @@ export const pkiRenew = defineCommand({
         !isRevoked(authority, certificate)
       );
     };
-    const files = named.length > 0 ? named : certificateFiles(dir).filter(isDue);
+    const files = named.length > 0 ? named : listCertificateFiles(dir).filter(isDue);
     if (files.length === 0) printNote(`nothing to renew in ${dir}`);
     for (const file of files) {
       // Reopen the authority, because the previous file may have been its own certificate.
       const { validToDate } = renewCertificate(openAuthority(dir), file, now);
-      printNote(`${file} is valid until ${dayOf(validToDate)}`);
+      printNote(`${file} is valid until ${formatUtcDay(validToDate)}`);
     }
     return 0;
   },

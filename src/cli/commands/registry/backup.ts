@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type BackupFormat, encryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { type BackupFormat, createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { NO_CLUSTER } from "#agent/backup/backup-info.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
@@ -17,13 +17,19 @@ import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { recordBackup } from "#discovery/registry/record-backup.ts";
 import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { messageOf, UsageError } from "#lib/errors.ts";
-import { fileChunks } from "#lib/files/file-chunks.ts";
+import { getErrorMessage, UsageError } from "#lib/errors.ts";
+import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
-import { type FlagValues, formerly, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
+import {
+  type FlagValues,
+  type MergedGroups,
+  text,
+  withFormerName,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
 import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -40,7 +46,7 @@ const FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": formerly("data", text("data directory of `quorate serve`", "./quorate-data", "DIR")),
+    "data-dir": withFormerName("data", text("data directory of `quorate serve`", "./quorate-data", "DIR")),
   },
   Store: STORE_FLAGS,
 };
@@ -67,7 +73,7 @@ exist yet, it fetches the newest intact one.
 To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
 `;
 
-export const backup = defineCommand({
+export const registryBackup = defineCommand({
   flags: FLAGS,
   help: HELP,
   examples: [
@@ -103,7 +109,7 @@ function describeKind(secretFile: string, location: string): BackupKind {
     owner: "the registry",
     advice: "check the location and the secret; for a cluster's backups, use `quorate backup`",
     headings: ["TIME", "SIZE"],
-    toCells: ({ time, bytes }) => [formatTime(time), humanBytes(bytes)],
+    toCells: ({ time, bytes }) => [formatTime(time), formatHumanBytes(bytes)],
   };
 }
 
@@ -129,7 +135,7 @@ function chooseFormat(secretFile: string, location: string): BackupFormat {
       advice: "set --secret-file to the file with its secret; `openssl rand -hex 32` creates a new one",
     });
   if (secret === undefined) return PLAIN_FORMAT;
-  if (/^[0-9a-f]{64}$/.test(secret)) return encryptedFormat(new TokenKey(secret), "discovery");
+  if (/^[0-9a-f]{64}$/.test(secret)) return createEncryptedFormat(new TokenKey(secret), "discovery");
   throw new UsageError("the secret must be 64 lower-case hex digits, as from `openssl rand -hex 32`");
 }
 
@@ -141,7 +147,7 @@ async function storeRegistry(values: Values, given: ReadonlySet<string>): Promis
     const file = join(folder, REGISTRY_FILE);
     const time = Date.now();
     const { counts, record } = await saveRegistry(values, given, file);
-    const name = await store.save({ ...NO_CLUSTER, time }, fileChunks(file), values.keep);
+    const name = await store.save({ ...NO_CLUSTER, time }, readFileChunks(file), values.keep);
     await record();
     return `Registry saved in ${store.location} as ${name}: ${counts}`;
   } finally {
@@ -168,8 +174,8 @@ async function saveRegistry(
     throw new UsageError(`both ${dataDir} and the installed service have a registry`, {
       advice: "set --data-dir, or run the command in another directory",
     });
-  const etcd = installed?.options().etcd ?? readStoreOptions(values, given);
-  const folder = installed?.dataDir() ?? dataDir;
+  const etcd = installed?.readOptions().etcd ?? readStoreOptions(values, given);
+  const folder = installed?.readDataDir() ?? dataDir;
   const files = collectServiceFiles(folder);
   const { clusters, members } =
     etcd === undefined
@@ -179,7 +185,7 @@ async function saveRegistry(
   const record = (): Promise<unknown> =>
     recordBackup(etcd ?? join(folder, REGISTRY_FILE), time).catch((error: unknown) =>
       process.stderr.write(
-        `warning: the backup is complete, but the console will not show it: ${messageOf(error)}\n`,
+        `warning: the backup is complete, but the console will not show it: ${getErrorMessage(error)}\n`,
       ),
     );
   return { counts: `${plural(clusters, "token")}, ${plural(members, "member")}${keys}`, record };

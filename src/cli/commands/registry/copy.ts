@@ -4,10 +4,10 @@ import { dirname, join } from "node:path";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import {
-  etcdStoreOptions,
+  buildEtcdStoreOptions,
   parsePrefix,
   STORE_ACCESS_FLAGS,
-  type StoreAccess,
+  type StoreAccessFlags,
 } from "#discovery/config/store-flags.ts";
 import { copyBetween, type RegistryAddress } from "#discovery/registry/copy/copy-between.ts";
 import {
@@ -17,7 +17,7 @@ import {
 } from "#discovery/registry/sqlite/service-files.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
-import { progressBar } from "#lib/terminal/progress-bar.ts";
+import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
 
 const FLAGS = {
@@ -63,8 +63,8 @@ export const copy = defineCommand({
   async run({ from, to, toPrefix, keysTo, live, ...access }) {
     if (from === "" || to === "")
       throw new UsageError("missing --from or --to", { advice: `usage: ${USAGE}` });
-    const source = addressOf(from, access);
-    const target = addressOf(to, { ...access, storePrefix: toPrefix || access.storePrefix });
+    const source = parseRegistryAddress(from, access);
+    const target = parseRegistryAddress(to, { ...access, storePrefix: toPrefix || access.storePrefix });
     if ("file" in source && !existsSync(source.file))
       throw new RefusedError("registry_missing", `there is no registry in ${from}`, {
         advice: "set --from to a data directory, a backup or a URL",
@@ -86,7 +86,7 @@ export const copy = defineCommand({
       target,
       {
         isLive: live,
-        onProgress: (step, done, count) => line.show(`${step} ${progressText(done, count)}`),
+        onProgress: (step, done, count) => line.show(`${step} ${formatProgress(done, count)}`),
         // Restore the keys before the copy is published, because a published copy cannot be repeated. An SQLite
         // registry carries its keys inside.
         beforePublish: () => {
@@ -105,11 +105,11 @@ export const copy = defineCommand({
   },
 });
 
-function addressOf(given: string, access: StoreAccess): RegistryAddress {
+function parseRegistryAddress(given: string, access: StoreAccessFlags): RegistryAddress {
   const [, domain] = /^srv:\/\/([^@]*)$/.exec(given) ?? [];
   // HOST:PORT is an endpoint that lacks its scheme, not the name of a new directory.
   if (/:\/\/|^[^/]+:\d+$/.test(given))
-    return etcdStoreOptions(domain ?? given.split(",").map((url) => url.trim()), access);
+    return buildEtcdStoreOptions(domain ?? given.split(",").map((url) => url.trim()), access);
   const isFile = existsSync(given) && statSync(given).isFile();
   return { file: isFile ? given : join(given, REGISTRY_FILE), purpose: "registry" };
 }
@@ -117,6 +117,6 @@ function addressOf(given: string, access: StoreAccess): RegistryAddress {
 /**
  * Returns a progress bar for a terminal. Otherwise it rounds down to steps of 25%, so that a log only gets a few lines.
  */
-function progressText(done: number, count: number): string {
-  return process.stderr.isTTY ? progressBar(done, count) : `${25 * Math.floor((4 * done) / count)}%`;
+function formatProgress(done: number, count: number): string {
+  return process.stderr.isTTY ? formatProgressBar(done, count) : `${25 * Math.floor((4 * done) / count)}%`;
 }

@@ -1,6 +1,6 @@
 /** `quorate registry`: the commands for the discovery service's own data. */
-import { commandGroup } from "#cli/support/command-group.ts";
-import { backup } from "./backup.ts";
+import { defineCommandGroup } from "#cli/support/command-group.ts";
+import { registryBackup } from "./backup.ts";
 import { copy } from "./copy.ts";
 
 const HELP = `quorate registry: back up, restore or move the discovery service's registry
@@ -8,4 +8,4 @@ const HELP = `quorate registry: back up, restore or move the discovery service's
 Usage: quorate registry COMMAND [FLAGS]
 `;
 
-export const registry = commandGroup("registry", HELP, { backup, copy });
+export const registry = defineCommandGroup("registry", HELP, { backup: registryBackup, copy });

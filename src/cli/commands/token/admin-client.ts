@@ -1,31 +1,31 @@
 /** The flags, the client and the output that the operator's token commands share. */
 import {
-  installedIfReadable,
-  installedUnlessNamed,
+  createServiceClient,
+  findInstalledService,
+  findReadableService,
   SERVICE_FLAGS,
   type ServiceValues,
-  serviceClient,
 } from "#cli/support/service-flags.ts";
 import type { DiscoveryClient } from "#client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 
 export const COMMON_FLAGS = {
   Output: { json: boolean("print JSON, which includes the secret tokens") },
   ...SERVICE_FLAGS,
 };
 
-export function adminClient(values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
-  const installed = values.accessKeyFile === "" ? installedUnlessNamed(given) : installedIfReadable(given);
+export function createAdminClient(values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
+  const installed = values.accessKeyFile === "" ? findInstalledService(given) : findReadableService(given);
   if (values.accessKeyFile === "" && installed === undefined)
     throw new UsageError("missing --access-key-file", {
       advice: "it needs a key from the service's --admin-key file",
     });
-  return serviceClient(values, installed, true);
+  return createServiceClient(values, installed, true);
 }
 
 export function print({ json }: { readonly json: boolean }, value: unknown, text: string): void {
-  const lines = json ? JSON.stringify(value, undefined, 2).split("\n").map(printable) : [text];
+  const lines = json ? JSON.stringify(value, undefined, 2).split("\n").map(toPrintable) : [text];
   process.stdout.write(`${lines.join("\n")}\n`);
 }

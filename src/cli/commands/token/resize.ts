@@ -2,11 +2,11 @@
 
 import type { Removal } from "#agent/membership/remove-members.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { deadlineAfter, removalFlags } from "#cli/support/removal-flags.ts";
-import { JOIN_URL_FLAGS, joinUrlIn, signedTokenAt } from "#cli/support/signed-token-at.ts";
+import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
+import { createDeadline, defineRemovalFlags } from "#cli/support/removal-flags.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { OPEN_TOKEN_SIZE, resizeToken } from "#client/signed/manage-token.ts";
-import { votersIn } from "#client/signed/next-report.ts";
+import { countReportedVoters } from "#client/signed/next-report.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 
@@ -26,7 +26,7 @@ Exit codes: 0 the token has that size, 1 the resize was rejected or timed out, 2
 `;
 
 export const resize = defineCommand({
-  flags: { Token: JOIN_URL_FLAGS, ...removalFlags("2m") },
+  flags: { Token: JOIN_URL_FLAGS, ...defineRemovalFlags("2m") },
   help: HELP,
   examples: ["quorate token resize 5"],
   argumentsMax: 2,
@@ -42,9 +42,9 @@ export const resize = defineCommand({
     // environment.
     if (named === "") throw new UsageError("the join URL is empty");
     const size = Number(given);
-    const joinUrl = named ?? joinUrlIn(values);
-    const signal = deadlineAfter(values.timeout);
-    const token = signedTokenAt(joinUrl, values, OPEN_TOKEN_SIZE, { signal });
+    const joinUrl = named ?? resolveJoinUrl(values);
+    const signal = createDeadline(values.timeout);
+    const token = openSignedToken(joinUrl, values, OPEN_TOKEN_SIZE, { signal });
     const { report } = await token.read();
     const shrinks = report !== undefined && report.members.length > size;
     if (shrinks) {
@@ -52,7 +52,7 @@ export const resize = defineCommand({
       const { openRemoval } = await import("#cli/support/open-removal.ts");
       await shrink(await openRemoval({ token, cluster: report, signal }, values), size);
     }
-    const missing = shrinks ? 0 : size - votersIn(await resizeToken(token, size));
+    const missing = shrinks ? 0 : size - countReportedVoters(await resizeToken(token, size));
     const next = missing > 0 ? `; start ${plural(missing, "more machine")} with \`quorate join\`` : "";
     process.stdout.write(`The token is now for ${plural(size, "member")}${next}\n`);
     return 0;
@@ -67,7 +67,7 @@ async function shrink(removal: Removal, size: number): Promise<void> {
   const { removeMembers } = await import("#agent/membership/remove-members.ts");
   await removeMembers(removal, async (departure) => {
     // Read the members first, so that the token keeps its size if the cluster has no quorum or rejects the credentials.
-    await departure.roster();
+    await departure.readRoster();
     await resizeToken(removal.token, size, true);
     await departure.shrink(size);
   });

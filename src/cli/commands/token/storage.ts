@@ -1,13 +1,13 @@
 /** `quorate token networks` shows who uses a service's storage, and `quorate token purge` deletes tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
-import { binarySize } from "#lib/bytes/binary-size.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { NETWORKS_MAX, selectNetworks, sumPurgeCounts } from "#wire/discovery/admin-api.ts";
-import { adminClient, COMMON_FLAGS, print } from "./admin-client.ts";
-import { table } from "./text.ts";
+import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
+import { formatEscapedTable } from "./text.ts";
 
 export const networks = defineCommand({
   flags: {
@@ -25,10 +25,10 @@ REJECTIONS counts what this front end has rejected since it started, because of 
   examples: ["quorate token networks --access-key-file admin.key"],
   argumentWords: [],
   async run(values, _, { given }) {
-    const use = await adminClient(values, given).showStorage(values.limit);
-    const rows = use.networks.map((it) => [it.network, binarySize(it.bytes), String(it.rejections)]);
-    const free = `${binarySize(use.free_bytes)} of ${binarySize(use.limit_bytes)} are free`;
-    print(values, use, `${table([["NETWORK", "STORAGE", "REJECTIONS"], ...rows])}\n\n${free}`);
+    const use = await createAdminClient(values, given).showStorage(values.limit);
+    const rows = use.networks.map((it) => [it.network, formatBinarySize(it.bytes), String(it.rejections)]);
+    const free = `${formatBinarySize(use.free_bytes)} of ${formatBinarySize(use.limit_bytes)} are free`;
+    print(values, use, `${formatEscapedTable([["NETWORK", "STORAGE", "REJECTIONS"], ...rows])}\n\n${free}`);
     return 0;
   },
 });
@@ -68,7 +68,7 @@ report.
       throw new UsageError("no filter is set, so this would delete every token", {
         advice: "add --network, --larger-than, --min-rejections, --label, --older-than or --newer-than",
       });
-    const client = adminClient(values, given);
+    const client = createAdminClient(values, given);
     const counts = await client.purge({
       networks:
         largerThan === undefined && minRejections === undefined
@@ -88,15 +88,15 @@ report.
     const rows = counts.map((it) => [
       it.network,
       ...[it.tokens, it.tombstones, it.protected].map(String),
-      binarySize(it.bytes),
+      formatBinarySize(it.bytes),
     ]);
     const heads = ["NETWORK", "TOKENS", "TOMBSTONES", "PROTECTED", "STORAGE"];
-    const amount = `${plural(total.tokens, "token")} and ${plural(total.tombstones, "tombstone")} (${binarySize(total.bytes)})`;
+    const amount = `${plural(total.tokens, "token")} and ${plural(total.tombstones, "tombstone")} (${formatBinarySize(total.bytes)})`;
     const summary = yes ? `Deleted ${amount}` : `This would delete ${amount}. To do so, add --yes`;
     print(
       values,
       counts,
-      rows.length === 0 ? "No token matches" : `${table([heads, ...rows])}\n\n${summary}`,
+      rows.length === 0 ? "No token matches" : `${formatEscapedTable([heads, ...rows])}\n\n${summary}`,
     );
     if (total.protected > 0)
       printNote(

@@ -1,8 +1,8 @@
 /** Formats the output of `quorate token` for people. */
 
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { TokenDetails, TokenSummary } from "#wire/discovery/admin-api.ts";
 
@@ -16,23 +16,23 @@ const UNITS = [
 const PROBLEM_LENGTH_MAX = 100;
 
 /** Formats the table of `token list`. @param now Milliseconds since 1970. */
-export function listText(tokens: readonly TokenSummary[], now: number): string {
-  return table([
+export function formatTokenList(tokens: readonly TokenSummary[], now: number): string {
+  return formatEscapedTable([
     ["HASH", "LABEL", "KEY", "STATE", "MEMBERS", "AGE", "EXPIRES", "PROBLEM"],
     ...tokens.map((token) => [
       token.hash,
       token.label,
       token.created_by,
-      healthText(token, now) ?? token.state,
+      formatHealth(token, now) ?? token.state,
       `${Math.min(token.registered, token.size)}/${token.size}`,
-      roughly(now - Date.parse(token.created_at)),
-      token.expires_at === undefined ? "never" : roughly(Date.parse(token.expires_at) - now),
+      formatRoughDuration(now - Date.parse(token.created_at)),
+      token.expires_at === undefined ? "never" : formatRoughDuration(Date.parse(token.expires_at) - now),
       token.problem && truncate(token.problem, PROBLEM_LENGTH_MAX),
     ]),
   ]);
 }
 
-export function detailsText(token: TokenDetails): string {
+export function formatTokenDetails(token: TokenDetails): string {
   const facts = [
     ["Hash:", token.hash],
     ["URL:", token.url],
@@ -40,7 +40,7 @@ export function detailsText(token: TokenDetails): string {
     ["Key:", token.created_by],
     ["Domain:", token.domain],
     ["State:", token.state === "complete" ? token.summary : `${token.state}: ${token.summary}`],
-    ["Health:", healthText(token, Date.now())],
+    ["Health:", formatHealth(token, Date.now())],
     ...(token.problems ?? []).map((problem) => ["Problem:", problem]),
     ["Backup:", token.last_backup_at],
     ["Created:", token.created_at],
@@ -65,7 +65,7 @@ export function detailsText(token: TokenDetails): string {
       name,
       condition,
       version,
-      db_bytes === undefined ? "" : humanBytes(db_bytes),
+      db_bytes === undefined ? "" : formatHumanBytes(db_bytes),
       certificate_expires_at,
     ]),
   ];
@@ -75,23 +75,25 @@ export function detailsText(token: TokenDetails): string {
   ];
   return [facts, members, conditions, refusals]
     .filter((rows) => rows.length > 1)
-    .map(table)
+    .map(formatEscapedTable)
     .join("\n\n");
 }
 
-function healthText({ health, checked_at }: TokenSummary, now: number): string | undefined {
-  return health && checked_at ? `${health} (checked ${roughly(now - Date.parse(checked_at))} ago)` : health;
+function formatHealth({ health, checked_at }: TokenSummary, now: number): string | undefined {
+  return health && checked_at
+    ? `${health} (checked ${formatRoughDuration(now - Date.parse(checked_at))} ago)`
+    : health;
 }
 
 /**
  * Aligns and escapes the cells. Clients choose much of this text, so it must not be able to control the operator's
  * terminal.
  */
-export function table(rows: readonly (readonly (string | undefined)[])[]): string {
-  return alignColumns(rows.map((row) => row.map((cell) => printable(cell || "-")))).join("\n");
+export function formatEscapedTable(rows: readonly (readonly (string | undefined)[])[]): string {
+  return alignColumns(rows.map((row) => row.map((cell) => toPrintable(cell || "-")))).join("\n");
 }
 
-function roughly(ms: number): string {
+function formatRoughDuration(ms: number): string {
   const [unit, length] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["s", 1000];
   return `${Math.max(0, Math.round(ms / length))}${unit}`;
 }

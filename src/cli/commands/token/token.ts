@@ -1,22 +1,22 @@
 /** `quorate token`: the operator's commands for the tokens of a discovery service. */
 
 import { defineCommand, printNote } from "#cli/support/command.ts";
-import { commandGroup } from "#cli/support/command-group.ts";
+import { defineCommandGroup } from "#cli/support/command-group.ts";
 import type { Manual } from "#cli/support/manual.ts";
-import { installedIfReadable, serviceClient } from "#cli/support/service-flags.ts";
-import { JOIN_URL_FLAGS } from "#cli/support/signed-token-at.ts";
-import { tokenIn } from "#client/http/token-url.ts";
+import { JOIN_URL_FLAGS } from "#cli/support/open-signed-token.ts";
+import { createServiceClient, findReadableService } from "#cli/support/service-flags.ts";
+import { extractToken } from "#client/http/token-url.ts";
 import { findJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl, isSigned, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
-import { adminClient, COMMON_FLAGS, print } from "./admin-client.ts";
+import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { resize } from "./resize.ts";
 import { networks, purge } from "./storage.ts";
-import { detailsText, listText } from "./text.ts";
+import { formatTokenDetails, formatTokenList } from "./text.ts";
 
 const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
 
@@ -34,11 +34,11 @@ const list = defineCommand({
     Filters: { ...TOKEN_FILTERS, limit: integer("stop after this many tokens", 1000, 1, 100_000) },
     ...COMMON_FLAGS,
   },
-  ...manualOf("list", "list tokens and their problems", "--state waiting"),
+  ...buildManual("list", "list tokens and their problems", "--state waiting"),
   async run(values, _, { given }) {
     const { label, domain, state, refused, createdBy, olderThan, newerThan, limit } = values;
     const ages = { olderThanMs: olderThan, newerThanMs: newerThan };
-    const found = await adminClient(values, given).list({
+    const found = await createAdminClient(values, given).list({
       label,
       domain,
       state,
@@ -50,7 +50,7 @@ const list = defineCommand({
     const tokens = found
       .slice(0, limit)
       .toSorted((a, b) => Date.parse(a.created_at) - Date.parse(b.created_at));
-    print(values, tokens, listText(tokens, Date.now()));
+    print(values, tokens, formatTokenList(tokens, Date.now()));
     if (found.length > limit)
       printNote(`stopped at --limit ${limit}, and more tokens match; raise it or add a filter`);
     return 0;
@@ -59,22 +59,26 @@ const list = defineCommand({
 
 const show = defineCommand({
   flags: { Token: JOIN_URL_FLAGS, ...COMMON_FLAGS },
-  ...manualOf("show", "show a token's members and rejected registrations", '"$URL"'),
+  ...buildManual("show", "show a token's members and rejected registrations", '"$URL"'),
   argumentsMax: 1,
   async run(values, [name], { given }) {
-    const details = await adminClient(values, given).show(name ?? findToken(values));
-    print(values, details, detailsText(details));
+    const details = await createAdminClient(values, given).show(name ?? findToken(values));
+    print(values, details, formatTokenDetails(details));
     return 0;
   },
 });
 
 const extend = defineCommand({
   flags: { Token: JOIN_URL_FLAGS, Lifetime: { by: EXTENSION }, ...COMMON_FLAGS },
-  ...manualOf("extend", "postpone a token's expiry", '"$URL" --by 30d'),
+  ...buildManual("extend", "postpone a token's expiry", '"$URL" --by 30d'),
   argumentsMax: 1,
   async run(values, [name], { given }) {
-    const details = await adminClient(values, given).extend(name ?? findToken(values), values.by);
-    print(values, details, printable(`Token ${nameOf(details)} now expires at ${details.expires_at}`));
+    const details = await createAdminClient(values, given).extend(name ?? findToken(values), values.by);
+    print(
+      values,
+      details,
+      toPrintable(`Token ${formatTokenName(details)} now expires at ${details.expires_at}`),
+    );
     return 0;
   },
 });
@@ -115,22 +119,22 @@ delete, unless you add --yes.
     const hasKey = values.accessKeyFile !== "";
     const isSignedUrl = isSigned(page) && page.includes("://");
     const needsSecret =
-      isSignedUrl && !hasKey && (isJoinUrl(name) || installedIfReadable(given) === undefined);
+      isSignedUrl && !hasKey && (isJoinUrl(name) || findReadableService(given) === undefined);
     // If the user gave only the page's URL, the error should ask for the join URL, and not for an admin key.
     if (needsSecret) requireJoinUrl(name);
     const details = await (needsSecret
-      ? serviceClient(values).delete(name)
-      : adminClient(values, given).delete(page));
+      ? createServiceClient(values).delete(name)
+      : createAdminClient(values, given).delete(page));
     print(
       values,
-      details ?? { token: tokenIn(page) },
-      printable(`Token ${details === undefined ? "" : `${nameOf(details)} `}deleted`),
+      details ?? { token: extractToken(page) },
+      toPrintable(`Token ${details === undefined ? "" : `${formatTokenName(details)} `}deleted`),
     );
     return 0;
   },
 });
 
-export const token = commandGroup("token", HELP, {
+export const token = defineCommandGroup("token", HELP, {
   list,
   show,
   extend,
@@ -152,7 +156,7 @@ function findToken(flags: JoinUrlFlags): string {
   });
 }
 
-function manualOf(name: string, summary: string, example: string): Omit<Manual, "flags"> {
+function buildManual(name: string, summary: string, example: string): Omit<Manual, "flags"> {
   const usage = `quorate token ${name}${name === "list" ? "" : " [HASH|TOKEN|URL]"} [FLAGS]`;
   return {
     help: `quorate token ${name}: ${summary}\n\nUsage: ${usage}\n`,
@@ -161,6 +165,6 @@ function manualOf(name: string, summary: string, example: string): Omit<Manual, 
   };
 }
 
-function nameOf({ hash, label }: TokenSummary): string {
+function formatTokenName({ hash, label }: TokenSummary): string {
   return label === undefined ? hash : `${hash} (${label})`;
 }

@@ -2,19 +2,19 @@
 import { html } from "hono/html";
 import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { durationText } from "./time-text.ts";
+import { formatExactDuration } from "./time-text.ts";
 
 /**
  * This text tells users what the service stores and logs. Update it when the data in rules/cluster.ts or the events in
  * service/event-log.ts change.
  */
-export function aboutSection(options: ServeOptions): Markup {
+export function renderAboutSection(options: ServeOptions): Markup {
   const { contact, tokenTtlMs, reportTtlMs, dnsAllowedDomains, listenDns } = options;
-  const lifetime = durationText(tokenTtlMs);
+  const lifetime = formatExactDuration(tokenTtlMs);
   const signed =
     reportTtlMs === undefined
       ? "does not expire once its cluster has reported"
-      : `expires ${durationText(reportTtlMs)} after its cluster\u2019s last report`;
+      : `expires ${formatExactDuration(reportTtlMs)} after its cluster\u2019s last report`;
   return html`<section aria-labelledby="about">
 <h2 id="about">About this service</h2>
 <dl class="about">

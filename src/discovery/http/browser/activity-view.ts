@@ -1,22 +1,22 @@
 /** The charts, outages and table of one period, for the console's overview and the status page. */
 import { html } from "hono/html";
 import {
-  type Activity,
+  type ActivityBucket,
   addCounts,
-  type Bucket,
-  bucketsOf,
+  computeBuckets,
+  computeMedianMs,
   type Interval,
   joinIntervals,
-  medianMsOf,
   PERIODS,
   type Period,
+  type ServiceActivity,
 } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
-import { binarySize } from "#lib/bytes/binary-size.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { dateText, shortDurationText } from "./time-text.ts";
+import { formatShortDuration, renderDate } from "./time-text.ts";
 
 /** The maximum number of outages in the list. Earlier outages appear only in the charts. */
 const LISTED_OUTAGES_MAX = 5;
@@ -31,22 +31,22 @@ export const PERIOD_NAMES: Readonly<Record<Period, string>> = { day: "24 hours",
 type Series = Omit<Chart, "summary" | "bars">;
 
 /** Adds thousands separators. `toLocaleString` would load the locale data, which blocks the event loop. */
-export const countText = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
+export const formatCount = (count: number): string => String(count).replaceAll(/\B(?=(\d{3})+$)/g, ",");
 
 export class ActivityView {
-  readonly #activity: Activity;
+  readonly #activity: ServiceActivity;
   readonly #period: Period;
-  readonly #buckets: readonly Bucket[];
+  readonly #buckets: readonly ActivityBucket[];
   readonly #from: number;
   readonly #outages: readonly Interval[];
 
   /** @throws EnvironmentError if the registry cannot be read. */
   static async open(discovery: Discovery, period: Period): Promise<ActivityView> {
     const activity = await discovery.activity.read();
-    return new ActivityView(activity, period, await ownLane.inSlices(bucketsOf(activity, period)));
+    return new ActivityView(activity, period, await ownLane.runInSlices(computeBuckets(activity, period)));
   }
 
-  private constructor(activity: Activity, period: Period, buckets: readonly Bucket[]) {
+  private constructor(activity: ServiceActivity, period: Period, buckets: readonly ActivityBucket[]) {
     this.#activity = activity;
     this.#period = period;
     this.#buckets = buckets;
@@ -63,37 +63,38 @@ export class ActivityView {
     return this.#period === "day" ? "hour" : "day";
   }
 
-  count(name: keyof typeof NAMES): Series {
+  buildCountSeries(name: keyof typeof NAMES): Series {
     const values = this.#buckets.map(({ counts }) => counts && (counts[name] ?? 0));
     const known = values.map((value) => value ?? 0);
     const total = known.reduce((sum, value) => sum + value);
-    const peak = `peak ${countText(Math.max(...known))} per ${this.#unit}`;
+    const peak = `peak ${formatCount(Math.max(...known))} per ${this.#unit}`;
     const note = total === 0 ? "in this period" : peak;
-    return { name: NAMES[name], headline: countText(total), note, values, format: countText };
+    return { name: NAMES[name], headline: formatCount(total), note, values, format: formatCount };
   }
 
-  timeToComplete(): Series {
-    const median = medianMsOf(addCounts(this.#buckets.map(({ counts }) => counts)));
-    const values = this.#buckets.map(({ counts }) => medianMsOf(counts));
-    const peak = shortDurationText(Math.max(...values.map((value) => value ?? 0)));
+  buildCompletionSeries(): Series {
+    const median = computeMedianMs(addCounts(this.#buckets.map(({ counts }) => counts)));
+    const values = this.#buckets.map(({ counts }) => computeMedianMs(counts));
+    const peak = formatShortDuration(Math.max(...values.map((value) => value ?? 0)));
     return {
       name: "Time to complete",
-      headline: median === undefined ? "No data" : shortDurationText(median),
+      headline: median === undefined ? "No data" : formatShortDuration(median),
       note: median === undefined ? "in this period" : `median, peak ${peak}`,
       values,
-      format: shortDurationText,
+      format: formatShortDuration,
     };
   }
 
-  storage(used: number, limit: number): Series {
+  buildStorageSeries(used: number, limit: number): Series {
     const values = [...this.#buckets.slice(0, -1).map(({ bytes }) => bytes), used];
-    return { name: "Storage", headline: binarySize(used), values, format: binarySize, limit };
+    return { name: "Storage", headline: formatBinarySize(used), values, format: formatBinarySize, limit };
   }
 
   /** Draws the charts and their legend, and repeats their numbers in a table. */
-  charts(all: readonly Series[]): Markup {
+  renderCharts(all: readonly Series[]): Markup {
     const { buckets, bucketMs } = PERIODS[this.#period];
-    const place = (ms: number): number => Math.min(1, Math.max(0, (ms - this.#from) / (buckets * bucketMs)));
+    const toPosition = (ms: number): number =>
+      Math.min(1, Math.max(0, (ms - this.#from) / (buckets * bucketMs)));
     const labels = this.#buckets.map(({ from }) => {
       const text = new Date(from).toUTCString();
       return this.#period === "day" ? text.slice(17, 22) : text.slice(5, 11).replace(/^0/, "");
@@ -105,7 +106,7 @@ export class ActivityView {
     const bars: Bars = {
       labels,
       axis: this.#period === "day" ? ["24 h ago", "now"] : [labels[0] ?? "", "today"],
-      outages: shaded.map(([from, to]) => [place(from), place(to)]),
+      outages: shaded.map(([from, to]) => [toPosition(from), toPosition(to)]),
     };
     const summary = `in the last ${PERIOD_NAMES[this.#period]}`;
     const rows = labels.map(
@@ -113,20 +114,20 @@ export class ActivityView {
         html`<tr><th scope="row">${label}${all.map(({ values, format }) => html`<td>${values[at] === undefined ? "–" : format(values[at])}`)}`,
     );
     return html`<div id="charts" class="bars">${all.map((series) => chart({ ...series, bars, summary: `${summary}: ${series.headline}` }))}</div>
-<p class="hint legend"><span>One bar per ${this.#unit}, in UTC</span> ${this.#outages.length > 0 ? html`<span class="down">Outage</span>` : ""} ${isYoung ? html`<span>No data before ${dateText(this.#activity.since)}</span>` : ""}</p>
+<p class="hint legend"><span>One bar per ${this.#unit}, in UTC</span> ${this.#outages.length > 0 ? html`<span class="down">Outage</span>` : ""} ${isYoung ? html`<span>No data before ${renderDate(this.#activity.since)}</span>` : ""}</p>
 <div class="folds"><details><summary>Show as a table</summary><div class="numbers" role="region" aria-label="The numbers of the charts" tabindex="0"><table><thead><tr><th>UTC${all.map(({ name }) => html`<th>${name}`)}<tbody>${rows.toReversed()}</table></div></details></div>`;
   }
 
-  outages(): Markup {
+  renderOutages(): Markup {
     const items = this.#outages
       .slice(-LISTED_OUTAGES_MAX)
       .map(
         ([from, to]) =>
-          html`<li>${dateText(from)} <span>down for ${shortDurationText(to - from)}</span></li>`,
+          html`<li>${renderDate(from)} <span>down for ${formatShortDuration(to - from)}</span></li>`,
       );
     const earlier = this.#outages.length - items.length;
     const { since } = this.#activity;
-    const none = html`<p class="hint">None ${since > this.#from ? html`since ${dateText(since)}` : `in the last ${PERIOD_NAMES[this.#period]}`}.</p>`;
+    const none = html`<p class="hint">None ${since > this.#from ? html`since ${renderDate(since)}` : `in the last ${PERIOD_NAMES[this.#period]}`}.</p>`;
     return html`<section aria-labelledby="outages"><h2 id="outages">Outages</h2>
 ${items.length === 0 ? none : html`<ul class="members outages">${items.toReversed()}</ul>`}
 ${earlier > 0 ? html`<p class="more">The charts show ${earlier} more.</p>` : ""}</section>`;

@@ -1,12 +1,12 @@
 /** The machines that have announced themselves, for a token's page and for the console. */
 import { html } from "hono/html";
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listAnnouncements } from "#discovery/rules/signed/stored-messages.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { badge } from "#wire/web/status.ts";
-import { agoText } from "./time-text.ts";
+import { renderTimeAgo } from "./time-text.ts";
 
 /** Longer URLs are truncated. `?status` returns them in full. */
 const URLS_LENGTH_MAX = 200;
@@ -24,10 +24,10 @@ const BADGES: Readonly<Record<Announcement["kind"], Parameters<typeof badge>>> =
  * Renders the list, or returns undefined if there are no announcements.
  * @param now Milliseconds since 1970.
  */
-export function renderAnnouncementList(cluster: Cluster, now: number): Markup | undefined {
+export function renderAnnouncementList(cluster: TokenCluster, now: number): Markup | undefined {
   const rows = listAnnouncements(cluster, now).map(
     ({ name, peerUrls, kind, reason, time }) =>
-      html`<li class="here"><b>${name}</b><span class="url">${truncate(peerUrls.join(" "), URLS_LENGTH_MAX)}</span><small class="hint">${reason} · ${agoText(time, now)}</small>${badge(...BADGES[kind])}</li>`,
+      html`<li class="here"><b>${name}</b><span class="url">${truncate(peerUrls.join(" "), URLS_LENGTH_MAX)}</span><small class="hint">${reason} · ${renderTimeAgo(time, now)}</small>${badge(...BADGES[kind])}</li>`,
   );
   return rows.length === 0 ? undefined : html`<ol class="members">${rows}</ol>`;
 }

@@ -2,45 +2,50 @@
 
 import { html } from "hono/html";
 import {
-  type Cluster,
   hasRegistered,
   isSealed,
-  type Member,
+  listRegisteredVoters,
   type RefusedRegistration,
-  votersOf,
+  type TokenCluster,
+  type TokenMember,
 } from "#discovery/rules/cluster.ts";
-import { openRefusals } from "#discovery/rules/refused-registrations.ts";
+import { listOpenRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
-  currentMembers,
-  currentVoters,
+  assessTokenHealth,
+  buildInitialClusterValue,
+  getWantedSize,
   hasFoundingEnded,
-  healthOf,
-  initialCluster,
-  isFollowed,
-  wantedSizeOf,
+  hasReported,
+  listCurrentMembers,
+  listCurrentVoters,
 } from "#discovery/rules/signed/current-members.ts";
-import { descriptorOf } from "#discovery/rules/signed/stored-messages.ts";
-import { ONE_MACHINE_ONLY, warningsOf } from "#discovery/rules/warnings.ts";
+import { getStoredDescriptor } from "#discovery/rules/signed/stored-messages.ts";
+import { listTokenWarnings, ONE_MACHINE_ONLY } from "#discovery/rules/warnings.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { HealthVerdict } from "#wire/signed/judge-health.ts";
+import type { HealthVerdict } from "#wire/signed/assess-health.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
-import { badge, banner, sentence, type Tone, verdict } from "#wire/web/status.ts";
+import { badge, banner, formatMessageHtml, type Tone, verdict } from "#wire/web/status.ts";
 import { tabs } from "#wire/web/tabs.ts";
 import { renderAnnouncementList } from "./announcement-list.ts";
-import { startSection, useSection } from "./command-sections.ts";
-import { ageText, healthLabel, memberHealth, problemsBanner } from "./health-view.ts";
-import { quorateCommand } from "./shell-commands.ts";
+import { renderStartSection, renderUseSection } from "./command-sections.ts";
+import {
+  getHealthBadgeText,
+  renderMemberHealth,
+  renderProblemsBanner,
+  renderReportAge,
+} from "./health-view.ts";
+import { formatQuorateCommand } from "./shell-commands.ts";
 import { formatJoinVariable } from "./signed-commands.ts";
 import { type CommandContext, isLocalService } from "./start-commands.ts";
-import { agoText, dateText } from "./time-text.ts";
+import { renderDate, renderTimeAgo } from "./time-text.ts";
 
-export interface ClusterView extends CommandContext {
-  readonly cluster: Cluster;
+export interface ClusterPageData extends CommandContext {
+  readonly cluster: TokenCluster;
   /** Whether deletions need the owner key or an admin key. */
   readonly isProtected: boolean;
   /** The relative path to the service's root. */
@@ -63,29 +68,29 @@ const REFUSALS_MAX = 3;
 /** A complete token is green because discovery has succeeded, so the page has to say that this is not a health check. */
 const HEALTH_UNKNOWN = "This service does not know whether the members are running.";
 
-export function clusterPage(view: ClusterView): PageContent {
+export function renderClusterPage(view: ClusterPageData): PageContent {
   const { cluster } = view;
-  const health = healthOf(cluster, view.now);
-  if (health !== undefined) return runningPage(view, health);
-  const registered = votersOf(cluster).filter(hasRegistered).length;
+  const health = assessTokenHealth(cluster, view.now);
+  if (health !== undefined) return renderRunningPage(view, health);
+  const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
-  const [tone, title, detail] = verdictOf(view, registered);
+  const [tone, title, detail] = describeProgress(view, registered);
   const progress = isSealed(cluster) ? cluster.size : registered;
-  const main = html`${verdict(tone, title, labelled(cluster, detail))}
+  const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
-<div id="notices">${refusalsOf(view, isComplete)}${warningsBanner(view)}</div>
-${addressSection(view)}
-${section("members", "Members", membersOf(view))}
+<div id="notices">${renderRefusals(view, isComplete)}${renderWarnings(view)}</div>
+${renderAddressSection(view)}
+${section("members", "Members", renderMembers(view))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
-${section("late", "Registered after the cluster was full", lateOf(view))}
-${section("start", "Start the members", hasFoundingEnded(cluster, view.now) ? undefined : startSection(cluster, view, view.root))}
-${section("use", "Use the cluster", useSection(cluster, view, view.root))}
+${section("late", "Registered after the cluster was full", renderLateMembers(view))}
+${section("start", "Start the members", hasFoundingEnded(cluster, view.now) ? undefined : renderStartSection(cluster, view, view.root))}
+${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
 <div class="folds" id="folds">${[
-    fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : troubleOf(view)),
-    refusalHistory(view),
-    fold("removal", "Remove a registration", removalOf(view)),
-    fold("result", "Static member list", resultOf(cluster)),
-    fold("dns", "DNS records", namesOf(view)),
+    fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : renderTroubleshooting(view)),
+    renderRefusalHistory(view),
+    fold("removal", "Remove a registration", renderRemovalCommands(view)),
+    fold("result", "Static member list", renderStaticMembers(cluster)),
+    fold("dns", "DNS records", renderDnsRecords(view)),
   ]}</div>`;
   return { title, main };
 }
@@ -94,56 +99,56 @@ ${section("use", "Use the cluster", useSection(cluster, view, view.root))}
  * Renders the page of a cluster that has reported. It has the same sections as the page during bootstrap, so that a
  * live update can replace them.
  */
-function runningPage(view: ClusterView, health: HealthVerdict): PageContent {
+function renderRunningPage(view: ClusterPageData, health: HealthVerdict): PageContent {
   const { cluster } = view;
-  const voters = currentVoters(cluster).length;
-  const size = wantedSizeOf(cluster);
-  const [tone, label] = healthLabel(health);
+  const voters = listCurrentVoters(cluster).length;
+  const size = getWantedSize(cluster);
+  const [tone, label] = getHealthBadgeText(health);
   const title = `The cluster is ${label.toLowerCase()}`;
-  const detail = html`${voters} of ${plural(size, "member")} ${isFollowed(cluster) ? "joined" : "registered"}. ${ageText(cluster, health, view.now)}`;
-  const main = html`${verdict(tone, title, labelled(cluster, detail))}
+  const detail = html`${voters} of ${plural(size, "member")} ${hasReported(cluster) ? "joined" : "registered"}. ${renderReportAge(cluster, health, view.now)}`;
+  const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
-<div id="notices">${problemsBanner(health, view.root)}${refusalsOf(view, true)}${warningsBanner(view)}</div>
-${addressSection(view)}
-${section("members", "Members", currentMembersOf(view, health))}
+<div id="notices">${renderProblemsBanner(health, view.root)}${renderRefusals(view, true)}${renderWarnings(view)}</div>
+${renderAddressSection(view)}
+${section("members", "Members", renderCurrentMembers(view, health))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("late", "", undefined)}
-${section("start", "Add or replace a machine", startSection(cluster, view, view.root))}
-${section("use", "Use the cluster", useSection(cluster, view, view.root))}
-<div class="folds" id="folds">${refusalHistory(view)}${fold("dns", "DNS records", namesOf(view))}</div>`;
+${section("start", "Add or replace a machine", renderStartSection(cluster, view, view.root))}
+${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
+<div class="folds" id="folds">${renderRefusalHistory(view)}${fold("dns", "DNS records", renderDnsRecords(view))}</div>`;
   return { title, main };
 }
 
-function labelled({ label }: Cluster, detail: Markup | string): Markup | string {
+function withLabel({ label }: TokenCluster, detail: Markup | string): Markup | string {
   return label === undefined ? detail : html`<b>${label}</b> · ${detail}`;
 }
 
-function currentMembersOf({ cluster }: ClusterView, health: HealthVerdict): Markup {
-  const members = currentMembers(cluster);
-  const shown = sortByName(fitting(members, rowTextOf));
+function renderCurrentMembers({ cluster }: ClusterPageData, health: HealthVerdict): Markup {
+  const members = listCurrentMembers(cluster);
+  const shown = sortByName(takeFitting(members, formatRowText));
   const rows = shown.map(
     (member) =>
-      html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${urlsOf(member)}</span>${memberHealth(cluster, health, member.id)}</li>`,
+      html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${formatPeerUrls(member)}</span>${renderMemberHealth(cluster, health, member.id)}</li>`,
   );
-  return html`<ol class="members">${rows}</ol>${more(members.length - shown.length)}`;
+  return html`<ol class="members">${rows}</ol>${renderMoreLink(members.length - shown.length)}`;
 }
 
 /** Returns the leading items that fit in one list. */
-function fitting<T>(items: readonly T[], textOf: (item: T) => string): readonly T[] {
+function takeFitting<T>(items: readonly T[], getText: (item: T) => string): readonly T[] {
   let length = 0;
   return items.slice(0, ROWS_MAX).filter((item) => {
     if (length > LIST_LENGTH_MAX) return false;
-    length += textOf(item).length;
+    length += getText(item).length;
     return true;
   });
 }
 
-function urlsOf(member: Pick<Member, "peerUrls">): string {
+function formatPeerUrls(member: Pick<TokenMember, "peerUrls">): string {
   return truncate(member.peerUrls.join(" "), TEXT_LENGTH_MAX);
 }
 
-function rowTextOf(member: Pick<Member, "name" | "peerUrls">): string {
-  return member.name + urlsOf(member);
+function formatRowText(member: Pick<TokenMember, "name" | "peerUrls">): string {
+  return member.name + formatPeerUrls(member);
 }
 
 /** An empty section is hidden instead of omitted, so that a live update does not shift the other sections. */
@@ -158,7 +163,10 @@ function fold(id: string, summary: string, content: Markup | undefined): Markup 
     : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
 }
 
-function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: string, detail: string] {
+function describeProgress(
+  view: ClusterPageData,
+  registered: number,
+): [tone: Tone, title: string, detail: string] {
   const { cluster } = view;
   const { size } = cluster;
   const all = plural(size, "member");
@@ -183,93 +191,93 @@ function verdictOf(view: ClusterView, registered: number): [tone: Tone, title: s
   ];
 }
 
-function membersOf({ cluster, now }: ClusterView): Markup {
-  const shown = sortByName(fitting(votersOf(cluster), rowTextOf));
+function renderMembers({ cluster, now }: ClusterPageData): Markup {
+  const shown = sortByName(takeFitting(listRegisteredVoters(cluster), formatRowText));
   const missing = cluster.size - Math.min(cluster.members.length, cluster.size);
   const empty = Math.min(missing, ROWS_MAX - shown.length);
   return html`<ol class="members">${shown.map((member) => renderRow(member, now))}${Array.from(
     { length: empty },
     () =>
       html`<li class="missing"><span class="vacant">Not registered yet</span>${badge("pending", "Waiting")}</li>`,
-  )}</ol>${more(cluster.size - shown.length - empty)}`;
+  )}</ol>${renderMoreLink(cluster.size - shown.length - empty)}`;
 }
 
-function renderRow(member: Member, now: number, state = badge("good", "Registered")): Markup {
-  const identity = html`<b>${member.name}</b><span class="url">${urlsOf(member)}</span>`;
+function renderRow(member: TokenMember, now: number, state = badge("good", "Registered")): Markup {
+  const identity = html`<b>${member.name}</b><span class="url">${formatPeerUrls(member)}</span>`;
   return hasRegistered(member)
-    ? html`<li class="here">${identity}<span class="when">${agoText(member.registeredAt, now)}</span>${state}</li>`
+    ? html`<li class="here">${identity}<span class="when">${renderTimeAgo(member.registeredAt, now)}</span>${state}</li>`
     : html`<li class="missing">${identity}${badge("neutral", "Declared")}</li>`;
 }
 
-function more(count: number): Markup | "" {
+function renderMoreLink(count: number): Markup | "" {
   return count > 0 ? html`<p class="more">And ${count} more. <a href="?status">See all as JSON</a></p>` : "";
 }
 
-function lateOf({ cluster, now }: ClusterView): Markup | undefined {
+function renderLateMembers({ cluster, now }: ClusterPageData): Markup | undefined {
   const extras = cluster.members.slice(cluster.size);
   if (extras.length === 0) return undefined;
-  const shown = fitting(extras, rowTextOf);
+  const shown = takeFitting(extras, formatRowText);
   return html`<p class="hint">These machines run as proxies or have exited. Check their logs.</p>
-<ol class="members">${shown.map((member) => renderRow(member, now, badge("neutral", "Not a member")))}</ol>${more(extras.length - shown.length)}`;
+<ol class="members">${shown.map((member) => renderRow(member, now, badge("neutral", "Not a member")))}</ol>${renderMoreLink(extras.length - shown.length)}`;
 }
 
-function refusalsOf({ cluster, now }: ClusterView, isComplete: boolean): Markup | "" {
-  const open = openRefusals(cluster);
+function renderRefusals({ cluster, now }: ClusterPageData, isComplete: boolean): Markup | "" {
+  const open = listOpenRefusals(cluster);
   if (open.length === 0) return "";
-  const items = open.slice(0, REFUSALS_MAX).map((refusal) => refusalItem(refusal, now, TEXT_LENGTH_MAX));
+  const items = open.slice(0, REFUSALS_MAX).map((refusal) => renderRefusal(refusal, now, TEXT_LENGTH_MAX));
   return banner(
     isComplete ? "warning" : "bad",
     `${plural(open.length, "registration")} refused`,
-    html`<ul>${items}</ul>${more(open.length - items.length)}`,
+    html`<ul>${items}</ul>${renderMoreLink(open.length - items.length)}`,
   );
 }
 
-function refusalHistory({ cluster, now }: ClusterView): Markup | "" {
+function renderRefusalHistory({ cluster, now }: ClusterPageData): Markup | "" {
   const items = cluster.refusals
     ?.toReversed()
-    .map((refusal) => refusalItem(refusal, now, PAST_REASON_LENGTH_MAX));
+    .map((refusal) => renderRefusal(refusal, now, PAST_REASON_LENGTH_MAX));
   return fold("refusals", "Recent refusals", items && html`<ul>${items}</ul>`);
 }
 
-function refusalItem(
+function renderRefusal(
   { name, address, time, reason, advice }: RefusedRegistration,
   now: number,
   lengthMax: number,
 ): Markup {
-  return html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${agoText(time, now)}</span><br>${sentence(truncate(formatProblem({ problem: reason, advice }), lengthMax))}</li>`;
+  return html`<li><span class="hint"><b>${name || "Unnamed member"}</b> from ${address}, ${renderTimeAgo(time, now)}</span><br>${formatMessageHtml(truncate(formatProblem({ problem: reason, advice }), lengthMax))}</li>`;
 }
 
-function warningsBanner(view: ClusterView): Markup | "" {
+function renderWarnings(view: ClusterPageData): Markup | "" {
   // Hide the warning about loopback URLs at a local service. Its users intend to use one machine, as the page's own
   // commands do.
-  const warnings = warningsOf(view.cluster).filter(
+  const warnings = listTokenWarnings(view.cluster).filter(
     (text) => !(isLocalService(view) && text.endsWith(ONE_MACHINE_ONLY)),
   );
   if (warnings.length === 0) return "";
-  const items = fitting(warnings, (warning) => warning).map(
-    (warning) => html`<li>${sentence(truncate(warning, TEXT_LENGTH_MAX))}</li>`,
+  const items = takeFitting(warnings, (warning) => warning).map(
+    (warning) => html`<li>${formatMessageHtml(truncate(warning, TEXT_LENGTH_MAX))}</li>`,
   );
   return banner(
     "warning",
     plural(warnings.length, "warning"),
-    html`<ul>${items}</ul>${more(warnings.length - items.length)}`,
+    html`<ul>${items}</ul>${renderMoreLink(warnings.length - items.length)}`,
   );
 }
 
-function resultOf(cluster: Cluster): Markup | undefined {
-  const members = initialCluster(cluster);
+function renderStaticMembers(cluster: TokenCluster): Markup | undefined {
+  const members = buildInitialClusterValue(cluster);
   if (members === undefined || cluster.signed !== undefined) return undefined;
   if (members.length > LIST_LENGTH_MAX)
     return html`<p>The list is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
-  return html`<p>To start all members without discovery, pass this value to <code>--initial-cluster</code>.</p>${copyable(shellQuoted(members), "Copy the member list")}`;
+  return html`<p>To start all members without discovery, pass this value to <code>--initial-cluster</code>.</p>${copyable(quoteForShell(members), "Copy the member list")}`;
 }
 
-function addressSection({ cluster, discoveryUrl, isProtected }: ClusterView): Markup {
+function renderAddressSection({ cluster, discoveryUrl, isProtected }: ClusterPageData): Markup {
   const expiry =
-    cluster.expiresAt === undefined ? "Never expires" : html`Expires ${dateText(cluster.expiresAt)}`;
+    cluster.expiresAt === undefined ? "Never expires" : html`Expires ${renderDate(cluster.expiresAt)}`;
   if (cluster.signed !== undefined) {
-    const until = isSealed(cluster) ? 0 : descriptorOf(cluster)?.foundUntil;
-    const founding = until ? html` The founding window ends ${dateText(until)}.` : "";
+    const until = isSealed(cluster) ? 0 : getStoredDescriptor(cluster)?.foundUntil;
+    const founding = until ? html` The founding window ends ${renderDate(until)}.` : "";
     return section(
       "address",
       "Signed token",
@@ -286,32 +294,32 @@ function addressSection({ cluster, discoveryUrl, isProtected }: ClusterView): Ma
   );
 }
 
-function withoutQuery(url: string): string {
+function stripQuery(url: string): string {
   return url.split("?", 1)[0] ?? url;
 }
 
-function troubleOf({ cluster, base, discoveryUrl, root }: ClusterView): Markup {
-  const doctor = `${quorateCommand(isLocalService({ base }))} doctor`;
+function renderTroubleshooting({ cluster, base, discoveryUrl, root }: ClusterPageData): Markup {
+  const doctor = `${formatQuorateCommand(isLocalService({ base }))} doctor`;
   const command = cluster.signed
     ? `${formatJoinVariable(base)} ${doctor}`
-    : `${doctor} ${shellQuoted(discoveryUrl)}`;
+    : `${doctor} ${quoteForShell(discoveryUrl)}`;
   return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists refused registrations.</p>
-${copyable(`curl ${shellQuoted(`${withoutQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
+${copyable(`curl ${quoteForShell(`${stripQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
 ${copyable(command, "Copy the doctor command")}
 <p>If the member logged an error, look it up in <a href="${root}docs/reference/errors">Error messages</a>.</p>`;
 }
 
-function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup | undefined {
+function renderRemovalCommands({ cluster, discoveryUrl, isProtected }: ClusterPageData): Markup | undefined {
   // `removeMember` rejects deletions once a v3 member is waiting.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;
-  const items = sortByName(fitting(cluster.members, ({ name }) => name + discoveryUrl)).map(
+  const items = sortByName(takeFitting(cluster.members, ({ name }) => name + discoveryUrl)).map(
     ({ id, name, createdIndex }) => ({
       id: `remove-${createdIndex}`,
       label: name,
       content: copyable(
-        `curl -X DELETE ${isProtected ? '-H "Authorization: Bearer $OWNER_KEY" ' : ""}${shellQuoted(`${withoutQuery(discoveryUrl)}/${id}`)}`,
+        `curl -X DELETE ${isProtected ? '-H "Authorization: Bearer $OWNER_KEY" ' : ""}${quoteForShell(`${stripQuery(discoveryUrl)}/${id}`)}`,
         `Copy the command that removes ${name}`,
       ),
     }),
@@ -319,7 +327,7 @@ function removalOf({ cluster, discoveryUrl, isProtected }: ClusterView): Markup 
   return html`<p>If a member lost its data after it registered, remove its registration and start it again.</p>${tabs("removed", "Member", items)}`;
 }
 
-function namesOf({ domain, records }: ClusterView): Markup | undefined {
+function renderDnsRecords({ domain, records }: ClusterPageData): Markup | undefined {
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
   const origin = domain === undefined ? undefined : copyable(domain, "Copy the DNS domain");
   if (services.length === 0) return origin;
@@ -327,6 +335,6 @@ function namesOf({ domain, records }: ClusterView): Markup | undefined {
   services.sort((a, b) => a.name.length - b.name.length);
   return html`${origin}<dl class="records" tabindex="0">${services.map(
     ({ name, data }) =>
-      html`<dt>${name}</dt>${fitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
+      html`<dt>${name}</dt>${takeFitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;
 }

@@ -1,22 +1,22 @@
 /** The two sections of a token's page that offer commands: start the members, and use the cluster. */
 
 import { html } from "hono/html";
-import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
-import { currentVoters } from "#discovery/rules/signed/current-members.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { hasRegistered, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { sentence } from "#wire/web/status.ts";
+import { formatMessageHtml } from "#wire/web/status.ts";
 import { type Tab, tabs } from "#wire/web/tabs.ts";
-import { knownMembers } from "./planned-members.ts";
-import { checkCluster, quorateCommand } from "./shell-commands.ts";
+import { listKnownMembers } from "./planned-members.ts";
+import { formatCheckCommands, formatQuorateCommand } from "./shell-commands.ts";
 import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";
 import {
   type CommandContext,
+  chooseNameServer,
   isLocalService,
-  nameServerOf,
+  listStartMethods,
   type StartCommand,
-  startMethods,
 } from "./start-commands.ts";
 
 /** The maximum number of endpoints in a command. */
@@ -26,16 +26,22 @@ const ENDPOINTS_MAX = 7;
  * Renders the commands that start members, or returns undefined if there are none.
  * @param root The relative path to the service's root.
  */
-export function startSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
+export function renderStartSection(
+  cluster: TokenCluster,
+  context: CommandContext,
+  root: string,
+): Markup | undefined {
   if (cluster.signed !== undefined) return renderJoinCommand(cluster, context.base, root);
-  const methods = startMethods(cluster, context).map(({ label, hint, guide, offers }) => {
-    const id = idOf(label);
+  const methods = listStartMethods(cluster, context).map(({ label, hint, guide, offers }) => {
+    const id = toElementId(label);
     const link = guide && html` <a href="${root}docs/${guide[1]}">${guide[0]}</a>`;
-    const programs = offers.map((offer) => programTab(`${id}-${idOf(offer.program)}`, offer, cluster));
+    const programs = offers.map((offer) =>
+      buildProgramTab(`${id}-${toElementId(offer.program)}`, offer, cluster),
+    );
     return {
       id,
       label,
-      content: html`<p class="hint">${hint}${link}</p>${choice(`${id}-program`, "Program", programs)}`,
+      content: html`<p class="hint">${hint}${link}</p>${renderChoice(`${id}-program`, "Program", programs)}`,
     };
   });
   if (methods.length === 0) return undefined;
@@ -44,18 +50,18 @@ export function startSection(cluster: Cluster, context: CommandContext, root: st
   return html`${renderPlainNotice(cluster, root)}${advice}${tabs("method", "Method", methods)}`;
 }
 
-function renderPlainNotice(cluster: Cluster, root: string): Markup {
-  const hasPeerTls = /^https:/i.test(currentVoters(cluster)[0]?.peerUrls[0] ?? "");
+function renderPlainNotice(cluster: TokenCluster, root: string): Markup {
+  const hasPeerTls = /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "");
   return html`<p class="hint" id="unencrypted">With these commands, ${hasPeerTls ? "client" : "all"} traffic is <b>unencrypted</b>, and anyone who reaches a member can read and change its keys. <a href="${root}docs/cluster/production">A production cluster</a> has mutual TLS.</p>`;
 }
 
-function renderAdvice({ members }: Cluster): Markup | "" {
+function renderAdvice({ members }: TokenCluster): Markup | "" {
   return members.some(hasRegistered)
     ? ""
     : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;
 }
 
-function programTab(id: string, { program, note, commands }: StartCommand, cluster: Cluster): Tab {
+function buildProgramTab(id: string, { program, note, commands }: StartCommand, cluster: TokenCluster): Tab {
   const members = commands.map(({ name, text }) => ({
     id: `${id}-${cluster.members.find((member) => member.name === name)?.createdIndex}`,
     label: name ?? "",
@@ -65,52 +71,56 @@ function programTab(id: string, { program, note, commands }: StartCommand, clust
   return {
     id,
     label: program,
-    content: html`${command}${note && html`<p class="hint">${sentence(note)}</p>`}`,
+    content: html`${command}${note && html`<p class="hint">${formatMessageHtml(note)}</p>`}`,
   };
 }
 
 /** A single item needs no tabs. */
-function choice(name: string, title: string, items: readonly Tab[]): Markup | undefined {
+function renderChoice(name: string, title: string, items: readonly Tab[]): Markup | undefined {
   return items.length > 1 ? tabs(name, title, items) : items[0]?.content;
 }
 
-function idOf(label: string): string {
+function toElementId(label: string): string {
   return label.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
 }
 
 /** Returns the next steps once all members are known. */
-export function useSection(cluster: Cluster, context: CommandContext, root: string): Markup | undefined {
+export function renderUseSection(
+  cluster: TokenCluster,
+  context: CommandContext,
+  root: string,
+): Markup | undefined {
   if (!isSealed(cluster)) return undefined;
   if (cluster.signed !== undefined)
-    return html`${renderClientCommands(cluster, context.base, root)}${digOf(context)}`;
-  const endpoints = knownMembers(cluster, context.defaultClientPort)
+    return html`${renderClientCommands(cluster, context.base, root)}${renderDigCommand(context)}`;
+  const endpoints = listKnownMembers(cluster, context.defaultClientPort)
     .map(({ host, clientPort }) => `${host}:${clientPort}`)
     .slice(0, ENDPOINTS_MAX);
   const programs = [
-    ["quorate ctl", `${quorateCommand(isLocalService(context))} ctl`],
+    ["quorate ctl", `${formatQuorateCommand(isLocalService(context))} ctl`],
     ["etcdctl", "etcdctl"],
   ].map(([label = "", program = ""]) => ({
-    id: `check-${idOf(label)}`,
+    id: `check-${toElementId(label)}`,
     label,
-    content: copyable(checkCluster(program, endpoints), `Copy the commands for ${label}`),
+    content: copyable(formatCheckCommands(program, endpoints), `Copy the commands for ${label}`),
   }));
   return html`<p class="hint">Check the members’ health, and store a key. Members register only their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}
-${digOf(context)}
+${renderDigCommand(context)}
 <p class="hint">${describeLateMember(cluster)} To grow the cluster, <a href="${root}docs/cluster/members">add a member</a>.</p>`;
 }
 
-function digOf(context: CommandContext): Markup | "" {
+function renderDigCommand(context: CommandContext): Markup | "" {
   const { domain, records } = context;
   const srv = records.find(
     ({ type, name }) => type === "SRV" && name.startsWith("_etcd-server") && name.endsWith(`._tcp.${domain}`),
   );
   if (srv === undefined) return "";
-  const server = nameServerOf(context);
-  const at = server && `-p ${server.port} @${shellQuoted(server.host.replaceAll(/[[\]]/g, ""))} `;
-  return html`<p class="hint">Find the members in DNS.</p>${copyable(`dig +short ${at ?? ""}SRV ${shellQuoted(srv.name)}`, "Copy the dig command")}`;
+  const server = chooseNameServer(context);
+  const at = server && `-p ${server.port} @${quoteForShell(server.host.replaceAll(/[[\]]/g, ""))} `;
+  return html`<p class="hint">Find the members in DNS.</p>${copyable(`dig +short ${at ?? ""}SRV ${quoteForShell(srv.name)}`, "Copy the dig command")}`;
 }
 
-function describeLateMember({ members }: Cluster): string {
+function describeLateMember({ members }: TokenCluster): string {
   if (members.find(hasRegistered)?.protocol === "v3")
     return "The cluster is full, so another member that uses this token exits.";
   return "Another member that uses the discovery URL becomes a proxy. quorate node forwards all requests, while etcd 3.5 and older only forward the v2 API, and etcd 3.6 exits instead.";

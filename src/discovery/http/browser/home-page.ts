@@ -5,11 +5,11 @@ import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
-import { banner, sentence, verdict } from "#wire/web/status.ts";
-import { aboutSection } from "./about-section.ts";
-import { dateText } from "./time-text.ts";
+import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
+import { renderAboutSection } from "./about-section.ts";
+import { renderDate } from "./time-text.ts";
 
-export interface RefusedForm {
+export interface RejectedForm {
   readonly input: URLSearchParams;
   readonly message: string;
   /** The code of the RefusedError, if the input was at fault. */
@@ -40,18 +40,18 @@ const USUAL_SIZE = 3;
  * Renders the home page.
  * @param base The service's URL, without a trailing slash.
  */
-export function homePage(
+export function renderHomePage(
   options: ServeOptions,
   base: string,
   root: string,
-  refused?: RefusedForm,
+  rejected?: RejectedForm,
 ): PageContent {
   const title = "Start an etcd cluster";
   return {
-    title: refused === undefined ? title : "Token not created",
+    title: rejected === undefined ? title : "Token not created",
     main: html`<h1>${title}</h1>
 <p class="lead">Create a discovery token and start each member with it. The members find each other and form a cluster.</p>
-${tokenForm(root, options, refused)}
+${renderTokenForm(root, options, rejected)}
 <section aria-labelledby="shell">
 <h2 id="shell">Or use a shell</h2>
 ${copyable(`curl ${options.access.newKeyFile ? '-H "Authorization: Bearer $KEY" ' : ""}"${base}/new?size=${Math.min(USUAL_SIZE, options.maxSize)}"`, "Copy the command that creates a token")}
@@ -63,12 +63,12 @@ ${copyable(`curl ${options.access.newKeyFile ? '-H "Authorization: Bearer $KEY" 
 <a href="${root}docs/discovery/production"><b>Run in production</b> TLS, DNS and backups</a>
 <a href="${root}docs/troubleshoot/doctor"><b>Troubleshoot</b> When a cluster does not form</a>
 </nav>
-${aboutSection(options)}`,
+${renderAboutSection(options)}`,
   };
 }
 
 /** The page for an unknown, expired or deleted token. */
-export function gonePage(
+export function renderMissingTokenPage(
   tombstone: Tombstone | undefined,
   root: string,
   options: ServeOptions,
@@ -78,7 +78,7 @@ export function gonePage(
   const detail =
     tombstone === undefined
       ? `It was not created here, or it expired long ago.${isSigned ? "" : " Check that the URL is complete: a generated token has 32 characters."}`
-      : html`This token ${describeEnd(tombstone)} on ${dateText(tombstone.at)}.`;
+      : html`This token ${describeEnd(tombstone)} on ${renderDate(tombstone.at)}.`;
   if (isSigned)
     return {
       title,
@@ -89,7 +89,7 @@ export function gonePage(
     title,
     main: html`${verdict("neutral", title, detail)}
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
-${tokenForm(root, options)}`,
+${renderTokenForm(root, options)}`,
   };
 }
 
@@ -98,91 +98,93 @@ function describeEnd({ isEvicted, reason }: Tombstone): string {
   return reason === "expired" ? "expired" : "was deleted";
 }
 
-function tokenForm(root: string, options: ServeOptions, refused?: RefusedForm): Markup {
+function renderTokenForm(root: string, options: ServeOptions, rejected?: RejectedForm): Markup {
   const hasDns = options.dnsAllowedDomains.length > 0;
-  const field = fieldOf(refused);
+  const field = findInvalidField(rejected);
   const isInline = field === "domain" || field === "member" ? hasDns : field !== undefined;
   return html`<form method="post" action="${root}new" class="card">
-${refused === undefined || isInline ? "" : banner("bad", "Token not created", sentence(refused.message))}
-${sizeField(options, refused)}
-${options.access.newKeyFile ? keyField(refused) : ""}
-${labelField(refused)}
-${hasDns ? dnsFields(options, refused) : ""}
-${clientPortField(options, refused)}
+${rejected === undefined || isInline ? "" : banner("bad", "Token not created", formatMessageHtml(rejected.message))}
+${renderSizeField(options, rejected)}
+${options.access.newKeyFile ? renderKeyField(rejected) : ""}
+${renderLabelField(rejected)}
+${hasDns ? renderDnsFields(options, rejected) : ""}
+${renderClientPortField(options, rejected)}
 <button>Create token</button>
 </form>`;
 }
 
-function sizeField({ maxSize }: ServeOptions, refused: RefusedForm | undefined): Markup {
-  const given = Number(refused?.input.get("size"));
+function renderSizeField({ maxSize }: ServeOptions, rejected: RejectedForm | undefined): Markup {
+  const given = Number(rejected?.input.get("size"));
   const chosen =
     Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
   const sizes = [...new Set([...SIZES, chosen])].filter((size) => size <= maxSize).toSorted((a, b) => a - b);
   return html`<fieldset class="sizes"><legend>Number of members</legend>${sizes.map((size) => {
     const failures = Math.floor((size - 1) / 2);
     return html`<label><input type="radio" name="size" value="${size}"${size === chosen ? html` checked` : ""}> <b>${size}</b> <span>${failures === 0 ? "For testing" : `${failures} can fail`}</span></label>`;
-  })}</fieldset>${errorOf("size", refused)}`;
+  })}</fieldset>${renderFieldError("size", rejected)}`;
 }
 
 /**
  * The key is never filled in again after an error. The hidden user name is there for password managers, which expect
  * one.
  */
-function keyField(refused: RefusedForm | undefined): Markup {
+function renderKeyField(rejected: RejectedForm | undefined): Markup {
   return html`<div class="fields">
 <input autocomplete="username" value="quorate" hidden>
 <label>Key <span>The operator of this service gives each team a key.</span>
-<input name="key" type="password" autocomplete="current-password" required${validityOf("key", refused)}></label>
-${errorOf("key", refused)}
+<input name="key" type="password" autocomplete="current-password" required${renderInvalidAttributes("key", rejected)}></label>
+${renderFieldError("key", rejected)}
 </div>`;
 }
 
-function labelField(refused: RefusedForm | undefined): Markup {
-  const given = refused?.input.get("label") ?? "";
+function renderLabelField(rejected: RejectedForm | undefined): Markup {
+  const given = rejected?.input.get("label") ?? "";
   return html`<details class="fields"${given === "" ? "" : html` open`}>
 <summary>Label (optional)</summary>
 <label>Label <span>Helps the operator find this token.</span>
-<input name="label" value="${given}" placeholder="team-a" autocapitalize="off" spellcheck="false"${validityOf("label", refused)}></label>
-${errorOf("label", refused)}
+<input name="label" value="${given}" placeholder="team-a" autocapitalize="off" spellcheck="false"${renderInvalidAttributes("label", rejected)}></label>
+${renderFieldError("label", rejected)}
 </details>`;
 }
 
-function dnsFields(
+function renderDnsFields(
   { dnsAllowedDomains: allowedDomains }: ServeOptions,
-  refused: RefusedForm | undefined,
+  rejected: RejectedForm | undefined,
 ): Markup {
-  const domain = refused?.input.get("domain") ?? "";
-  const members = refused?.input.getAll("member").join("\n") ?? "";
+  const domain = rejected?.input.get("domain") ?? "";
+  const members = rejected?.input.getAll("member").join("\n") ?? "";
   return html`<details class="fields"${domain === "" && members === "" ? "" : html` open`}>
 <summary>DNS discovery (optional)</summary>
 <label>Domain <span>Use ${allowedDomains.join(", ")} or a subdomain.</span>
-<input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${validityOf("domain", refused)}></label>
-${errorOf("domain", refused)}
+<input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes("domain", rejected)}></label>
+${renderFieldError("domain", rejected)}
 <label>Members <span>One per line. List every member to use <code>--discovery-srv</code>.</span>
-<textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${validityOf("member", refused)}>${members}</textarea></label>
-${errorOf("member", refused)}
+<textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${renderInvalidAttributes("member", rejected)}>${members}</textarea></label>
+${renderFieldError("member", rejected)}
 </details>`;
 }
 
-function clientPortField({ dnsClientPort }: ServeOptions, refused: RefusedForm | undefined): Markup {
-  const given = refused?.input.get("client-port") ?? "";
+function renderClientPortField({ dnsClientPort }: ServeOptions, rejected: RejectedForm | undefined): Markup {
+  const given = rejected?.input.get("client-port") ?? "";
   return html`<details class="fields"${given === "" ? "" : html` open`}>
 <summary>Client port (optional)</summary>
 <label>Port <span>Used in the start commands and the client SRV records.</span>
-<input name="client-port" value="${given}" placeholder="${dnsClientPort}" inputmode="numeric"${validityOf("client-port", refused)}></label>
-${errorOf("client-port", refused)}
+<input name="client-port" value="${given}" placeholder="${dnsClientPort}" inputmode="numeric"${renderInvalidAttributes("client-port", rejected)}></label>
+${renderFieldError("client-port", rejected)}
 </details>`;
 }
 
-function validityOf(field: Field, refused: RefusedForm | undefined): Markup | "" {
-  return fieldOf(refused) === field ? html` aria-invalid="true" aria-describedby="error" autofocus` : "";
+function renderInvalidAttributes(field: Field, rejected: RejectedForm | undefined): Markup | "" {
+  return findInvalidField(rejected) === field
+    ? html` aria-invalid="true" aria-describedby="error" autofocus`
+    : "";
 }
 
-function fieldOf(refused: RefusedForm | undefined): Field | undefined {
-  return refused?.code && FIELD_OF_CODE[refused.code];
+function findInvalidField(rejected: RejectedForm | undefined): Field | undefined {
+  return rejected?.code && FIELD_OF_CODE[rejected.code];
 }
 
-function errorOf(field: Field, refused: RefusedForm | undefined): Markup | "" {
-  if (refused === undefined || fieldOf(refused) !== field) return "";
-  return html`<p class="error" id="error" role="alert">${sentence(refused.message)}</p>`;
+function renderFieldError(field: Field, rejected: RejectedForm | undefined): Markup | "" {
+  if (rejected === undefined || findInvalidField(rejected) !== field) return "";
+  return html`<p class="error" id="error" role="alert">${formatMessageHtml(rejected.message)}</p>`;
 }

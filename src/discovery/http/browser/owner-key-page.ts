@@ -5,7 +5,7 @@ import type { PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";
 
 /** @param tokenLink The relative path to the token's page. */
-export function ownerKeyPage(tokenLink: string, ownerKey: string): PageContent {
+export function renderOwnerKeyPage(tokenLink: string, ownerKey: string): PageContent {
   const title = "Token created";
   return {
     title,

@@ -4,23 +4,29 @@ import { html } from "hono/html";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { wantedBy } from "#wire/web/accept.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
-import { EventStreams, type View } from "#wire/web/event-stream.ts";
+import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
 import { seeOther } from "#wire/web/forms.ts";
-import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
-import { banner, sentence } from "#wire/web/status.ts";
-import { type HttpContext, type HttpHandler, requestLane } from "../context.ts";
+import {
+  getRelativeRoot,
+  type Link,
+  type Page,
+  type PageContent,
+  renderPageResponse,
+} from "#wire/web/page.ts";
+import { banner, formatMessageHtml } from "#wire/web/status.ts";
+import { getRequestLane, type HttpContext, type HttpHandler } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
-import { discoveryUrlOf, type KeyName } from "../key-path.ts";
-import { parametersOf } from "../parameters.ts";
+import { getDiscoveryUrl, type KeyName } from "../key-path.ts";
+import { getAllParameters } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
-import { statusOf, type V2Refusal } from "../v2-error.ts";
-import { clusterPage } from "./cluster-page.ts";
-import { gonePage, homePage, type RefusedForm } from "./home-page.ts";
-import { ownerKeyPage } from "./owner-key-page.ts";
-import { statusPage } from "./status-page.ts";
+import { getV2ErrorStatus, type V2Rejection } from "../v2-error.ts";
+import { renderClusterPage } from "./cluster-page.ts";
+import { type RejectedForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
+import { renderOwnerKeyPage } from "./owner-key-page.ts";
+import { createStatusPage } from "./status-page.ts";
 
 /** The maximum number of live pages, in total and per cluster. Beyond either limit, a page has to reconnect. */
 const STREAMS_MAX = 2000;
@@ -52,11 +58,11 @@ export class BrowserPages {
   readonly #streams: EventStreams;
   readonly #documentation = new Documentation(LINKS, "/");
   readonly #health: HealthCheck;
-  readonly #statusPage: ReturnType<typeof statusPage>;
+  readonly #statusPage: ReturnType<typeof createStatusPage>;
 
   constructor(services: HttpServices, health: HealthCheck) {
     this.#health = health;
-    this.#statusPage = statusPage(services.discovery);
+    this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;
     this.#streams = new EventStreams({
       streamsMax: STREAMS_MAX,
@@ -64,75 +70,79 @@ export class BrowserPages {
       refreshMs: REFRESH_MS,
       onError: (error) => logFailure(services.logger, "update of an open page", error),
     });
-    services.discovery.onChange(({ token }) => this.#streams.changed(token));
+    services.discovery.onChange(({ token }) => this.#streams.notifyChange(token));
   }
 
-  async home(c: HttpContext, status = 200, refused?: RefusedForm): Promise<Response> {
+  async serveHome(c: HttpContext, status = 200, rejected?: RejectedForm): Promise<Response> {
     const { options, urls } = this.#services;
-    const content = homePage(options, urls.baseOf(c), rootOf(c.req.url), refused);
-    return page(c, withHealth(content, await this.#health()), { status });
+    const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), rejected);
+    return respondWithPage(c, withHealth(content, await this.#health()), { status });
   }
 
-  async status(c: HttpContext): Promise<Response> {
-    return page(c, await this.#statusPage(await this.#health()), { here: "status" });
+  async serveStatus(c: HttpContext): Promise<Response> {
+    return respondWithPage(c, await this.#statusPage(await this.#health()), { here: "status" });
   }
 
-  documentation(c: HttpContext): Promise<Response> {
-    return this.#documentation.respond(c.req.raw.url, requestLane(c));
+  serveDocumentation(c: HttpContext): Promise<Response> {
+    return this.#documentation.respond(c.req.raw.url, getRequestLane(c));
   }
 
   /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
   showCreated(create: HttpHandler): HttpHandler {
-    const show = async (c: HttpContext): Promise<Response> => this.#pageAfterNew(c, await create(c));
+    const show = async (c: HttpContext): Promise<Response> => this.#respondAfterCreate(c, await create(c));
     return (c) =>
-      wantedBy(c.req.header("accept")) === "page" && c.req.method !== "HEAD" ? show(c) : create(c);
+      negotiateResponseKind(c.req.header("accept")) === "page" && c.req.method !== "HEAD"
+        ? show(c)
+        : create(c);
   }
 
-  async #pageAfterNew(c: HttpContext, response: Response): Promise<Response> {
+  async #respondAfterCreate(c: HttpContext, response: Response): Promise<Response> {
     const text = await response.text();
     if (!response.ok) {
       // If the body cannot be read, show the form without the user's input.
-      const input = await parametersOf(c).catch(() => new URLSearchParams());
+      const input = await getAllParameters(c).catch(() => new URLSearchParams());
       const code = c.error instanceof RefusedError ? c.error.code : undefined;
-      return this.home(c, response.status, { input, code, message: text.trim() });
+      return this.serveHome(c, response.status, { input, code, message: text.trim() });
     }
     // The redirect is relative, because the browser may use a different address than the members.
     const token = text.slice(text.lastIndexOf("/") + 1);
     const ownerKey = response.headers.get(OWNER_KEY_HEADER);
-    return ownerKey === null ? seeOther(token) : page(c, ownerKeyPage(rootOf(c.req.url) + token, ownerKey));
+    return ownerKey === null
+      ? seeOther(token)
+      : respondWithPage(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
   }
 
   /** Serves a cluster's page, or the reason why its token is missing. */
-  async cluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
-    const root = rootOf(c.req.url);
+  async serveCluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
+    const root = getRelativeRoot(c.req.url);
     if (lookup.key === undefined && !LIKE_A_TOKEN.test(c.req.path))
-      return page(c, notFoundPage(root), { status: 404 });
+      return respondWithPage(c, notFoundPage(root), { status: 404 });
     const failure = await this.#health();
     const isLive = lookup.found.type === "live";
-    if (isLive) await requestLane(c).nextTurn();
-    const content = withHealth(this.#render(this.#services.urls.baseOf(c), root, lookup), failure);
-    return page(c, content, isLive ? { live: "open" } : { status: 404 });
+    if (isLive) await getRequestLane(c).nextTurn();
+    const content = withHealth(this.#render(this.#services.urls.getBaseUrl(c), root, lookup), failure);
+    return respondWithPage(c, content, isLive ? { live: "open" } : { status: 404 });
   }
 
   /** Streams the live updates of a cluster's page. */
-  events(c: HttpContext, { key, found: first }: KeyLookup): Response {
+  serveEvents(c: HttpContext, { key, found: first }: KeyLookup): Response {
     const { discovery, clients, urls, polls, metrics } = this.#services;
-    const base = urls.baseOf(c);
+    const base = urls.getBaseUrl(c);
     // A path with repeated slashes gets absolute links, so that all spellings of the path share one rendered view.
-    const root = new URL(c.req.url).pathname.includes("//") ? "/" : rootOf(c.req.url);
+    const root = new URL(c.req.url).pathname.includes("//") ? "/" : getRelativeRoot(c.req.url);
     const token = key?.token;
     // Do not keep `first` alive in the stream, because each request may have read its own copy of a large cluster.
     const unknown: TokenLookup = { type: "unknown", index: first.index };
-    const address = clients.addressOf(c);
-    const lane = requestLane(c);
-    const render = async (): Promise<View> => {
+    const address = clients.getAddress(c);
+    const lane = getRequestLane(c);
+    const render = async (): Promise<LiveView> => {
       const failure = await this.#health();
       await lane.nextTurn();
       const found = token === undefined ? unknown : await discovery.find(token);
       const { main } = withHealth(this.#render(base, root, { key, found }), failure);
       return { content: String(await main), over: found.type !== "live" };
     };
-    const opened = (end: () => void): (() => void) => {
+    const onOpen = (end: () => void): (() => void) => {
       const forget = polls.add(address, end);
       // The client has reached its limit. The browser reconnects shortly after the stream ends.
       if (forget === undefined) queueMicrotask(end);
@@ -142,27 +152,28 @@ export class BrowserPages {
         metrics.openPages.dec();
       };
     };
-    return this.#streams.open(token ?? "", `${base} ${root}`, render, opened, address);
+    return this.#streams.open(token ?? "", `${base} ${root}`, render, onOpen, address);
   }
 
-  refusal(c: HttpContext, { reason, message, headers }: V2Refusal): Promise<Response> {
-    const status = statusOf(reason);
-    return page(c, errorPage(status, message, rootOf(c.req.url)), { status, headers });
+  serveError(c: HttpContext, { reason, message, headers }: V2Rejection): Promise<Response> {
+    const status = getV2ErrorStatus(reason);
+    return respondWithPage(c, errorPage(status, message, getRelativeRoot(c.req.url)), { status, headers });
   }
 
   #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
     const { options, discovery, dns } = this.#services;
-    if (found.type !== "live") return gonePage(found.tombstone, root, options, key?.kind === "signed");
+    if (found.type !== "live")
+      return renderMissingTokenPage(found.tombstone, root, options, key?.kind === "signed");
     const { cluster } = found;
-    return clusterPage({
+    return renderClusterPage({
       cluster,
       base,
       root,
-      discoveryUrl: discoveryUrlOf(cluster, base),
+      discoveryUrl: getDiscoveryUrl(cluster, base),
       isProtected: options.access.requireOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: options.dnsClientPort,
-      records: dns?.recordsOf(cluster) ?? [],
-      domain: dns?.domainOf(cluster),
+      records: dns?.listRecords(cluster) ?? [],
+      domain: dns?.getDomain(cluster),
       dnsAddress: dns?.addresses[0],
       needsKey: options.access.newKeyFile !== undefined,
       now: discovery.systemNow(),
@@ -170,8 +181,8 @@ export class BrowserPages {
   }
 }
 
-function page(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {
-  return pageResponse({ links: LINKS, ...content, root: rootOf(c.req.url), ...more });
+function respondWithPage(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {
+  return renderPageResponse({ links: LINKS, ...content, root: getRelativeRoot(c.req.url), ...more });
 }
 
 /** Puts a banner above the content if the registry cannot be written. @param failure The health check's result. */
@@ -182,7 +193,7 @@ function withHealth({ title, main }: PageContent, failure: string | undefined): 
       : banner(
           "bad",
           "The registry cannot be written",
-          html`<p>${sentence(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service&rsquo;s log.</p>`,
+          html`<p>${formatMessageHtml(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service&rsquo;s log.</p>`,
         );
   return { title, main: html`<div id="health">${notice}</div>${main}` };
 }

@@ -2,9 +2,14 @@
  * The names and ports that a token's page gives to members. The start commands and the commands that check the
  * cluster both use this plan, because members register no client URLs. Pure.
  */
-import { type Cluster, hasRegistered, type Scheme, votersOf } from "#discovery/rules/cluster.ts";
-import { knownPeerUrls } from "#discovery/rules/peer-url.ts";
-import { FNV_OFFSET_BASIS, fnvOfText } from "#lib/bytes/fnv.ts";
+import {
+  hasRegistered,
+  listRegisteredVoters,
+  type Scheme,
+  type TokenCluster,
+} from "#discovery/rules/cluster.ts";
+import { parseKnownUrls } from "#discovery/rules/peer-url.ts";
+import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 
 export interface PlannedMember {
   /** Undefined stands for the host name of the machine that runs the command. */
@@ -28,13 +33,13 @@ const BLOCK_PORTS = 20;
 export const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
 
 /** @param host The host of a URL, with brackets around an IPv6 address. */
-export function isLoopbackHost(host: string): boolean {
+export function isLoopbackUrlHost(host: string): boolean {
   return /^(?:localhost|127\.[\d.]+|\[::1\])$/i.test(host);
 }
 
 /** Returns members for one machine, on the ports that `seed` selects. */
-export function localMembers(seed: string, count: number): readonly PlannedMember[] {
-  const first = FIRST_PORT + (fnvOfText(seed, FNV_OFFSET_BASIS) % BLOCKS) * BLOCK_PORTS;
+export function planLocalMembers(seed: string, count: number): readonly PlannedMember[] {
+  const first = FIRST_PORT + (fnvHashText(seed, FNV_OFFSET_BASIS) % BLOCKS) * BLOCK_PORTS;
   return Array.from({ length: count }, (_, at) => ({
     name: `local${at + 1}`,
     scheme: "http",
@@ -49,17 +54,17 @@ export function localMembers(seed: string, count: number): readonly PlannedMembe
  * Returns the registered and declared voters. Members on one machine cannot share a client port, so each is assumed to
  * use the port below its peer port, like etcd's 2379 and 2380.
  */
-export function knownMembers(cluster: Cluster, defaultClientPort: number): readonly PlannedMember[] {
-  const voters = votersOf(cluster).flatMap((member) =>
-    knownPeerUrls(member.peerUrls)
+export function listKnownMembers(cluster: TokenCluster, defaultClientPort: number): readonly PlannedMember[] {
+  const voters = listRegisteredVoters(cluster).flatMap((member) =>
+    parseKnownUrls(member.peerUrls)
       .slice(0, 1)
       .map((url) => ({ member, url })),
   );
   const peerPorts = new Set(voters.map(({ url }) => url.port));
-  const spare = localMembers(cluster.token, voters.length);
+  const spare = planLocalMembers(cluster.token, voters.length);
   return voters.map(({ member, url: { scheme, host: bare, port } }, at) => {
     const host = bare.includes(":") ? `[${bare.replace("%", "%25")}]` : bare;
-    const isGuessed = isLoopbackHost(host) && (cluster.clientPort === undefined || port >= FIRST_PORT);
+    const isGuessed = isLoopbackUrlHost(host) && (cluster.clientPort === undefined || port >= FIRST_PORT);
     const isShared = isGuessed || voters.some(({ url }, other) => other !== at && url.host === bare);
     const ownPort = (peerPorts.has(port - 1) ? spare[at]?.clientPort : undefined) ?? port - 1;
     const clientPort = isShared ? ownPort : (cluster.clientPort ?? defaultClientPort);
@@ -75,13 +80,13 @@ export function knownMembers(cluster: Cluster, defaultClientPort: number): reado
 }
 
 /** Returns the members that would complete the cluster on one machine, or undefined if it cannot run on one. */
-export function missingLocalMembers(
-  cluster: Cluster,
+export function planMissingLocalMembers(
+  cluster: TokenCluster,
   known: readonly PlannedMember[],
 ): readonly PlannedMember[] | undefined {
   if (cluster.size > LOCAL_MEMBERS_MAX) return undefined;
-  if (!known.every(({ scheme, host }) => scheme === "http" && isLoopbackHost(host))) return undefined;
-  const free = localMembers(cluster.token, LOCAL_MEMBERS_MAX).filter((local) =>
+  if (!known.every(({ scheme, host }) => scheme === "http" && isLoopbackUrlHost(host))) return undefined;
+  const free = planLocalMembers(cluster.token, LOCAL_MEMBERS_MAX).filter((local) =>
     known.every(
       ({ name, peerPort, clientPort }) =>
         name !== local.name && peerPort !== local.peerPort && clientPort !== local.clientPort,
@@ -90,11 +95,11 @@ export function missingLocalMembers(
   return [...known.filter((member) => !member.hasRegistered), ...free.slice(0, cluster.size - known.length)];
 }
 
-export function peerUrlOf({ scheme, host, peerPort }: PlannedMember): string {
+export function formatPlannedPeerUrl({ scheme, host, peerPort }: PlannedMember): string {
   return `${scheme}://${host}:${peerPort}`;
 }
 
 /** The URL is always http, because a member's `scheme` applies only to its peer URL. */
-export function clientUrlOf({ host, clientPort }: PlannedMember): string {
+export function formatPlannedClientUrl({ host, clientPort }: PlannedMember): string {
   return `http://${host}:${clientPort}`;
 }

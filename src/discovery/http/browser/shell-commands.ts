@@ -2,19 +2,19 @@
  * The text of the commands on a token's page, for sh, bash and zsh. Every word that a client chose is quoted here.
  * A command with several steps runs in a subshell, so that it leaves nothing behind in the user's shell. Pure.
  */
-import { shellQuoted } from "#lib/shell-quoted.ts";
-import { clientUrlOf, type PlannedMember, peerUrlOf } from "./planned-members.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { formatPlannedClientUrl, formatPlannedPeerUrl, type PlannedMember } from "./planned-members.ts";
 
 /** Finds `bin/quorate` in a clone, unless quorate is installed. */
 const CLONE_PATH = "PATH=$PATH:bin";
 
 /** Joins the lines of one command with backslashes. */
-function continued(flags: readonly string[], indent = "  "): string {
+function joinContinuationLines(flags: readonly string[], indent = "  "): string {
   return flags.join(` \\\n${indent}`);
 }
 
 /** Returns the words that run quorate. A user who reaches the service on loopback may have only a clone. */
-export function quorateCommand(isLocal: boolean): string {
+export function formatQuorateCommand(isLocal: boolean): string {
   return isLocal ? `${CLONE_PATH} quorate` : "quorate";
 }
 
@@ -23,7 +23,7 @@ export function quorateCommand(isLocal: boolean): string {
  * directory. The member's command comes first and the clean-up last, because people read the script before they paste
  * it.
  */
-export function startTogether(
+export function formatLocalStartScript(
   program: string,
   flags: readonly string[],
   members: readonly PlannedMember[],
@@ -38,12 +38,12 @@ export function startTogether(
   const lines = members.map((member, at) =>
     [
       `  start ${at + 1}`,
-      ...[member.name ?? "", peerUrlOf(member), clientUrlOf(member)].map(shellQuoted),
+      ...[member.name ?? "", formatPlannedPeerUrl(member), formatPlannedClientUrl(member)].map(quoteForShell),
     ].join(" "),
   );
   return `(
   start() {
-    ${continued(start, "      ")}
+    ${joinContinuationLines(start, "      ")}
   }
   DATA=$(mktemp -d)
 ${lines.join("\n")}
@@ -56,7 +56,7 @@ ${lines.join("\n")}
  * Returns the command that runs one member on its own machine. A member without a name uses the machine's host name and
  * first address.
  */
-export function startOne(
+export function formatStartCommand(
   program: string,
   flags: readonly string[],
   member: PlannedMember,
@@ -68,14 +68,14 @@ export function startOne(
   const listen = { ...member, host: isAddress ? host : "0.0.0.0" };
   const advertised = { ...member, host: advertisedHost };
   const loopback = isAddress && host !== "127.0.0.1" ? `,http://127.0.0.1:${clientPort}` : "";
-  const word = (text: string): string => (name === undefined ? text : shellQuoted(text));
-  const command = continued([
-    `${program} --name ${word(name ?? "$(hostname)")}`,
+  const quoteWord = (text: string): string => (name === undefined ? text : quoteForShell(text));
+  const command = joinContinuationLines([
+    `${program} --name ${quoteWord(name ?? "$(hostname)")}`,
     ...flags,
-    `--initial-advertise-peer-urls ${word(peerUrlOf(advertised))}`,
-    `--listen-peer-urls ${word(peerUrlOf(listen))}`,
-    `--advertise-client-urls ${word(clientUrlOf(advertised))}`,
-    `--listen-client-urls ${word(clientUrlOf(listen) + loopback)}`,
+    `--initial-advertise-peer-urls ${quoteWord(formatPlannedPeerUrl(advertised))}`,
+    `--listen-peer-urls ${quoteWord(formatPlannedPeerUrl(listen))}`,
+    `--advertise-client-urls ${quoteWord(formatPlannedClientUrl(advertised))}`,
+    `--listen-client-urls ${quoteWord(formatPlannedClientUrl(listen) + loopback)}`,
     ...(scheme === "https"
       ? [
           "--peer-cert-file peer.pem --peer-key-file peer.key",
@@ -87,10 +87,16 @@ export function startOne(
 }
 
 /** Returns the command that creates a token with declared members. */
-export function declareMembers(base: string, needsKey: boolean, members: readonly PlannedMember[]): string {
-  return continued([
-    `curl ${needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}${shellQuoted(`${base}/new`)} -d size=${members.length}`,
-    ...members.map((member) => `-d ${shellQuoted(`member=${member.name}=${peerUrlOf(member)}`)}`),
+export function formatDeclareCommand(
+  base: string,
+  needsKey: boolean,
+  members: readonly PlannedMember[],
+): string {
+  return joinContinuationLines([
+    `curl ${needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}${quoteForShell(`${base}/new`)} -d size=${members.length}`,
+    ...members.map(
+      (member) => `-d ${quoteForShell(`member=${member.name}=${formatPlannedPeerUrl(member)}`)}`,
+    ),
   ]);
 }
 
@@ -98,9 +104,9 @@ export function declareMembers(base: string, needsKey: boolean, members: readonl
  * Returns commands that check a cluster and store a key. They set the endpoints through the environment, because
  * etcdctl rejects `--endpoints` in a shell that has already exported the variable.
  */
-export function checkCluster(program: string, endpoints: readonly string[]): string {
+export function formatCheckCommands(program: string, endpoints: readonly string[]): string {
   return `(
-  export ETCDCTL_ENDPOINTS=${shellQuoted(endpoints.join(","))}
+  export ETCDCTL_ENDPOINTS=${quoteForShell(endpoints.join(","))}
   ${program} endpoint health
   ${program} put greeting hello
 )`;

@@ -1,10 +1,10 @@
 /** The commands on a signed token's page. None of them has a setting that could lower the cluster's protection. */
 import { html } from "hono/html";
-import type { Cluster } from "#discovery/rules/cluster.ts";
-import { currentMembers } from "#discovery/rules/signed/current-members.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { listCurrentMembers } from "#discovery/rules/signed/current-members.ts";
 import { listProtection } from "#discovery/rules/signed/list-protection.ts";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { SIDES, type Side } from "#wire/signed/protection.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
@@ -25,14 +25,14 @@ const TLS_FLAGS: Readonly<Record<Side, readonly string[]>> = {
  */
 export function formatJoinVariable(base: string): string {
   const scheme = base.startsWith("https:") ? "quorate" : "quorate+http";
-  return `${JOIN_URL_VARIABLE}=${shellQuoted(base.replace(/^https?:\/\//, `${scheme}://SECRET@`))}`;
+  return `${JOIN_URL_VARIABLE}=${quoteForShell(base.replace(/^https?:\/\//, `${scheme}://SECRET@`))}`;
 }
 
 /**
  * Renders the `quorate join` command, with the extra flags that this cluster needs.
  * @param root The relative path to the service's root.
  */
-export function renderJoinCommand(cluster: Cluster, base: string, root: string): Markup {
+export function renderJoinCommand(cluster: TokenCluster, base: string, root: string): Markup {
   const additions = SIDES.flatMap((side) => renderAddition(cluster, side) ?? []);
   const settings =
     additions.length === 0
@@ -48,10 +48,10 @@ ${settings}
 }
 
 /** Says what a new machine needs besides the defaults, if anything. */
-function renderAddition(cluster: Cluster, side: Side): Markup | undefined {
+function renderAddition(cluster: TokenCluster, side: Side): Markup | undefined {
   const levels = listProtection(cluster, side);
   // If the members differ, recommend the settings of the best protected member.
-  if (levels.has("derived") || currentMembers(cluster).length === 0) return undefined;
+  if (levels.has("derived") || listCurrentMembers(cluster).length === 0) return undefined;
   if (levels.has("own-ca"))
     return html`<li>The ${side} ports use your own CA. Issue a certificate from it, and set ${renderFlags(TLS_FLAGS[side])}.</li>`;
   if (levels.has("tls"))
@@ -69,7 +69,7 @@ function renderFlags(flags: readonly string[]): Markup {
  * Renders the commands that check and use the cluster.
  * @param root The relative path to the service's root.
  */
-export function renderClientCommands(cluster: Cluster, base: string, root: string): Markup {
+export function renderClientCommands(cluster: TokenCluster, base: string, root: string): Markup {
   const clients = listProtection(cluster, "client");
   const lines = [`export ${formatJoinVariable(base)}`, "quorate status", "quorate ctl put greeting hello"];
   const hints = [

@@ -1,20 +1,25 @@
 /** Chooses the ways to start an open token's missing members: on this machine, on several, or through DNS. Pure. */
 
-import { type Cluster, hasRegistered, isSealed } from "#discovery/rules/cluster.ts";
+import { hasRegistered, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
-import { currentVoters } from "#discovery/rules/signed/current-members.ts";
-import { v3NameOf } from "#discovery/rules/v3-name.ts";
+import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
+import { tokenToV3Name } from "#discovery/rules/v3-name.ts";
 import type { HostPort } from "#lib/host-port.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import {
-  isLoopbackHost,
-  knownMembers,
+  isLoopbackUrlHost,
   LOCAL_MEMBERS_MAX,
-  localMembers,
-  missingLocalMembers,
+  listKnownMembers,
   type PlannedMember,
+  planLocalMembers,
+  planMissingLocalMembers,
 } from "./planned-members.ts";
-import { declareMembers, quorateCommand, startOne, startTogether } from "./shell-commands.ts";
+import {
+  formatDeclareCommand,
+  formatLocalStartScript,
+  formatQuorateCommand,
+  formatStartCommand,
+} from "./shell-commands.ts";
 
 export interface StartMethod {
   readonly label: string;
@@ -68,36 +73,41 @@ const TOGETHER =
 
 /** Whether the page's visitor reaches the service on loopback. */
 export function isLocalService({ base }: Pick<CommandContext, "base">): boolean {
-  return isLoopbackHost(hostOf(base));
+  return isLoopbackUrlHost(parseHost(base));
 }
 
-function hostOf(url: string): string {
+function parseHost(url: string): string {
   return /\/\/(\[.*?\]|[^:/]*)/.exec(url)?.[1] ?? "";
 }
 
 /** Returns the DNS server to ask, with brackets around an IPv6 address, or undefined for the system's resolver. */
-export function nameServerOf(context: CommandContext): HostPort | undefined {
+export function chooseNameServer(context: CommandContext): HostPort | undefined {
   if (context.dnsAddress === undefined) return undefined;
   const { host: bound, port } = context.dnsAddress;
   const address = bound.includes(":") ? `[${bound}]` : bound;
-  const host = bound === "0.0.0.0" || bound === "::" ? hostOf(context.base) : address;
+  const host = bound === "0.0.0.0" || bound === "::" ? parseHost(context.base) : address;
   // Other machines cannot reach loopback, and a service on port 53 normally has its zone delegated.
-  return isLocalService(context) || (port !== 53 && !isLoopbackHost(host)) ? { host, port } : undefined;
+  return isLocalService(context) || (port !== 53 && !isLoopbackUrlHost(host)) ? { host, port } : undefined;
 }
 
 /**
  * Returns the ways to start the missing members, with the most likely one first. The list is empty once all members
  * have registered.
  */
-export function startMethods(cluster: Cluster, context: CommandContext): readonly StartMethod[] {
-  const known = knownMembers(cluster, context.defaultClientPort);
+export function listStartMethods(cluster: TokenCluster, context: CommandContext): readonly StartMethod[] {
+  const known = listKnownMembers(cluster, context.defaultClientPort);
   if (isSealed(cluster) && known.every((member) => member.hasRegistered)) return [];
-  const local = missingLocalMembers(cluster, known);
-  const launches = urlLaunches(cluster, context, known);
-  const here = local && { label: "This machine", hint: TOGETHER, offers: together(launches, local) };
+  const local = planMissingLocalMembers(cluster, known);
+  const launches = listUrlLaunches(cluster, context, known);
+  const here = local && {
+    label: "This machine",
+    hint: TOGETHER,
+    offers: buildLocalCommands(launches, local),
+  };
   // The service rejects other machines once a member advertises loopback.
-  const apart = here && known.length > 0 ? undefined : severalMachines(cluster, context, known, launches);
-  const dns = throughDns(cluster, context, known, local);
+  const apart =
+    here && known.length > 0 ? undefined : buildMultiMachineMethod(cluster, context, known, launches);
+  const dns = buildDnsMethod(cluster, context, known, local);
   if (here && isLocalService(context))
     return [here, dns, apart && LOOPBACK_ONLY].filter((method) => method !== undefined);
   const isMadeForDns = cluster.domain !== undefined && isSealed(cluster);
@@ -111,8 +121,8 @@ const LOOPBACK_ONLY: StartMethod = {
   offers: [],
 };
 
-function severalMachines(
-  cluster: Cluster,
+function buildMultiMachineMethod(
+  cluster: TokenCluster,
   context: CommandContext,
   known: readonly PlannedMember[],
   launches: readonly Launch[],
@@ -120,7 +130,7 @@ function severalMachines(
   const declared = known.filter((member) => !member.hasRegistered);
   const anyMachine: PlannedMember = {
     name: undefined,
-    scheme: /^https:/i.test(currentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http",
+    scheme: /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http",
     host: "$IP",
     peerPort: 2380,
     clientPort: cluster.clientPort ?? context.defaultClientPort,
@@ -135,7 +145,9 @@ function severalMachines(
     hint: isLocalService(context)
       ? "This discovery URL is a loopback address, so another machine needs a tunnel to reach it."
       : where,
-    offers: launches.map((launch) => separately(launch, declared.length > 0 ? declared : [anyMachine])),
+    offers: launches.map((launch) =>
+      buildPerMemberCommands(launch, declared.length > 0 ? declared : [anyMachine]),
+    ),
   };
 }
 
@@ -143,18 +155,18 @@ function severalMachines(
  * Lists the programs that can use the token. The v2 and v3 protocols cannot be mixed, so the first member to register
  * narrows the choice.
  */
-function urlLaunches(
-  cluster: Cluster,
+function listUrlLaunches(
+  cluster: TokenCluster,
   { base, discoveryUrl }: CommandContext,
   known: readonly PlannedMember[],
 ): readonly Launch[] {
-  const byUrl = [`--discovery ${shellQuoted(discoveryUrl)}`];
-  const v3Name = v3NameOf(cluster.token);
+  const byUrl = [`--discovery ${quoteForShell(discoveryUrl)}`];
+  const v3Name = tokenToV3Name(cluster.token);
   const isSecure = base.startsWith("https:");
   // etcd does not add a default port to an endpoint, so the port must be explicit.
   const byToken = [
-    `--discovery-token ${shellQuoted(v3Name ?? "")}`,
-    `--discovery-endpoints ${shellQuoted(base.replace(/(?<=\/\/(?:\[.*\]|[^:/]*))$/, isSecure ? ":443" : ":80"))}`,
+    `--discovery-token ${quoteForShell(v3Name ?? "")}`,
+    `--discovery-endpoints ${quoteForShell(base.replace(/(?<=\/\/(?:\[.*\]|[^:/]*))$/, isSecure ? ":443" : ":80"))}`,
     ...(isSecure ? ["--discovery-insecure-transport=false"] : []),
   ];
   const tlsNote = isSecure
@@ -176,20 +188,20 @@ function urlLaunches(
  * Members that start through DNS compute different IDs than members that register, so this method is offered only until
  * the first registration.
  */
-function throughDns(
-  cluster: Cluster,
+function buildDnsMethod(
+  cluster: TokenCluster,
   context: CommandContext,
   known: readonly PlannedMember[],
   local: readonly PlannedMember[] | undefined,
 ): StartMethod | undefined {
   const { domain, records } = context;
   if (domain === undefined || known.some((member) => member.hasRegistered)) return undefined;
-  if (!isSealed(cluster)) return declaration(cluster, context);
-  const flags = [`--discovery-srv ${shellQuoted(domain)}`];
-  const server = nameServerOf(context);
+  if (!isSealed(cluster)) return buildDeclarationMethod(cluster, context);
+  const flags = [`--discovery-srv ${quoteForShell(domain)}`];
+  const server = chooseNameServer(context);
   const node = {
     program: NODE,
-    flags: server ? [...flags, `--name-server ${shellQuoted(`${server.host}:${server.port}`)}`] : flags,
+    flags: server ? [...flags, `--name-server ${quoteForShell(`${server.host}:${server.port}`)}`] : flags,
   };
   const version =
     known[0]?.scheme === "http"
@@ -200,28 +212,31 @@ function throughDns(
     flags,
     note: `etcd asks the system’s resolver, which must know this domain.${version}`,
   };
-  const nameOf = (host: string): string => dnsNameOf(host, domain, records);
+  const toDnsName = (host: string): string => findDnsName(host, domain, records);
   return {
     label: "DNS SRV",
     hint: `${local ? TOGETHER : "Run each member’s command on its own machine."} Members that start through DNS do not register, so they stay “Declared”.`,
-    guide: dnsGuide(context),
+    guide: getDnsGuide(context),
     offers: local
-      ? together([etcd, node], local)
-      : [separately(etcd, known, nameOf), separately(node, known)],
+      ? buildLocalCommands([etcd, node], local)
+      : [buildPerMemberCommands(etcd, known, toDnsName), buildPerMemberCommands(node, known)],
   };
 }
 
-function declaration({ token, size }: Cluster, context: CommandContext): StartMethod | undefined {
+function buildDeclarationMethod(
+  { token, size }: TokenCluster,
+  context: CommandContext,
+): StartMethod | undefined {
   if (size > LOCAL_MEMBERS_MAX) return undefined;
   const isLocal = isLocalService(context);
-  const members = localMembers(`${token} by DNS`, size).map((member, at) =>
+  const members = planLocalMembers(`${token} by DNS`, size).map((member, at) =>
     isLocal ? member : { ...member, name: `infra${at + 1}`, host: `10.0.1.${11 + at}`, peerPort: 2380 },
   );
-  const text = declareMembers(context.base, context.needsKey === true, members);
+  const text = formatDeclareCommand(context.base, context.needsKey === true, members);
   return {
     label: "DNS SRV",
     hint: `DNS must list the members before they start, so create a token that declares them${isLocal ? "" : ", with your own addresses"}. Open the URL that this prints, and choose DNS SRV there.`,
-    guide: dnsGuide(context),
+    guide: getDnsGuide(context),
     offers: [{ program: "curl", commands: [{ name: undefined, text }] }],
   };
 }
@@ -231,7 +246,10 @@ function formatCommand(program: string, quorate: string): string {
 }
 
 /** `quorate node` comes first, because it works without an installed etcd. */
-function together(launches: readonly Launch[], members: readonly PlannedMember[]): readonly StartCommand[] {
+function buildLocalCommands(
+  launches: readonly Launch[],
+  members: readonly PlannedMember[],
+): readonly StartCommand[] {
   return launches
     .toSorted((a, b) => Number(b.program === NODE) - Number(a.program === NODE))
     .map(({ program, flags, note }) => ({
@@ -240,7 +258,7 @@ function together(launches: readonly Launch[], members: readonly PlannedMember[]
       commands: [
         {
           name: undefined,
-          text: startTogether(formatCommand(program, quorateCommand(true)), flags, members),
+          text: formatLocalStartScript(formatCommand(program, formatQuorateCommand(true)), flags, members),
         },
       ],
     }));
@@ -250,20 +268,25 @@ function together(launches: readonly Launch[], members: readonly PlannedMember[]
  * Builds one command for each member.
  * @param advertise Returns the host that a member advertises for its declared host.
  */
-function separately(
+function buildPerMemberCommands(
   { program, flags, note }: Launch,
   members: readonly PlannedMember[],
   advertise = (host: string): string => host,
 ): StartCommand {
   const commands = members.slice(0, DECLARED_SHOWN_MAX).map((member) => ({
     name: member.name,
-    text: startOne(formatCommand(program, quorateCommand(false)), flags, member, advertise(member.host)),
+    text: formatStartCommand(
+      formatCommand(program, formatQuorateCommand(false)),
+      flags,
+      member,
+      advertise(member.host),
+    ),
   }));
   return { program, note, commands };
 }
 
 /** Returns a host's name in the cluster's domain. etcd must find its own peer URL among the SRV records. */
-function dnsNameOf(host: string, domain: string, records: readonly RRset[]): string {
+function findDnsName(host: string, domain: string, records: readonly RRset[]): string {
   const address = host.replaceAll(/[[\]]/g, "");
   const named = records.find(
     (set) =>
@@ -274,7 +297,7 @@ function dnsNameOf(host: string, domain: string, records: readonly RRset[]): str
   return named?.name ?? host;
 }
 
-function dnsGuide(context: CommandContext): readonly [text: string, path: string] {
+function getDnsGuide(context: CommandContext): readonly [text: string, path: string] {
   return [
     "Set up DNS",
     isLocalService(context) ? "discovery/dns-laptop" : "discovery/bootstrap-etcd#with-dns-srv",

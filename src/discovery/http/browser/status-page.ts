@@ -2,7 +2,7 @@
 import { html, raw } from "hono/html";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { cachedFor } from "#lib/limits/cached-for.ts";
+import { cacheResult } from "#lib/limits/cache-result.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
@@ -11,15 +11,17 @@ import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 const CACHE_MS = 10_000;
 
 /** Returns a function that renders the page from the health check's result. */
-export function statusPage(discovery: Discovery): (failure: string | undefined) => Promise<PageContent> {
-  const figures = cachedFor(CACHE_MS, () => readFigures(discovery));
+export function createStatusPage(
+  discovery: Discovery,
+): (failure: string | undefined) => Promise<PageContent> {
+  const figures = cacheResult(CACHE_MS, () => readFigures(discovery));
   return async (failure) => ({
     title: "Status",
-    main: html`${verdictOf(discovery, failure)}${await figures()}`,
+    main: html`${renderVerdict(discovery, failure)}${await figures()}`,
   });
 }
 
-function verdictOf(discovery: Discovery, failure: string | undefined): Markup {
+function renderVerdict(discovery: Discovery, failure: string | undefined): Markup {
   if (failure !== undefined)
     return verdict(
       "bad",
@@ -41,7 +43,7 @@ async function readFigures(discovery: Discovery): Promise<Markup> {
   });
   if (view === undefined) return html`<p class="empty">The totals are unavailable.</p>`;
   const figures = await html`<section aria-labelledby="totals"><h2 id="totals">Last ${PERIOD_NAMES.month}</h2>
-${view.charts([view.count("created"), view.count("completed"), view.count("queries")])}</section>
-${view.outages()}`;
+${view.renderCharts([view.buildCountSeries("created"), view.buildCountSeries("completed"), view.buildCountSeries("queries")])}</section>
+${view.renderOutages()}`;
   return raw(String(figures));
 }

@@ -3,12 +3,12 @@
  * of time, without any write. A small registry is scanned on every visit. A large registry is scanned in the
  * background, and visitors get the previous result.
  */
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { problemOf } from "../token-summary.ts";
+import { findTokenProblem } from "../token-summary.ts";
 
 export const SCAN_LIMITS = {
   /** A page request waits until this many tokens and members have been read. A registry with more counts as large. */
@@ -22,7 +22,7 @@ export const SCAN_LIMITS = {
  */
 const REST_FACTOR = 4;
 
-export interface Attention {
+export interface AttentionResult {
   /**
    * The operator's own clusters come first. Within each group, faults come before missing members, and newer clusters
    * before older ones.
@@ -37,7 +37,7 @@ export interface Attention {
   readonly readAt: number;
 }
 
-interface Found extends Pick<Cluster, "token" | "createdAt"> {
+interface FoundCluster extends Pick<TokenCluster, "token" | "createdAt"> {
   readonly isOwn: boolean;
   readonly rank: number;
 }
@@ -48,13 +48,13 @@ interface ScanOptions {
   readonly limits?: typeof SCAN_LIMITS;
 }
 
-function compareUrgency(a: Found, b: Found): number {
+function compareUrgency(a: FoundCluster, b: FoundCluster): number {
   return Number(b.isOwn) - Number(a.isOwn) || a.rank - b.rank || b.createdAt - a.createdAt;
 }
 
 /** Returns 0 for a fault, 1 for a cluster that lacks members, and undefined if it needs no attention. */
-export function rankAttention(cluster: Cluster, now: number): number | undefined {
-  return { fault: 0, incomplete: 1, unused: undefined }[problemOf(cluster, now)?.kind ?? "unused"];
+export function rankAttention(cluster: TokenCluster, now: number): number | undefined {
+  return { fault: 0, incomplete: 1, unused: undefined }[findTokenProblem(cluster, now)?.kind ?? "unused"];
 }
 
 export class AttentionScan {
@@ -62,9 +62,9 @@ export class AttentionScan {
   readonly #logger: Logger;
   readonly #isPublic: boolean;
   readonly #limits: typeof SCAN_LIMITS;
-  #last: Attention | undefined;
+  #last: AttentionResult | undefined;
   /** Settles when the scan ends, or when it finds that the registry is large. */
-  #awaited: Promise<Attention> | undefined;
+  #awaited: Promise<AttentionResult> | undefined;
   #nextAt = 0;
 
   constructor(discovery: Pick<Discovery, "all" | "systemNow">, logger: Logger, options: ScanOptions) {
@@ -75,16 +75,19 @@ export class AttentionScan {
   }
 
   /** @throws EnvironmentError if the registry cannot be read. */
-  read(): Promise<Attention> {
+  read(): Promise<AttentionResult> {
     if (this.#awaited !== undefined) return this.#awaited;
     if (this.#last !== undefined && performance.now() < this.#nextAt) return Promise.resolve(this.#last);
-    const { promise, resolve, reject } = Promise.withResolvers<Attention>();
+    const { promise, resolve, reject } = Promise.withResolvers<AttentionResult>();
     this.#awaited = promise;
     void this.#refresh(resolve, reject);
     return promise;
   }
 
-  async #refresh(resolve: (result: Attention) => void, reject: (error: unknown) => void): Promise<void> {
+  async #refresh(
+    resolve: (result: AttentionResult) => void,
+    reject: (error: unknown) => void,
+  ): Promise<void> {
     const startedAt = performance.now();
     let isLarge = false;
     try {
@@ -103,15 +106,15 @@ export class AttentionScan {
     }
   }
 
-  async #scan(onLarge: (first: Attention) => void): Promise<Attention> {
+  async #scan(onLarge: (first: AttentionResult) => void): Promise<AttentionResult> {
     const { awaitedRowsMax, listedMax } = this.#limits;
     const readAt = this.#discovery.systemNow();
-    let found: Found[] = [];
+    let found: FoundCluster[] = [];
     let count = 0;
     let ownCount = 0;
     let rows = 0;
-    const selectUrgent = (): Found[] => found.toSorted(compareUrgency).slice(0, listedMax);
-    const summarize = (): Attention => ({
+    const selectUrgent = (): FoundCluster[] => found.toSorted(compareUrgency).slice(0, listedMax);
+    const summarize = (): AttentionResult => ({
       tokens: selectUrgent().map(({ token }) => token),
       count,
       ownCount,

@@ -3,16 +3,16 @@ import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import type { PeerFrontEnd } from "#discovery/registry/front-ends.ts";
 import type { StorageState } from "#discovery/service/storage-limit.ts";
-import { binarySize } from "#lib/bytes/binary-size.ts";
-import { certificateFaults, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
+import { findCertificateFaults, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
 import type { Link, Markup } from "#wire/web/page.ts";
 import type { Tone } from "#wire/web/status.ts";
-import { countText } from "../browser/activity-view.ts";
-import { agoText, dateText } from "../browser/time-text.ts";
-import type { Attention } from "./attention-scan.ts";
+import { formatCount } from "../browser/activity-view.ts";
+import { renderDate, renderTimeAgo } from "../browser/time-text.ts";
+import type { AttentionResult } from "./attention-scan.ts";
 import type { CheckedZones } from "./zone-checks.ts";
 
-export interface Check {
+export interface ServiceCheck {
   /** The name of the checked part, and the page with its details. */
   readonly link: Link;
   readonly tone: Tone;
@@ -34,7 +34,7 @@ export function checkCertificate(
   certificate: X509Certificate | undefined,
   renewal: { readonly at: number; readonly error: string } | undefined,
   now: number,
-): Check {
+): ServiceCheck {
   const link: Link = ["Certificate", "docs/discovery/production#if-it-fails"];
   const failures = renewal?.error ? [`the last order failed: ${renewal.error}`] : [];
   if (certificate === undefined && renewal === undefined)
@@ -51,17 +51,17 @@ export function checkCertificate(
       problems: failures,
     };
   const date = new Date(now);
-  const faults = certificateFaults(certificate, { now: date, usages: ["server"] }).filter(
+  const faults = findCertificateFaults(certificate, { now: date, usages: ["server"] }).filter(
     ({ code }) => code !== "expires_soon" || isRenewalOverdue(certificate, date),
   );
   const fix = renewal === undefined ? "replace the certificate in --cert-file" : "see the service's log";
   const problems = [...faults.map(({ what }) => `the certificate ${what}; ${fix}`), ...failures];
   const isRejected = faults.some(({ code }) => code !== "expires_soon");
-  const next = renewal === undefined ? "" : html`; next renewal on ${dateText(renewal.at)}`;
+  const next = renewal === undefined ? "" : html`; next renewal on ${renderDate(renewal.at)}`;
   return {
     link,
     tone: isRejected ? "bad" : problems.length > 0 ? "warning" : "good",
-    summary: html`Valid until ${dateText(certificate.validToDate.getTime())}${next}`,
+    summary: html`Valid until ${renderDate(certificate.validToDate.getTime())}${next}`,
     problems,
   };
 }
@@ -74,7 +74,7 @@ export function checkDelegation(
   zones: CheckedZones | string | undefined,
   isPublic: boolean,
   now: number,
-): Check {
+): ServiceCheck {
   const link: Link = ["DNS delegation", "docs/discovery/production#delegate-dns"];
   if (typeof zones === "string") return { link, tone: "neutral", summary: zones };
   if (zones === undefined)
@@ -82,11 +82,11 @@ export function checkDelegation(
   const findings = zones.reports.flatMap((report) => report.findings);
   const isBroken = findings.some(({ severity }) => severity === "error");
   // A private zone needs no delegation, so the lack of findings does not prove that it resolves.
-  const quiet = isPublic ? "good" : "neutral";
+  const toneWithoutFindings = isPublic ? "good" : "neutral";
   return {
     link,
-    tone: isBroken ? "bad" : findings.length > 0 ? "warning" : quiet,
-    summary: html`Checked ${agoText(zones.checkedAt, now)}: ${zones.reports.map(({ seen }) => seen).join("; ")}`,
+    tone: isBroken ? "bad" : findings.length > 0 ? "warning" : toneWithoutFindings,
+    summary: html`Checked ${renderTimeAgo(zones.checkedAt, now)}: ${zones.reports.map(({ seen }) => seen).join("; ")}`,
     problems: findings.map(({ what, fix }) => `${what}; ${fix}`),
   };
 }
@@ -95,18 +95,18 @@ export function checkDelegation(
  * Checks the age of the last backup.
  * @param isExpected False for a service that somebody is only trying out.
  */
-export function checkBackup(lastAt: number | undefined, isExpected: boolean, now: number): Check {
+export function checkBackup(lastAt: number | undefined, isExpected: boolean, now: number): ServiceCheck {
   const link: Link = ["Backup", "docs/discovery/production#back-up"];
-  const summary = lastAt === undefined ? "None recorded" : html`Last taken ${agoText(lastAt, now)}`;
+  const summary = lastAt === undefined ? "None recorded" : html`Last taken ${renderTimeAgo(lastAt, now)}`;
   if (lastAt !== undefined && now - lastAt <= BACKUP_AGE_MS_MAX) return { link, tone: "good", summary };
   if (!isExpected) return { link, tone: "neutral", summary };
   const problems = ["run `quorate registry backup` daily, for example with `quorate-backup@discovery.timer`"];
   return { link, tone: "warning", summary, problems };
 }
 
-export function checkStorage({ limit, free, problem }: StorageState): Check {
+export function checkStorage({ limit, free, problem }: StorageState): ServiceCheck {
   const link: Link = ["Storage", STORAGE_DETAILS];
-  const summary = `${binarySize(limit - free)} of ${binarySize(limit)} used`;
+  const summary = `${formatBinarySize(limit - free)} of ${formatBinarySize(limit)} used`;
   if (problem !== undefined)
     return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`] };
   if (limit - free <= limit * STORAGE_SHARE_MAX) return { link, tone: "good", summary };
@@ -122,7 +122,7 @@ export function checkStorage({ limit, free, problem }: StorageState): Check {
  * Checks that all front ends have the same access flags.
  * @param peers Undefined if the store has only one front end.
  */
-export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Check {
+export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): ServiceCheck {
   const link: Link = ["Front ends", "docs/discovery/high-availability#operate-it"];
   if (peers === undefined)
     return { link, tone: "neutral", summary: "Only this one, with the registry in SQLite" };
@@ -142,12 +142,13 @@ export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Chec
  * Clusters that were created without a key are mentioned but raise no warning, because a public service always has some
  * broken clusters that its operator cannot repair.
  */
-export function checkClusters({ count, ownCount, isReading }: Attention): Check {
+export function checkClusters({ count, ownCount, isReading }: AttentionResult): ServiceCheck {
   const link: Link = ["Clusters", "admin/list?filter=attention"];
-  const strangers = count - ownCount;
-  const note = strangers === 0 ? "" : `, not counting ${countText(strangers)} created without a key`;
+  const anonymousCount = count - ownCount;
+  const note =
+    anonymousCount === 0 ? "" : `, not counting ${formatCount(anonymousCount)} created without a key`;
   if (ownCount > 0) {
-    const subject = ownCount === 1 ? "1 cluster needs" : `${countText(ownCount)} clusters need`;
+    const subject = ownCount === 1 ? "1 cluster needs" : `${formatCount(ownCount)} clusters need`;
     return { link, tone: "warning", summary: `${subject} attention${note}` };
   }
   if (isReading) return { link, tone: "pending", summary: "Reading the registry" };

@@ -1,6 +1,12 @@
 /** The header and the styles that all pages of the console share. */
 import { FORM_HEADERS, signOutForm } from "#wire/web/forms.ts";
-import { type Link, type Page, type PageContent, pageResponse, rootOf } from "#wire/web/page.ts";
+import {
+  getRelativeRoot,
+  type Link,
+  type Page,
+  type PageContent,
+  renderPageResponse,
+} from "#wire/web/page.ts";
 import type { HttpContext, HttpEnv } from "../context.ts";
 
 const LINKS: readonly Link[] = [
@@ -10,23 +16,27 @@ const LINKS: readonly Link[] = [
   ["Documentation", "docs/"],
 ];
 
-export function page(c: HttpContext, content: PageContent, more: Partial<Page> = {}): Promise<Response> {
+export function serveConsolePage(
+  c: HttpContext,
+  content: PageContent,
+  more: Partial<Page> = {},
+): Promise<Response> {
   // The caller is absent before the sign-in, despite the type.
   const keyName = (c.get("caller") as HttpEnv["Variables"]["caller"] | undefined)?.keyName;
-  return pageResponse({
+  return renderPageResponse({
     ...content,
-    root: root(c),
+    root: getRootPath(c),
     styles: ["page.css", "console.css"],
     here: c.req.path.slice(1),
     ...(keyName === undefined
       ? { links: LINKS.slice(-1) }
-      : { links: LINKS, aside: signOutForm(keyName, `${root(c)}admin/sign-out`) }),
+      : { links: LINKS, aside: signOutForm(keyName, `${getRootPath(c)}admin/sign-out`) }),
     ...more,
     headers: { ...FORM_HEADERS, ...more.headers },
   });
 }
 
 /** Returns the relative path to the service's root. */
-export function root(c: HttpContext): string {
-  return rootOf(c.req.url);
+export function getRootPath(c: HttpContext): string {
+  return getRelativeRoot(c.req.url);
 }

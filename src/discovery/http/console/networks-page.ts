@@ -1,10 +1,10 @@
 /** The networks that use the storage, and the deletion of their tokens in bulk after a preview. */
 import { html } from "hono/html";
-import { NETWORK_FILTERS, optional, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
 import type { PurgeQuery } from "#discovery/rules/storage/purge.ts";
-import { binarySize } from "#lib/bytes/binary-size.ts";
-import { hasCode, messageOf } from "#lib/errors.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
+import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { integer } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import {
@@ -16,12 +16,12 @@ import {
   sumPurgeCounts,
 } from "#wire/discovery/admin-api.ts";
 import { seeOther } from "#wire/web/forms.ts";
-import { type Markup, type Page, type PageContent, rootOf } from "#wire/web/page.ts";
-import { banner, sentence } from "#wire/web/status.ts";
+import { getRelativeRoot, type Markup, type Page, type PageContent } from "#wire/web/page.ts";
+import { banner, formatMessageHtml } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
-import { shortDurationText } from "../browser/time-text.ts";
+import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler } from "../context.ts";
-import { formOf, queryOf } from "../parameters.ts";
+import { getFormParameters, getQueryParameters } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
 
 const ROWS_MAX = 50;
@@ -36,7 +36,7 @@ const INPUTS = [
 const FIELDS = {
   ...PURGE_FILTERS,
   ...NETWORK_FILTERS,
-  "previewed-at": optional(integer("time of the preview", 0, 0, Number.MAX_SAFE_INTEGER)),
+  "previewed-at": withoutDefault(integer("time of the preview", 0, 0, Number.MAX_SAFE_INTEGER)),
 };
 
 /** A GET shows the list, or with `preview` what a purge would delete. A POST deletes it. */
@@ -45,12 +45,12 @@ export function serveNetworks(
   respond: (c: HttpContext, content: PageContent, more?: Partial<Page>) => Promise<Response>,
 ): HttpHandler {
   return async (c) => {
-    const path = `${rootOf(c.req.url)}admin/networks`;
+    const path = `${getRelativeRoot(c.req.url)}admin/networks`;
     if (c.req.method === "POST") {
-      await purge(services, readQuery(services, await formOf(c)), c.get("caller"));
+      await purge(services, readQuery(services, await getFormParameters(c)), c.get("caller"));
       return seeOther(`${path}?deleted`);
     }
-    const given = queryOf(c);
+    const given = getQueryParameters(c);
     const list = (notice: Markup | ""): PageContent =>
       renderList(services.discovery.describeStorage(ROWS_MAX), path, given, notice);
     if (!given.has("preview"))
@@ -60,7 +60,7 @@ export function serveNetworks(
       return await respond(c, renderPreview(query, await purge(services, query), path));
     } catch (error) {
       if (!hasCode(error, "bad_parameter")) throw error;
-      return respond(c, list(banner("bad", "Check the filters", sentence(messageOf(error)))), {
+      return respond(c, list(banner("bad", "Check the filters", formatMessageHtml(getErrorMessage(error)))), {
         status: 400,
       });
     }
@@ -114,7 +114,7 @@ function renderList(use: StorageUse, path: string, given: URLSearchParams, notic
     network.includes("/")
       ? html`<a href="${path}?preview&amp;network=${encodeURIComponent(network)}">${network}</a>`
       : network || "unknown",
-    binarySize(bytes),
+    formatBinarySize(bytes),
     rejections,
   ]);
   const table = html`${renderTable(["Network", "Storage", "Rejections"], rows)}
@@ -124,7 +124,7 @@ function renderList(use: StorageUse, path: string, given: URLSearchParams, notic
       html`<label>${label}<span>${hint}</span><input name="${name}" value="${given.get(name) ?? ""}" autocomplete="off" autocapitalize="off" spellcheck="false"></label>`,
   );
   const main = html`<h1>${title}</h1>${notice}
-<p>${binarySize(use.limit_bytes - use.free_bytes)} of ${binarySize(use.limit_bytes)} used</p>
+<p>${formatBinarySize(use.limit_bytes - use.free_bytes)} of ${formatBinarySize(use.limit_bytes)} used</p>
 ${rows.length === 0 ? html`<p class="empty">No network uses any storage.</p>` : table}
 <section><h2>Delete tokens in bulk</h2><p class="hint">A token must match every filter that you fill in. Nothing is deleted until you confirm the preview.</p>
 <form action="${path}" class="card fields"><input type="hidden" name="preview" value="true"><div class="filters">${inputs}</div><button>Preview…</button></form></section>`;
@@ -141,11 +141,11 @@ function renderPreview(query: PurgeQuery, counts: readonly PurgeCount[], path: s
 <form action="${path}" class="actions"><input type="hidden" name="preview" value="true">${fields}<input type="hidden" name="include-protected" value="true"><button class="secondary">Preview with protected tokens…</button></form>`;
   const rows = counts
     .slice(0, ROWS_MAX)
-    .map((it) => [it.network || "unknown", it.tokens, binarySize(it.bytes)]);
+    .map((it) => [it.network || "unknown", it.tokens, formatBinarySize(it.bytes)]);
   const main = html`<h1>${title}</h1><p class="hint">${describeFilters(query)}</p>
 ${total.protected === 0 ? "" : banner("neutral", `${plural(total.protected, "protected token")} will be kept`, kept)}
 ${query.includesProtected ? banner("warning", "Protected tokens are included", html`Members that are still waiting will fail to start.`) : ""}
-${isEmpty ? "" : html`<p>This frees ${binarySize(total.bytes)} in ${plural(counts.length, "network")}. The discovery URLs and DNS records stop working. You cannot undo this.</p>${renderTable(["Network", "Tokens", "Storage"], rows)}`}
+${isEmpty ? "" : html`<p>This frees ${formatBinarySize(total.bytes)} in ${plural(counts.length, "network")}. The discovery URLs and DNS records stop working. You cannot undo this.</p>${renderTable(["Network", "Tokens", "Storage"], rows)}`}
 ${total.tombstones === 0 ? "" : html`<p class="more">A tombstone is the record of a token that has expired or was deleted.</p>`}
 <form method="post" action="${path}" class="actions"><a href="${path}">Cancel</a>${isEmpty ? "" : html`${fields}<button class="danger">Delete tokens</button>`}</form>`;
   return { title, main };
@@ -155,8 +155,8 @@ function describeFilters({ networks, label, olderThanMs, newerThanMs }: PurgeQue
   const filters = [
     networks && `from ${networks.length === 1 ? networks[0] : plural(networks.length, "network")}`,
     label && `with the label ${label}`,
-    olderThanMs && `older than ${shortDurationText(olderThanMs)}`,
-    newerThanMs && `newer than ${shortDurationText(newerThanMs)}`,
+    olderThanMs && `older than ${formatShortDuration(olderThanMs)}`,
+    newerThanMs && `newer than ${formatShortDuration(newerThanMs)}`,
   ];
   return `Tokens ${filters.filter(Boolean).join(", ")}`;
 }

@@ -2,22 +2,22 @@
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
-import { servedZones } from "#discovery/config/served-zones.ts";
+import { listServedZones } from "#discovery/config/served-zones.ts";
 import type { Period } from "#discovery/rules/activity.ts";
-import { certificatesIn } from "#wire/pki/key-pair.ts";
+import { parsePemCertificates } from "#wire/pki/key-pair.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
-import { badge, sentence, verdict } from "#wire/web/status.ts";
+import { badge, formatMessageHtml, verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "../browser/activity-view.ts";
 import type { HttpServices } from "../services.ts";
-import type { Attention } from "./attention-scan.ts";
+import type { AttentionResult } from "./attention-scan.ts";
 import {
-  type Check,
   checkBackup,
   checkCertificate,
   checkClusters,
   checkDelegation,
   checkFrontEnds,
   checkStorage,
+  type ServiceCheck,
   STORAGE_DETAILS,
 } from "./checks.ts";
 import { type CheckedZones, ZoneChecks } from "./zone-checks.ts";
@@ -31,7 +31,7 @@ export class OverviewPage {
   constructor(services: HttpServices) {
     const { options, diagnoseZone, logger } = services;
     this.#services = services;
-    this.#zones = diagnoseZone && new ZoneChecks(servedZones(options), diagnoseZone, logger);
+    this.#zones = diagnoseZone && new ZoneChecks(listServedZones(options), diagnoseZone, logger);
   }
 
   /**
@@ -42,7 +42,7 @@ export class OverviewPage {
   async render(
     root: string,
     period: Period,
-    attention: Attention,
+    attention: AttentionResult,
     clusters: Markup | "",
   ): Promise<PageContent> {
     const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
@@ -62,12 +62,15 @@ export class OverviewPage {
         html`<a href="?period=${it}"${it === period ? html` aria-current="page"` : ""}>Last ${name}</a>`,
     );
     const series = [
-      { ...view.count("created"), href: `${root}admin/list` },
-      { ...view.count("completed"), href: `${root}admin/list?filter=complete` },
-      { ...view.timeToComplete(), href: `${root}admin/list?filter=waiting` },
-      { ...view.count("refused"), href: `${root}admin/networks` },
-      { ...view.count("queries"), href: `${root}docs/reference/metrics` },
-      { ...view.storage(storage.limit - storage.free, storage.limit), href: root + STORAGE_DETAILS },
+      { ...view.buildCountSeries("created"), href: `${root}admin/list` },
+      { ...view.buildCountSeries("completed"), href: `${root}admin/list?filter=complete` },
+      { ...view.buildCompletionSeries(), href: `${root}admin/list?filter=waiting` },
+      { ...view.buildCountSeries("refused"), href: `${root}admin/networks` },
+      { ...view.buildCountSeries("queries"), href: `${root}docs/reference/metrics` },
+      {
+        ...view.buildStorageSeries(storage.limit - storage.free, storage.limit),
+        href: root + STORAGE_DETAILS,
+      },
     ];
     return {
       title: "Overview",
@@ -76,14 +79,16 @@ export class OverviewPage {
 ${clusters}
 <h2>Activity</h2>
 <nav class="views" aria-label="Period">${tabs}</nav>
-${view.charts(series)}
-${view.outages()}`,
+${view.renderCharts(series)}
+${view.renderOutages()}`,
     };
   }
 
   #readCertificate(): X509Certificate | undefined {
     const pem = this.#services.tls?.material().cert;
-    return pem === undefined ? undefined : certificatesIn("the certificate", Buffer.from(String(pem)))[0];
+    return pem === undefined
+      ? undefined
+      : parsePemCertificates("the certificate", Buffer.from(String(pem)))[0];
   }
 
   #readZones(now: number): CheckedZones | string | undefined {
@@ -95,8 +100,8 @@ ${view.outages()}`,
   }
 }
 
-function renderVerdict(checks: readonly Check[]): Markup {
-  const listNames = (...tones: readonly Check["tone"][]): string =>
+function renderVerdict(checks: readonly ServiceCheck[]): Markup {
+  const listNames = (...tones: readonly ServiceCheck["tone"][]): string =>
     checks.flatMap(({ tone, link: [name] }) => (tones.includes(tone) ? [name] : [])).join(", ");
   const failed = listNames("bad", "warning");
   if (listNames("bad") !== "") return verdict("bad", "The service has a problem", `See below: ${failed}.`);
@@ -106,14 +111,14 @@ function renderVerdict(checks: readonly Check[]): Markup {
   return verdict("good", "All systems operational", "No check has found a problem.");
 }
 
-function renderCheck({ link, tone, summary, problems = [] }: Check, root: string): Markup {
+function renderCheck({ link, tone, summary, problems = [] }: ServiceCheck, root: string): Markup {
   const [name, path] = link;
   return html`<li><a href="${root + path}">${name}</a><div>${summary}${problems.map((problem) => html`<p>${renderProblem(problem)}</p>`)}</div>${badge(tone, TONE_NAMES[tone])}</li>`;
 }
 
 /** Renders text between backticks as code, because `quorate doctor` marks commands and records that way. */
 function renderProblem(problem: string): Markup {
-  if (!problem.includes("`")) return sentence(problem);
+  if (!problem.includes("`")) return formatMessageHtml(problem);
   const parts = problem.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).split("`");
   // A second dot after a DNS record would look like part of it.
   const end = problem.endsWith(".`") ? "" : ".";

@@ -1,23 +1,23 @@
 /** Selects the tokens for one page of the list, in the store's own order. */
-import type { Cluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { parseSearch } from "#discovery/rules/search-words.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import { type Attention, rankAttention } from "./attention-scan.ts";
+import { type AttentionResult, rankAttention } from "./attention-scan.ts";
 
 export const FILTERS = ["all", "attention", "waiting", "complete"] as const;
-export type Filter = (typeof FILTERS)[number];
+export type TokenFilter = (typeof FILTERS)[number];
 
 export interface ListQuery {
-  readonly filter: Filter;
+  readonly filter: TokenFilter;
   /** See `parseSearch`. */
   readonly search: string;
   /** The `next` of the previous page, or an empty string. */
   readonly after: string;
 }
 
-export interface Selection {
-  readonly clusters: readonly Cluster[];
+export interface TokenSelection {
+  readonly clusters: readonly TokenCluster[];
   /**
    * The position of the next page, or undefined on the last page. A page that is not full can have one if its search
    * ran out of time.
@@ -40,13 +40,13 @@ export async function searchStore(
   { filter, search, after }: ListQuery,
   size: number,
   lane: Lane,
-): Promise<Selection> {
+): Promise<TokenSelection> {
   const state = filter === "waiting" || filter === "complete" ? filter : undefined;
   const query = { state, words: parseSearch(search), isNewestFirst: true };
-  const isWanted = (cluster: Cluster): boolean =>
+  const isWanted = (cluster: TokenCluster): boolean =>
     filter !== "attention" || rankAttention(cluster, discovery.systemNow()) !== undefined;
   const deadline = performance.now() + SEARCH_MS_MAX;
-  const clusters: Cluster[] = [];
+  const clusters: TokenCluster[] = [];
   let next = after || undefined;
   do {
     const step = await discovery.list({ ...query, cursor: next, limit: size - clusters.length });
@@ -68,11 +68,11 @@ export async function searchStore(
  */
 export async function selectAttention(
   discovery: Pick<Discovery, "find" | "systemNow">,
-  { tokens }: Attention,
+  { tokens }: AttentionResult,
   after: string,
   size: number,
   lane: Lane,
-): Promise<Selection> {
+): Promise<TokenSelection> {
   const start = Number(after) || 0;
   const end = start + size;
   const found = await Promise.all(

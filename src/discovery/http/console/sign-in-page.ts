@@ -2,24 +2,28 @@
 import { html } from "hono/html";
 import { copyable } from "#wire/web/copyable.ts";
 import type { PageContent } from "#wire/web/page.ts";
-import { banner, sentence, verdict } from "#wire/web/status.ts";
+import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
 
 /**
  * Renders the form that asks for an admin key.
  * @param returnPath The path and query to open after signing in.
  * @param errorMessage Why the last attempt failed.
  */
-export function signInPage(root: string, place: string, refusal?: string): PageContent {
+export function renderConsoleSignInPage(
+  root: string,
+  returnPath: string,
+  errorMessage?: string,
+): PageContent {
   const title = "Admin console";
   return {
     title,
     main: html`<div class="card narrow"><h1>${title}</h1>
-${refusal === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", sentence(refusal))}
-<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${place}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>A line of the service&rsquo;s <code>--admin-key</code> file</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+${errorMessage === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", formatMessageHtml(errorMessage))}
+<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${returnPath}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>A line of the service&rsquo;s <code>--admin-key</code> file</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
   };
 }
 
-export function linkPage(): PageContent {
+export function renderSignInLinkPage(): PageContent {
   const title = "Admin console";
   return {
     title,
@@ -27,7 +31,7 @@ export function linkPage(): PageContent {
   };
 }
 
-export function disabledPage(root: string): PageContent {
+export function renderDisabledPage(root: string): PageContent {
   const title = "The console needs an admin key";
   return {
     title,

@@ -1,20 +1,20 @@
 /** The routes that start and end a session, and the middleware that requires a session for all later routes. */
-import { typedKey } from "#discovery/access/key-file.ts";
+import { parseKeyField } from "#discovery/access/key-file.ts";
 import type { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
-import { RetryLaterError } from "#discovery/rules/refusal.ts";
+import { RetryLaterError } from "#discovery/rules/rejection.ts";
 import { hasCode } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { seeOther } from "#wire/web/forms.ts";
 import type { App, HttpContext, HttpHandler, HttpMiddleware } from "../context.ts";
-import { formOf, queryOf } from "../parameters.ts";
+import { getFormParameters, getQueryParameters } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
-import { page, root } from "./layout.ts";
+import { getRootPath, serveConsolePage } from "./layout.ts";
 import { endSession, readSession, type SessionKeys, startSession, verifySession } from "./session.ts";
-import { disabledPage, linkPage, signInPage } from "./sign-in-page.ts";
+import { renderConsoleSignInPage, renderDisabledPage, renderSignInLinkPage } from "./sign-in-page.ts";
 
 /** The pages to which a sign-in may return. */
-const PLACE = /^admin\/(?:list|networks|token)(?:\?[!-~]{0,2000})?$/;
+const RETURN_PATH = /^admin\/(?:list|networks|token)(?:\?[!-~]{0,2000})?$/;
 
 export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): void {
   const link = services.signInLink;
@@ -24,25 +24,27 @@ export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): 
     app.use(requireDirectRequest(services));
     app.get("/admin/sign-in", signInWithLink(services, link));
   }
-  app.post("/admin/sign-out", (c) => seeOther(`${root(c)}admin`, endSession(c.req.header("origin"))));
+  app.post("/admin/sign-out", (c) => seeOther(`${getRootPath(c)}admin`, endSession(c.req.header("origin"))));
   app.use(requireSession(services, keys));
 }
 
 function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
   return async (c) => {
-    const form = await formOf(c);
-    const from = clients.addressOf(c);
-    const key = typedKey(form.get("key"));
-    const place = PLACE.exec(form.get("place") ?? "")?.[0] ?? "admin";
+    const form = await getFormParameters(c);
+    const from = clients.getAddress(c);
+    const key = parseKeyField(form.get("key"));
+    const returnPath = RETURN_PATH.exec(form.get("place") ?? "")?.[0] ?? "admin";
     try {
-      const { keyName = "" } = access.admin({ from, key });
+      const { keyName = "" } = access.authenticateAdmin({ from, key });
       logger.info(MSG.signedIn, { "key-name": keyName, "remote-addr": from });
-      return seeOther(root(c) + place, await startSession(c.req.header("origin"), keyName, key));
+      return seeOther(getRootPath(c) + returnPath, await startSession(c.req.header("origin"), keyName, key));
     } catch (error) {
-      if (error instanceof RetryLaterError) return askToWait(c, place, error);
+      if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
       if (!hasCode(error, "key_required")) throw error;
       const reason = "this is not an admin key; copy one line of the key file";
-      return page(c, signInPage(root(c), place, reason), { status: 401 });
+      return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), returnPath, reason), {
+        status: 401,
+      });
     }
   };
 }
@@ -52,9 +54,10 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
  */
 function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): HttpHandler {
   return async (c) => {
-    const overview = `${root(c)}admin`;
-    if (c.req.method !== "GET" || !link.redeem(queryOf(c).get("code") ?? "")) return seeOther(overview);
-    logger.info(MSG.signedIn, { "key-name": link.keyName, "remote-addr": clients.addressOf(c) });
+    const overview = `${getRootPath(c)}admin`;
+    if (c.req.method !== "GET" || !link.redeem(getQueryParameters(c).get("code") ?? ""))
+      return seeOther(overview);
+    logger.info(MSG.signedIn, { "key-name": link.keyName, "remote-addr": clients.getAddress(c) });
     return seeOther(overview, await startSession(new URL(c.req.url).origin, link.keyName, link.key));
   };
 }
@@ -68,7 +71,7 @@ function requireDirectRequest({ clients }: HttpServices): HttpMiddleware {
     const host = new URL(c.req.url).hostname.replaceAll(/[[\]]/g, "");
     return clients.isLocal(c) && isLoopbackHost(host)
       ? next()
-      : page(c, disabledPage(root(c)), { status: 403 });
+      : serveConsolePage(c, renderDisabledPage(getRootPath(c)), { status: 403 });
   };
 }
 
@@ -84,23 +87,32 @@ function requireSession({ access, clients, signInLink }: HttpServices, keys: Ses
     return isValid ? session.keyName : undefined;
   };
   return (c, next) => {
-    const from = clients.addressOf(c);
-    const place = c.req.path.slice(1) + new URL(c.req.url).search;
+    const from = clients.getAddress(c);
+    const returnPath = c.req.path.slice(1) + new URL(c.req.url).search;
     let keyName: string | undefined;
     try {
       keyName = findKeyName(c, from);
     } catch (error) {
-      if (error instanceof RetryLaterError) return askToWait(c, place, error);
+      if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
       throw error;
     }
     if (keyName === undefined)
-      return page(c, signInLink === undefined ? signInPage(root(c), place) : linkPage(), { status: 401 });
+      return serveConsolePage(
+        c,
+        signInLink === undefined
+          ? renderConsoleSignInPage(getRootPath(c), returnPath)
+          : renderSignInLinkPage(),
+        { status: 401 },
+      );
     c.set("caller", { from, keyName });
     return next();
   };
 }
 
-function askToWait(c: HttpContext, place: string, error: RetryLaterError): Promise<Response> {
+function serveRetryLater(c: HttpContext, returnPath: string, error: RetryLaterError): Promise<Response> {
   const headers = { "Retry-After": String(error.retryAfterSeconds) };
-  return page(c, signInPage(root(c), place, error.message), { status: 429, headers });
+  return serveConsolePage(c, renderConsoleSignInPage(getRootPath(c), returnPath, error.message), {
+    status: 429,
+    headers,
+  });
 }

@@ -4,8 +4,8 @@
  * hash, and etcd's cursor can contain a custom token, so both are encrypted with the session's admin key.
  */
 import { createCipheriv, createDecipheriv, createHmac } from "node:crypto";
-import type { Cluster, Token } from "#discovery/rules/cluster.ts";
-import { dnsLabelOf } from "#discovery/rules/dns-label.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { getDnsLabel } from "#discovery/rules/dns-label.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 
@@ -25,8 +25,8 @@ export class TokenLinks {
    * Returns the ID of a token for use in URLs. It includes the creation time, so that a confirmation cannot affect a
    * new token with the same name.
    */
-  createId(cluster: Cluster): string {
-    const label = dnsLabelOf(cluster) ?? "";
+  createId(cluster: TokenCluster): string {
+    const label = getDnsLabel(cluster) ?? "";
     return `${formatCreation(cluster)}_${isHashedLabel(label) ? label : this.encrypt(cluster.token)}`;
   }
 
@@ -34,7 +34,10 @@ export class TokenLinks {
    * Finds the live token for a result of `createId`.
    * @throws EnvironmentError if the registry cannot be read.
    */
-  async find(id: string, discovery: Pick<Discovery, "find" | "findByLabel">): Promise<Cluster | undefined> {
+  async find(
+    id: string,
+    discovery: Pick<Discovery, "find" | "findByLabel">,
+  ): Promise<TokenCluster | undefined> {
     const [creation, name = ""] = id.split("_");
     const token = isHashedLabel(name) ? (await discovery.findByLabel(name))?.token : this.decrypt(name);
     const found = token === undefined ? undefined : await discovery.find(token as Token);
@@ -69,6 +72,6 @@ export class TokenLinks {
   }
 }
 
-function formatCreation({ createdAt }: Cluster): string {
+function formatCreation({ createdAt }: TokenCluster): string {
   return Math.floor(createdAt).toString(36);
 }

@@ -1,22 +1,26 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
-import { type Cluster, isSealed } from "#discovery/rules/cluster.ts";
-import { currentMembers, healthOf, isFollowed } from "#discovery/rules/signed/current-members.ts";
+import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import {
+  assessTokenHealth,
+  hasReported,
+  listCurrentMembers,
+} from "#discovery/rules/signed/current-members.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { formatProblem } from "#lib/errors.ts";
-import { printable } from "#lib/terminal/printable.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
-import { banner, sentence, verdict } from "#wire/web/status.ts";
+import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
-import { ageText, memberHealth, problemsBanner } from "../browser/health-view.ts";
-import { dateText } from "../browser/time-text.ts";
-import { discoveryUrlOf } from "../key-path.ts";
+import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";
+import { renderDate } from "../browser/time-text.ts";
+import { getDiscoveryUrl } from "../key-path.ts";
 import { summarizeMembers } from "../status.ts";
-import { problemOf } from "../token-summary.ts";
-import { listPath, statusBadge } from "./list-page.ts";
+import { findTokenProblem } from "../token-summary.ts";
+import { formatListPath, renderStatusBadge } from "./list-page.ts";
 
 const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1 year" };
 /** The maximum number of members shown. The cluster's own page lists more. */
@@ -24,40 +28,40 @@ const MEMBERS_MAX = 9;
 const URLS_LENGTH_MAX = 200;
 
 /** @param now Milliseconds since 1970. */
-export function tokenPage(
-  cluster: Cluster,
+export function renderTokenPage(
+  cluster: TokenCluster,
   id: string,
   root: string,
   notice: Markup | "",
   now: number,
 ): PageContent {
   const { token, kind, createdAt, expiresAt, createdBy, createdFrom, domain } = cluster;
-  const title = nameOf(cluster);
-  const problem = problemOf(cluster, now);
-  const health = healthOf(cluster, now);
+  const title = getDisplayName(cluster);
+  const problem = findTokenProblem(cluster, now);
+  const health = assessTokenHealth(cluster, now);
   const isOwnFault = problem?.kind === "fault" && problem.text !== health?.problems[0]?.text;
-  const related = (field: string, value: string | undefined): Markup | undefined =>
+  const renderSearchLink = (field: string, value: string | undefined): Markup | undefined =>
     value
-      ? html`<a href="${root + listPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`
+      ? html`<a href="${root + formatListPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`
       : undefined;
   const facts = Object.entries({
     Hash: tokenHash(token),
     Kind: kind === "minted" ? "open" : kind,
     Domain: domain,
-    "Created with key": related("key", createdBy),
-    "Created from": related("from", createdFrom),
-    Created: dateText(createdAt),
-    Expires: expiresAt === undefined ? "never" : dateText(expiresAt),
+    "Created with key": renderSearchLink("key", createdBy),
+    "Created from": renderSearchLink("from", createdFrom),
+    Created: renderDate(createdAt),
+    Expires: expiresAt === undefined ? "never" : renderDate(expiresAt),
   }).filter(([, value]) => value !== undefined);
-  const members = sortByName(currentMembers(cluster).slice(0, MEMBERS_MAX));
-  const hidden = currentMembers(cluster).length - members.length;
+  const members = sortByName(listCurrentMembers(cluster).slice(0, MEMBERS_MAX));
+  const hidden = listCurrentMembers(cluster).length - members.length;
   const announced = renderAnnouncementList(cluster, now);
-  const clusterPage = root + discoveryUrlOf({ ...cluster, members: [] }, "").slice(1);
+  const clusterPage = root + getDiscoveryUrl({ ...cluster, members: [] }, "").slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${statusBadge(cluster, now)} ${health ? ageText(cluster, health, now) : sentence(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
-${notice}${health && problemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", sentence(printable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
+<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
+${notice}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${printable(name) || "New member"}</b><span class="url">${printable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && memberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
+${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${toPrintable(name) || "New member"}</b><span class="url">${toPrintable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && renderMemberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
 ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 <div class="actions">${
     expiresAt === undefined
@@ -72,27 +76,27 @@ ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
  * @param by A duration such as `7d`.
  * @param until The new expiry, in milliseconds since 1970.
  */
-export function extendPage(
-  cluster: Cluster,
+export function renderExtendPage(
+  cluster: TokenCluster,
   id: string,
   now: number,
   root: string,
   by: string,
   until: number,
 ): PageContent {
-  const text = html`The token will expire on <b>${dateText(until)}</b> instead of ${dateText(cluster.expiresAt ?? until)}.`;
+  const text = html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(cluster.expiresAt ?? until)}.`;
   const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
-  return confirmation("Extend", cluster, id, now, root, text, submit);
+  return renderConfirmation("Extend", cluster, id, now, root, text, submit);
 }
 
-export function deletePage(cluster: Cluster, id: string, now: number, root: string): PageContent {
-  const effect = isFollowed(cluster)
+export function renderDeletePage(cluster: TokenCluster, id: string, now: number, root: string): PageContent {
+  const effect = hasReported(cluster)
     ? "The cluster keeps running, but machines can no longer join it through this token."
     : isSealed(cluster)
       ? "A cluster that has formed keeps running."
       : "Members that are still waiting will fail to start.";
   const text = html`Its discovery URL and DNS records stop working. ${effect} You cannot undo this.`;
-  return confirmation(
+  return renderConfirmation(
     "Delete",
     cluster,
     id,
@@ -103,7 +107,7 @@ export function deletePage(cluster: Cluster, id: string, now: number, root: stri
   );
 }
 
-export function missingPage(root: string): PageContent {
+export function renderTokenNotFoundPage(root: string): PageContent {
   const title = "Token not found";
   return {
     title,
@@ -111,16 +115,16 @@ export function missingPage(root: string): PageContent {
   };
 }
 
-function confirmation(
+function renderConfirmation(
   verb: string,
-  cluster: Cluster,
+  cluster: TokenCluster,
   id: string,
   now: number,
   root: string,
   text: Markup,
   submit: Markup,
 ): PageContent {
-  const title = `${verb} ${nameOf(cluster)}?`;
+  const title = `${verb} ${getDisplayName(cluster)}?`;
   return {
     title,
     main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summarizeMembers(cluster, now)}</p><p>${text}</p>
@@ -128,6 +132,6 @@ function confirmation(
   };
 }
 
-function nameOf({ label, domain, token }: Cluster): string {
+function getDisplayName({ label, domain, token }: TokenCluster): string {
   return label ?? domain ?? `Token ${tokenHash(token)}`;
 }

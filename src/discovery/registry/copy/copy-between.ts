@@ -1,13 +1,13 @@
 /** Opens the two ends of a copy, and closes them afterwards. */
 
-import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
+import { describeStore, type EtcdStoreOptions } from "#discovery/config/store-flags.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { type CopyOptions, copyRegistry } from "./copy-registry.ts";
-import { EtcdPlace } from "./etcd-place.ts";
+import { EtcdLocation } from "./etcd-location.ts";
 import { openEtcdSource } from "./etcd-source.ts";
 import { EtcdTarget } from "./etcd-target.ts";
 import type { Inventory } from "./inventory.ts";
@@ -30,10 +30,10 @@ export async function copyBetween(
   files: readonly ServiceFile[] = [],
 ): Promise<Inventory> {
   const keyspaces: Keyspace[] = [];
-  const connect = async (etcd: EtcdStoreOptions, use: StoreUse): Promise<EtcdPlace> => {
+  const connect = async (etcd: EtcdStoreOptions, use: StoreUse): Promise<EtcdLocation> => {
     const keyspace = await connectStore(etcd, silentLogger, use);
     keyspaces.push(keyspace);
-    return new EtcdPlace(keyspace, etcd.prefix, storeLocation(etcd));
+    return new EtcdLocation(keyspace, etcd.prefix, describeStore(etcd));
   };
   try {
     return await copyRegistry({

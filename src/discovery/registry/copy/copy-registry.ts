@@ -1,12 +1,12 @@
 /** Streams a registry from one store to another, and verifies the result. */
 
-import type { Cluster, Tombstone } from "#discovery/rules/cluster.ts";
+import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
 import { Inventory } from "./inventory.ts";
 
 export interface CopiedToken {
-  readonly state: Cluster | Tombstone;
+  readonly state: TokenCluster | Tombstone;
   /** No client has seen a higher index for this token. */
   readonly index: number;
 }
@@ -57,7 +57,7 @@ export async function copyRegistry(options: CopyOptions): Promise<Inventory> {
   const source = await options.openSource();
   let target: CopyTarget | undefined;
   try {
-    if (!options.isLive) await refuseChanging(source);
+    if (!options.isLive) await checkSourceIsIdle(source);
     target = await options.openTarget();
     return await transfer(source, target, options);
   } finally {
@@ -88,13 +88,13 @@ async function transfer(
       `the copy in ${target.location} (${stored.summary}) differs from its source (${sent.summary})`,
       { advice: "copy again with the version of quorate that wrote the source" },
     );
-  if (!isLive) await refuseChanging(source);
+  if (!isLive) await checkSourceIsIdle(source);
   beforePublish?.();
   await target.publish({ serial: source.serial + jump, indexFloor: source.indexFloor + jump });
   return stored;
 }
 
-async function refuseChanging(source: CopySource): Promise<void> {
+async function checkSourceIsIdle(source: CopySource): Promise<void> {
   if (await source.isChanging())
     throw new RefusedError("source_in_use", `the source ${source.location} is still in use`, {
       advice: "stop every `quorate serve` that uses it, or add --live to copy it without its later changes",

@@ -9,11 +9,11 @@ import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
-import { type Condition, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
-import { type Meta, parseMeta } from "../etcd/meta.ts";
+import { prefixSpan, type TxnCondition, type TxnOperation } from "#wire/etcd/keyspace.ts";
+import { parseMeta, type RegistryMeta } from "../etcd/meta.ts";
 import { FORMAT, type TokenRecord } from "../etcd/token-record.ts";
 import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
-import type { EtcdPlace } from "./etcd-place.ts";
+import type { EtcdLocation } from "./etcd-location.ts";
 
 // A batch stays within etcd's defaults for --max-txn-ops and --max-request-bytes.
 const BATCH_OPERATIONS_MAX = 128;
@@ -21,24 +21,24 @@ const BATCH_BYTES_MAX = 512 * 1024;
 
 export class EtcdTarget implements CopyTarget {
   readonly location: string;
-  readonly #place: EtcdPlace;
-  readonly #batch: Operation[] = [];
+  readonly #etcd: EtcdLocation;
+  readonly #batch: TxnOperation[] = [];
   readonly #batchOperationsMax: number;
   #batchBytes = 0;
   /** The last known revisions of the keys `meta` and `updated`. */
   #revisions = { meta: 0, updated: 0 };
 
   /** Deletes the remains of an unfinished copy. @throws RefusedError target_not_empty */
-  static async open(place: EtcdPlace, batchOperationsMax = BATCH_OPERATIONS_MAX): Promise<EtcdTarget> {
-    const target = new EtcdTarget(place, batchOperationsMax);
+  static async open(etcd: EtcdLocation, batchOperationsMax = BATCH_OPERATIONS_MAX): Promise<EtcdTarget> {
+    const target = new EtcdTarget(etcd, batchOperationsMax);
     await target.#claim();
     return target;
   }
 
-  private constructor(place: EtcdPlace, batchOperationsMax: number) {
+  private constructor(etcd: EtcdLocation, batchOperationsMax: number) {
     this.#batchOperationsMax = batchOperationsMax;
-    this.#place = place;
-    this.location = place.location;
+    this.#etcd = etcd;
+    this.location = etcd.location;
   }
 
   async add({ state, index }: CopiedToken): Promise<void> {
@@ -50,7 +50,7 @@ export class EtcdTarget implements CopyTarget {
       writes: [],
       state,
     };
-    const operations = this.#place.layout.operations(state.token, undefined, record);
+    const operations = this.#etcd.layout.buildOperations(state.token, undefined, record);
     const bytes = Buffer.byteLength(JSON.stringify(record));
     if (
       this.#batch.length + operations.length > this.#batchOperationsMax ||
@@ -63,7 +63,7 @@ export class EtcdTarget implements CopyTarget {
 
   async *readBack(): AsyncGenerator<CopiedToken> {
     await this.#flush();
-    yield* this.#place.tokens(0);
+    yield* this.#etcd.readTokens(0);
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
@@ -71,21 +71,21 @@ export class EtcdTarget implements CopyTarget {
     // such a jump for a decrease.
     const serialBase = serial - this.#revisions.meta;
     await this.#replaceMeta({ format: FORMAT, indexFloor, serialBase }, [
-      { type: "put", key: this.#place.layout.updated, value: "" },
+      { type: "put", key: this.#etcd.layout.updated, value: "" },
     ]);
   }
 
   async #claim(): Promise<void> {
-    const { layout } = this.#place;
-    const [updated] = (await this.#place.range({ key: layout.updated })).pairs;
-    const [meta] = (await this.#place.range({ key: layout.meta })).pairs;
+    const { layout } = this.#etcd;
+    const [updated] = (await this.#etcd.range({ key: layout.updated })).pairs;
+    const [meta] = (await this.#etcd.range({ key: layout.meta })).pairs;
     this.#revisions = { meta: meta?.modRevision ?? 0, updated: updated?.modRevision ?? 0 };
     if (parseJsonObject(meta?.value ?? "{}")?.["unfinishedCopy"] === undefined) {
       // This rejects the key of another program or a newer quorate.
       parseMeta(meta);
-      await this.#refuseOccupied();
+      await this.#checkEmpty();
     }
-    const deletions = layout.folders.map((span): Operation => ({ type: "delete", ...span }));
+    const deletions = layout.folders.map((span): TxnOperation => ({ type: "delete", ...span }));
     await this.#replaceMeta({ unfinishedCopy: randomUUID() }, deletions);
   }
 
@@ -93,10 +93,10 @@ export class EtcdTarget implements CopyTarget {
    * Rejects a prefix that is in use. It ignores the keys that a front end writes even without tokens. Only version 0.2
    * writes `counts`.
    */
-  async #refuseOccupied(): Promise<void> {
-    const { prefix, activity, lock, meta, probe, updated, wallClock } = this.#place.layout;
+  async #checkEmpty(): Promise<void> {
+    const { prefix, activity, lock, meta, probe, updated, wallClock } = this.#etcd.layout;
     const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock];
-    const { pairs, count } = await this.#place.range({
+    const { pairs, count } = await this.#etcd.range({
       ...prefixSpan(prefix),
       limit: ignored.length + HOURS_MAX + 3,
       keysOnly: true,
@@ -113,33 +113,36 @@ export class EtcdTarget implements CopyTarget {
 
   async #flush(): Promise<void> {
     this.#batchBytes = 0;
-    const { succeeded } = await this.#place.txn({ compare: this.#fence(), success: this.#batch.splice(0) });
-    if (!succeeded) throw this.#inUse();
+    const { succeeded } = await this.#etcd.txn({
+      compare: this.#buildFence(),
+      success: this.#batch.splice(0),
+    });
+    if (!succeeded) throw this.#createInUseError();
   }
 
   async #replaceMeta(
-    meta: Meta | { readonly unfinishedCopy: string },
-    others: readonly Operation[],
+    meta: RegistryMeta | { readonly unfinishedCopy: string },
+    others: readonly TxnOperation[],
   ): Promise<void> {
-    const key = this.#place.layout.meta;
+    const key = this.#etcd.layout.meta;
     const value = JSON.stringify(meta);
-    await this.#place.txn({ compare: this.#fence(), success: [{ type: "put", key, value }, ...others] });
+    await this.#etcd.txn({ compare: this.#buildFence(), success: [{ type: "put", key, value }, ...others] });
     // Check the stored value instead of the result, because a repeated transaction fails if its first attempt was
     // applied.
-    const [stored] = (await this.#place.range({ key })).pairs;
-    if (stored?.value !== value) throw this.#inUse();
+    const [stored] = (await this.#etcd.range({ key })).pairs;
+    if (stored?.value !== value) throw this.#createInUseError();
     this.#revisions.meta = stored.modRevision;
   }
 
-  #fence(): Condition[] {
-    const { layout } = this.#place;
+  #buildFence(): TxnCondition[] {
+    const { layout } = this.#etcd;
     return [
       { key: layout.meta, modRevision: this.#revisions.meta },
       { key: layout.updated, modRevision: this.#revisions.updated },
     ];
   }
 
-  #inUse(): RefusedError {
+  #createInUseError(): RefusedError {
     return new RefusedError(
       "target_in_use",
       `a front end or another copy wrote to the target ${this.location}`,

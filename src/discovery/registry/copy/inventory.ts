@@ -1,6 +1,6 @@
 /** Counts and hashes tokens in constant memory. The order of tokens and fields does not matter. */
 import { hash } from "node:crypto";
-import type { Cluster, Tombstone } from "#discovery/rules/cluster.ts";
+import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
@@ -12,7 +12,7 @@ export class Inventory {
   members = 0;
   #digest = 0n;
 
-  add(state: Cluster | Tombstone): void {
+  add(state: TokenCluster | Tombstone): void {
     // Ignore `createdIndex`, because a copy to SQLite may raise it.
     this.#digest += BigInt(`0x${hash("sha256", JSON.stringify({ ...state, createdIndex: 0 }, sortFields))}`);
     this.count++;

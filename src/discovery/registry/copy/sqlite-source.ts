@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openSqliteStore } from "../sqlite/sqlite.ts";
-import { backUpSqlite, isServed } from "../sqlite/sqlite-backup.ts";
+import { backUpSqlite, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
 import type { CopySource } from "./copy-registry.ts";
 
 export async function openSqliteSource(file: string): Promise<CopySource> {
@@ -11,18 +11,18 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
   try {
     const snapshot = join(folder, "snapshot.db");
     await backUpSqlite(file, snapshot, 0);
-    const wasServed = await isServed(file);
+    const wasServed = await isRegistryInUse(file);
     const store = await openSqliteStore(snapshot);
     const index = store.lastIndex;
     return {
       location: file,
-      count: store.rowCount(),
+      count: store.countRows(),
       serial: index,
       indexFloor: index,
       *tokens() {
-        for (const state of store.states()) yield { state, index };
+        for (const state of store.readStates()) yield { state, index };
       },
-      isChanging: async () => wasServed || (await isServed(file)),
+      isChanging: async () => wasServed || (await isRegistryInUse(file)),
       close: () => store.close(),
     };
   } finally {

@@ -1,7 +1,7 @@
 /** Writes a new SQLite registry. */
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Cluster, Tombstone } from "#discovery/rules/cluster.ts";
+import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -9,7 +9,7 @@ import { PartialFile } from "../sqlite/partial-file.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { openSqliteStore, type SqliteStore } from "../sqlite/sqlite.ts";
 import { finishBackup } from "../sqlite/sqlite-backup.ts";
-import type { Change } from "../store.ts";
+import type { StoreChange } from "../store.ts";
 import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
 /** A transaction ends once it has this many tokens and members. */
@@ -23,7 +23,7 @@ export class SqliteTarget implements CopyTarget {
   readonly #purpose: Purpose;
   readonly #part: PartialFile;
   readonly #store: SqliteStore;
-  readonly #batch: Change[] = [];
+  readonly #batch: StoreChange[] = [];
   readonly #batchRowsMax: number;
   #files: readonly ServiceFile[] = [];
   #batchRows = 0;
@@ -32,7 +32,7 @@ export class SqliteTarget implements CopyTarget {
 
   /** @throws RefusedError target_not_empty */
   static async open(file: string, purpose: Purpose, batchRowsMax = BATCH_ROWS_MAX): Promise<SqliteTarget> {
-    refuseOccupied(file, purpose);
+    checkTargetIsFree(file, purpose);
     if (purpose === "registry") makeDirectory(dirname(file), 0o700);
     const part = new PartialFile(file);
     return new SqliteTarget(file, purpose, part, await openSqliteStore(part.path), batchRowsMax);
@@ -60,7 +60,7 @@ export class SqliteTarget implements CopyTarget {
 
   async add({ state, index }: CopiedToken): Promise<void> {
     const { token } = state;
-    const cluster = isCluster(state) ? state : placeholderFor(state);
+    const cluster = isCluster(state) ? state : buildPlaceholder(state);
     // This index is the key of the row, but in etcd every minted token is created at the same index.
     this.#createdIndex = Math.max(this.#createdIndex + 1, cluster.createdIndex);
     this.#lastIndex = Math.max(this.#lastIndex, this.#createdIndex, index);
@@ -73,14 +73,14 @@ export class SqliteTarget implements CopyTarget {
 
   async *readBack(): AsyncGenerator<CopiedToken> {
     await this.#flush();
-    for (const state of this.#store.states()) yield { state, index: this.#lastIndex };
+    for (const state of this.#store.readStates()) yield { state, index: this.#lastIndex };
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
     await this.#store.commit([], Math.max(this.#lastIndex, indexFloor, serial + 1));
     await this.#store.close();
     finishBackup(this.#part.path, 0, this.#files);
-    refuseOccupied(this.location, this.#purpose);
+    checkTargetIsFree(this.location, this.#purpose);
     this.#part.publish();
   }
 
@@ -96,7 +96,7 @@ export class SqliteTarget implements CopyTarget {
 }
 
 /** Rejects an existing registry, and also a leftover WAL, which SQLite would apply to the new file. */
-function refuseOccupied(file: string, purpose: Purpose): void {
+function checkTargetIsFree(file: string, purpose: Purpose): void {
   const found = [...(purpose === "registry" ? [file] : []), `${file}-wal`].find((path) => existsSync(path));
   if (found !== undefined)
     throw new RefusedError("target_not_empty", `the target is not empty: ${found} exists`, {
@@ -105,7 +105,7 @@ function refuseOccupied(file: string, purpose: Purpose): void {
 }
 
 /** Builds a cluster to create and then delete, because SQLite keeps a tombstone in the row of its former cluster. */
-function placeholderFor({ token, at, createdBy, createdFrom, idempotencyHash }: Tombstone): Cluster {
+function buildPlaceholder({ token, at, createdBy, createdFrom, idempotencyHash }: Tombstone): TokenCluster {
   const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
   return {
     token,

@@ -36,7 +36,7 @@ export class Batcher<Item, Result> {
   }
 
   add(item: Item, bytes: number): Promise<Result> {
-    if (this.#queue.length >= QUEUED_MAX) return Promise.reject(this.#link.unreachable());
+    if (this.#queue.length >= QUEUED_MAX) return Promise.reject(this.#link.createUnreachableError());
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
     this.#queue.push({ item, bytes, promise, resolve, reject });
     if (this.#senders < this.#options.inFlightMax) void this.#sendAll();

@@ -60,7 +60,7 @@ export class ChangeFeed {
   }
 
   /** Resolves when `revision` has been delivered, or after CATCH_UP_MS. */
-  reached(revision: number): Promise<void> {
+  waitFor(revision: number): Promise<void> {
     if (revision <= this.#revision) return Promise.resolve();
     return new Promise((resolve) => {
       const end = (): void => {
@@ -107,7 +107,7 @@ export class ChangeFeed {
     if (last === undefined) return;
     this.#revision = last.modRevision;
     this.#silentProbes = 0;
-    this.#link.saw(last.modRevision);
+    this.#link.recordRevision(last.modRevision);
     this.#deliver(events);
     for (const [end, revision] of this.#waiting) if (revision <= this.#revision) end();
   }

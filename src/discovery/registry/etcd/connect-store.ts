@@ -1,14 +1,14 @@
 /** Connects to the etcd cluster that holds the registry, and explains a wrong configuration before the first request. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type EtcdStoreOptions, storeLocation } from "#discovery/config/store-flags.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { describeStore, type EtcdStoreOptions } from "#discovery/config/store-flags.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { clientServices } from "#wire/client/client-services.ts";
+import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError, listFailures } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import { type Keyspace, type Operation, prefixSpan } from "#wire/etcd/keyspace.ts";
+import { type Keyspace, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
 
@@ -50,10 +50,10 @@ export async function connectStore(
       const isLate = performance.now() > deadline;
       if (!(error instanceof EtcdError) || isPermanent(error) || (isLate && use !== "serve")) {
         keyspace.close();
-        throw error instanceof EtcdError ? explain(error, options, permission) : error;
+        throw error instanceof EtcdError ? toStoreError(error, options, permission) : error;
       }
       if (attempt === 1)
-        logger.warn("waiting for the store", { error: explain(error, options, permission).message });
+        logger.warn("waiting for the store", { error: toStoreError(error, options, permission).message });
       if (isLate) return keyspace;
       await sleep(RETRY_MS);
     }
@@ -77,7 +77,7 @@ function createClient(options: EtcdStoreOptions, logger: Logger): EtcdClient {
  * @param needsTls Ignores plain endpoints, so that a forged DNS answer cannot turn TLS off.
  */
 async function lookUpEndpoints(domain: string, needsTls: boolean): Promise<readonly string[]> {
-  const urls = await clientServices(domain, "");
+  const urls = await resolveClientUrls(domain, "");
   const usable = urls.filter((url) => !needsTls || url.startsWith("https:"));
   if (usable.length > 0) return usable;
   throw new EnvironmentError("srv_lookup", `_etcd-client-ssl._tcp.${domain} has no SRV records`);
@@ -89,7 +89,7 @@ function readPassword(file: string): string {
   } catch (cause) {
     throw new EnvironmentError(
       "file_unreadable",
-      `cannot read --store-password-file ${file}: ${messageOf(cause)}`,
+      `cannot read --store-password-file ${file}: ${getErrorMessage(cause)}`,
       { cause },
     );
   }
@@ -101,7 +101,7 @@ function readPassword(file: string): string {
  */
 async function checkPermission(keyspace: Keyspace, prefix: string, permission: Permission): Promise<void> {
   const span = prefixSpan(prefix);
-  const failure: Operation[] = [{ type: "range", ...span }];
+  const failure: TxnOperation[] = [{ type: "range", ...span }];
   if (permission === "readwrite") failure.push({ type: "delete", ...span });
   await keyspace.txn({ compare: [], success: [], failure }, ATTEMPT_MS);
 }
@@ -109,23 +109,23 @@ async function checkPermission(keyspace: Keyspace, prefix: string, permission: P
 function isPermanent(error: EtcdError): boolean {
   return (
     error.outcome === "rejected" ||
-    listFailures(error).every(({ message }) => tlsAdvice(message) !== undefined)
+    listFailures(error).every(({ message }) => findTlsAdvice(message) !== undefined)
   );
 }
 
-function tlsAdvice(message: string): string | undefined {
+function findTlsAdvice(message: string): string | undefined {
   return TLS_ADVICE.find(([pattern]) => pattern.test(message))?.[1];
 }
 
-function explain(cause: EtcdError, options: EtcdStoreOptions, permission: Permission): StoreError {
+function toStoreError(cause: EtcdError, options: EtcdStoreOptions, permission: Permission): StoreError {
   const code = cause.outcome === "rejected" ? "store_denied" : "store_unreachable";
-  return new StoreError(code, storeLocation(options), cause.message, {
-    advice: adviceFor(cause, options, permission),
+  return new StoreError(code, describeStore(options), cause.message, {
+    advice: getAdvice(cause, options, permission),
     cause,
   });
 }
 
-function adviceFor(error: EtcdError, { user, prefix }: EtcdStoreOptions, permission: Permission): string {
+function getAdvice(error: EtcdError, { user, prefix }: EtcdStoreOptions, permission: Permission): string {
   if (error.is("authFailed") || error.is("noPasswordUser"))
     return `check --store-user ${user?.name} and its password`;
   if (error.is("userEmpty")) return "set --store-user and --store-password-file";
@@ -134,7 +134,7 @@ function adviceFor(error: EtcdError, { user, prefix }: EtcdStoreOptions, permiss
     return `run \`etcdctl role grant-permission ROLE --prefix ${permission} ${prefix}\` for a role of ${who}`;
   }
   return (
-    tlsAdvice(error.message) ??
+    findTlsAdvice(error.message) ??
     "check that etcd runs and has a leader, and that the scheme, port and TLS flags match its client URLs"
   );
 }

@@ -4,10 +4,10 @@ import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
 import {
-  type Cluster,
+  getLastCreationIndex,
   isSealed,
-  lastIndexOfNew,
   type Token,
+  type TokenCluster,
   type Tombstone,
 } from "#discovery/rules/cluster.ts";
 import { isCluster, type RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
@@ -36,13 +36,13 @@ import { forgetTombstones } from "./forget-tombstones.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
-import { cursorAfter, readPage, scanTokens } from "./scan.ts";
+import { getCursorAfterKey, readPage, scanTokens } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
 import { storeRegistration } from "./store-registration.ts";
 import { Sweep } from "./sweep.ts";
 import { RETRY_MS, SYSTEM_TIMERS, type Timers } from "./timers.ts";
-import { isUnreadable, TokenReader, type TokenVersion } from "./token-reader.ts";
-import { BASE_INDEX, clusterIn } from "./token-record.ts";
+import { EtcdTokenReader, isUnreadable, type TokenVersion } from "./token-reader.ts";
+import { BASE_INDEX, getRecordCluster } from "./token-record.ts";
 import { TokenSwapper } from "./token-swapper.ts";
 import { TokenWriter } from "./token-writer.ts";
 
@@ -72,7 +72,7 @@ export class EtcdRegistry implements Registry {
   readonly listeners: ChangeListeners;
   readonly usage: EtcdUsage;
   readonly #link: StoreLink;
-  readonly #reader: TokenReader;
+  readonly #reader: EtcdTokenReader;
   readonly #writer: TokenWriter;
   readonly #feed: ChangeFeed;
   readonly #clocks: PeerClocks;
@@ -80,7 +80,7 @@ export class EtcdRegistry implements Registry {
     max: CACHED_DOMAINS_MAX,
   });
   /** Tokens that may hold a domain although `/new` failed. No client knows them, and they would never expire. */
-  readonly #abandoned: Cluster[] = [];
+  readonly #abandoned: TokenCluster[] = [];
   #serialBase = 0;
   /** The revision of the last delivered batch of changes. */
   #updated = 0;
@@ -101,13 +101,13 @@ export class EtcdRegistry implements Registry {
       await registry.#probe();
       // Wait for the measurement that the probe has started, so that the storage limit is known for the first request.
       await registry.usage.refresh(registry.#feed.revision);
-      registry.#probeAfter(PROBE_INTERVAL_MS);
+      registry.#scheduleProbe(PROBE_INTERVAL_MS);
     } catch (error) {
       if (!hasCode(error, UNREACHABLE)) {
         await registry.close();
         throw error;
       }
-      registry.#probeFailed(error);
+      registry.#onProbeFailed(error);
     }
     return registry;
   }
@@ -125,11 +125,11 @@ export class EtcdRegistry implements Registry {
       layout: new Layout(prefix),
       timers,
       logger: logger.named("discovery/registry/etcd"),
-      onRewind: () => this.#rewound(),
+      onRewind: () => this.#onRewind(),
     });
     this.listeners = new ChangeListeners(link.logger);
     this.#link = link;
-    this.#reader = new TokenReader(link);
+    this.#reader = new EtcdTokenReader(link);
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
     this.#clocks = new PeerClocks(id, link, frontEnds);
     this.usage = new EtcdUsage(link, this.#clocks);
@@ -147,53 +147,53 @@ export class EtcdRegistry implements Registry {
   // ---- reading
 
   async read(token: Token, freshness: Freshness): Promise<TokenRead> {
-    const version = await this.#version(token, freshness);
-    const record = this.#reader.recordOf(version);
+    const version = await this.#readVersion(token, freshness);
+    const record = this.#reader.requireRecord(version);
     return { state: record?.state, index: record?.index ?? BASE_INDEX };
   }
 
-  async #version(token: Token, freshness: Freshness): Promise<TokenVersion> {
-    const cached = this.#cachedCluster(token);
+  async #readVersion(token: Token, freshness: Freshness): Promise<TokenVersion> {
+    const cached = this.#getCachedCluster(token);
     if (freshness === "watched" && cached !== undefined) return cached;
     try {
       // Even a complete token is read, because it still gains proxies and can be deleted.
       return await this.#reader.read(token, freshness === "watched" ? "dns" : "members");
     } catch (error) {
-      const last = this.#cachedCluster(token);
-      const cluster = clusterIn(last?.record);
+      const last = this.#getCachedCluster(token);
+      const cluster = getRecordCluster(last?.record);
       if (last === undefined || cluster === undefined || !isSealed(cluster)) throw error;
       return last;
     }
   }
 
-  #cachedCluster(token: Token): TokenVersion | undefined {
-    const version = this.#isTooStale ? undefined : this.#reader.cached(token);
-    return clusterIn(version?.record) === undefined ? undefined : version;
+  #getCachedCluster(token: Token): TokenVersion | undefined {
+    const version = this.#isTooStale ? undefined : this.#reader.getCached(token);
+    return getRecordCluster(version?.record) === undefined ? undefined : version;
   }
 
   get #isTooStale(): boolean {
     return this.#link.timers.now() - this.#currentAt > STALE_MS_MAX;
   }
 
-  tokenOfLabel(label: string): Promise<Token | undefined> {
-    return this.#reader.tokenOfLabel(label);
+  findTokenByLabel(label: string): Promise<Token | undefined> {
+    return this.#reader.findTokenByLabel(label);
   }
 
-  async tokenOfIdempotencyHash(hash: string): Promise<Token | undefined> {
-    const { pairs } = await this.#reader.range({ key: this.#link.layout.idempotency(hash) }, "members");
+  async findTokenByIdempotencyHash(hash: string): Promise<Token | undefined> {
+    const { pairs } = await this.#reader.range({ key: this.#link.layout.idempotencyKey(hash) }, "members");
     return pairs[0]?.value as Token | undefined;
   }
 
-  ownerOf(domain: string): Promise<Token | undefined> {
-    return this.#firstOwner({ key: this.#link.layout.domain(domain) });
+  findDomainOwner(domain: string): Promise<Token | undefined> {
+    return this.#findFirstOwner({ key: this.#link.layout.domainKey(domain) });
   }
 
-  async domainBelow(domain: string): Promise<boolean> {
-    const below = prefixSpan(`${this.#link.layout.domain(domain)}.`);
-    return (await this.#firstOwner({ ...below, limit: 1 })) !== undefined;
+  async hasDomainBelow(domain: string): Promise<boolean> {
+    const below = prefixSpan(`${this.#link.layout.domainKey(domain)}.`);
+    return (await this.#findFirstOwner({ ...below, limit: 1 })) !== undefined;
   }
 
-  async #firstOwner(query: RangeQuery): Promise<Token | undefined> {
+  async #findFirstOwner(query: RangeQuery): Promise<Token | undefined> {
     try {
       const owner = (await this.#reader.range(query, "dns")).pairs[0]?.value as Token | undefined;
       this.#domains.set(query.key, { owner });
@@ -205,17 +205,17 @@ export class EtcdRegistry implements Registry {
     }
   }
 
-  async *all(): AsyncIterable<Cluster> {
+  async *all(): AsyncIterable<TokenCluster> {
     const { range, layout, logger } = this.#link;
     for await (const { token, record } of scanTokens(range, layout)) {
-      const cluster = clusterIn(record);
+      const cluster = getRecordCluster(record);
       if (cluster !== undefined) yield cluster;
       if (record === undefined)
         logger.warn("skipped a token whose value is unreadable", { token: tokenHash(token) });
     }
   }
 
-  async page({ cursor }: TokenQuery): Promise<ClusterPage> {
+  async readPage({ cursor }: TokenQuery): Promise<ClusterPage> {
     const { states, next } = await this.scan(cursor);
     return { clusters: states.filter(isCluster), next };
   }
@@ -232,20 +232,22 @@ export class EtcdRegistry implements Registry {
     return { states: tokens.flatMap(({ record }) => record?.state ?? []), next, forget };
   }
 
-  cursorAfter({ token, isTokenLabel }: Cluster): string {
+  getCursorAfter({ token, isTokenLabel }: TokenCluster): string {
     const { layout } = this.#link;
-    return cursorAfter(layout, layout.token(token, isTokenLabel === true ? {} : undefined));
+    return getCursorAfterKey(layout, layout.tokenKey(token, isTokenLabel === true ? {} : undefined));
   }
 
   // ---- writing
 
-  async insert(build: (nextIndex: number) => Cluster): Promise<Cluster> {
+  async insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster> {
     const cluster = build(BASE_INDEX + 1);
     this.#link.checkUp();
-    const create: Decide<Cluster> = (state) => {
+    const create: Decide<TokenCluster> = (state) => {
       if (state !== undefined)
-        throw this.#link.error("registry_corrupt", "a new token already exists", { advice: "try again" });
-      return { result: cluster, states: [cluster], events: lastIndexOfNew(cluster) - BASE_INDEX };
+        throw this.#link.createError("registry_corrupt", "a new token already exists", {
+          advice: "try again",
+        });
+      return { result: cluster, states: [cluster], events: getLastCreationIndex(cluster) - BASE_INDEX };
     };
     try {
       return (await this.#writer.update(cluster.token, create, true)).result;
@@ -286,31 +288,34 @@ export class EtcdRegistry implements Registry {
     this.#updated = events.findLast(({ key }) => key === layout.updated)?.modRevision ?? this.#updated;
     for (const event of events) {
       if (event.key.startsWith(layout.tokens.key))
-        this.#tokenChanged(layout.tokenOf(event.type === "put" ? event : (event.previous ?? event)), event);
-      else if (event.key === layout.wallClock) this.#clocks.heard(event.value);
+        this.#onTokenChanged(
+          layout.parseToken(event.type === "put" ? event : (event.previous ?? event)),
+          event,
+        );
+      else if (event.key === layout.wallClock) this.#clocks.receive(event.value);
     }
-    this.listeners.advanced();
+    this.listeners.notifyAdvance();
   }
 
-  #tokenChanged(token: Token, event: KeyEvent): void {
+  #onTokenChanged(token: Token, event: KeyEvent): void {
     const reader = this.#reader;
     const old = reader.decode(token, event.previous, event.modRevision - 1);
     const current = reader.decode(token, event.type === "put" ? event : undefined, event.modRevision);
-    const before = clusterIn(old.record);
-    const after = clusterIn(current.record);
+    const before = getRecordCluster(old.record);
+    const after = getRecordCluster(current.record);
     const isUnused =
       after?.kind === "minted" && current.record?.index === after.createdIndex && event.isCreation;
     if (!isUnused) reader.remember(token, current);
     // A compaction can remove the previous value before etcd sends the event. The next probe then resynchronises.
     if (isUnreadable(current) || (old.record === undefined && !event.isCreation)) return this.#feed.stop();
-    this.usage.replaced(event.modRevision, old, current);
+    this.usage.recordChange(event.modRevision, old, current);
     if (before?.domain !== after?.domain) this.#domains.clear();
     const index = current.record?.index ?? (old.record?.index ?? BASE_INDEX) + 1;
-    const isSameLife = before?.createdIndex === after?.createdIndex;
-    if (before !== undefined && !isSameLife)
-      this.listeners.changed({ token, before, after: undefined }, index);
+    const isSameCluster = before?.createdIndex === after?.createdIndex;
+    if (before !== undefined && !isSameCluster)
+      this.listeners.notifyChange({ token, before, after: undefined }, index);
     if (after !== undefined)
-      this.listeners.changed({ token, before: isSameLife ? before : undefined, after }, index);
+      this.listeners.notifyChange({ token, before: isSameCluster ? before : undefined, after }, index);
   }
 
   /** Checks that the cluster answers and that the watch has delivered its last change. */
@@ -329,8 +334,8 @@ export class EtcdRegistry implements Registry {
     const position = updated?.modRevision ?? 0;
     // Also detect a restore by the serial. The cluster's revision may not have decreased, because of `--bump-revision`
     // or the writes of other applications.
-    if (serialBase + position < published && this.#lostSerial === undefined) this.#rewound();
-    this.#link.probeSucceeded();
+    if (serialBase + position < published && this.#lostSerial === undefined) this.#onRewind();
+    this.#link.recordProbeSuccess();
     this.#feed.check(position);
     if (!this.#feed.isRunning || serialBase !== this.#serialBase) {
       this.#serialBase = serialBase;
@@ -345,7 +350,7 @@ export class EtcdRegistry implements Registry {
     this.#deleteAbandoned();
   }
 
-  #probeAfter(ms: number): void {
+  #scheduleProbe(ms: number): void {
     if (this.#isClosed) return;
     if (this.#isTooStale && this.#feed.isRunning) {
       this.#feed.stop();
@@ -353,27 +358,27 @@ export class EtcdRegistry implements Registry {
     }
     this.#cancelProbe = this.#link.timers.after(ms, () => {
       this.#probe().then(
-        () => this.#probeAfter(PROBE_INTERVAL_MS),
-        (error: unknown) => this.#probeFailed(error),
+        () => this.#scheduleProbe(PROBE_INTERVAL_MS),
+        (error: unknown) => this.#onProbeFailed(error),
       );
     });
   }
 
-  #probeFailed(error: unknown): void {
+  #onProbeFailed(error: unknown): void {
     if (this.#isClosed) return;
-    if (error instanceof StoreError) this.#link.probeFailed(error);
+    if (error instanceof StoreError) this.#link.recordProbeFailure(error);
     else logBug(this.#link.logger, "probe of the registry", error);
-    this.#probeAfter(hasCode(error, UNREACHABLE) ? RETRY_MS : PROBE_INTERVAL_MS);
+    this.#scheduleProbe(hasCode(error, UNREACHABLE) ? RETRY_MS : PROBE_INTERVAL_MS);
   }
 
   #dropCaches(revision: number): void {
     if (Number.isFinite(this.#currentAt)) this.#link.metrics.resyncs.inc();
     this.#reader.clear(revision);
     this.#domains.clear();
-    this.listeners.reset();
+    this.listeners.notifyReset();
   }
 
-  #rewound(): void {
+  #onRewind(): void {
     this.#link.logger.warn(
       "the registry's revision has decreased, as after a restore; restart the members that are still waiting",
     );
@@ -402,7 +407,7 @@ export class EtcdRegistry implements Registry {
 
   // ---- upkeep
 
-  async housekeep(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
+  async runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
     const lock = await this.#link.tryLock();
     if (lock === undefined) return;
     try {
@@ -412,15 +417,15 @@ export class EtcdRegistry implements Registry {
     }
   }
 
-  savedTime(): Promise<number | undefined> {
-    return this.#clocks.last().catch(() => undefined);
+  readSavedTime(): Promise<number | undefined> {
+    return this.#clocks.readLastTime().catch(() => undefined);
   }
 
   saveTime(time: number, systemTime = time): Promise<number | undefined> {
     return this.#clocks.announce(time, systemTime);
   }
 
-  async activity(): Promise<ReadonlyMap<string, string>> {
+  async readActivity(): Promise<ReadonlyMap<string, string>> {
     const span = this.#link.layout.activity;
     const { pairs } = await this.#link.range(span);
     return new Map(pairs.map(({ key, value }) => [key.slice(span.key.length), value]));

@@ -9,7 +9,7 @@ import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
 import type { TokenVersion } from "./token-reader.ts";
-import { clusterIn } from "./token-record.ts";
+import { getRecordCluster } from "./token-record.ts";
 
 const CALL_TIMEOUT_MS = 2000;
 /** How long `stats` waits for a count: half of Prometheus's timeout. After that, it returns the figures so far. */
@@ -74,7 +74,7 @@ export class EtcdUsage extends Usage {
    * A record does not name the client that wrote it, so each front end assumes that the client writes as much through
    * all other front ends.
    */
-  override wrote(address: string, bytes: number): void {
+  override recordWrite(address: string, bytes: number): void {
     const everywhere = bytes * this.#clocks.frontEnds;
     this.#newer.add(identifyClient(address), everywhere);
     this.#unmeasured += everywhere;
@@ -82,14 +82,14 @@ export class EtcdUsage extends Usage {
   }
 
   /** Accounts for a change that the watch has delivered. */
-  replaced(revision: number, before: TokenVersion, after: TokenVersion): void {
+  recordChange(revision: number, before: TokenVersion, after: TokenVersion): void {
     if (this.#countedAt === undefined || revision <= this.#countedAt) return;
     this.#count(after, 1);
     this.#count(before, -1);
   }
 
   #count({ record, bytes }: Pick<TokenVersion, "record" | "bytes">, sign: 1 | -1): void {
-    const cluster = clusterIn(record);
+    const cluster = getRecordCluster(record);
     const stats = this.#stats;
     this.count(record?.state, sign);
     this.#stats = {
@@ -146,7 +146,7 @@ export class EtcdUsage extends Usage {
       const at = Math.min(this.#olderUntil, revision);
       await keyspace.range({ key: layout.meta, revision: at, countOnly: true }, CALL_TIMEOUT_MS);
       if (at < this.#olderUntil) this.#olderUntil = at;
-      if (!this.#isCompacted) this.#warnOfHistory(revision);
+      if (!this.#isCompacted) this.#warnAboutHistory(revision);
     } catch (error) {
       if (!(error instanceof EtcdError && error.is("compacted"))) return;
       this.#older = this.#newer;
@@ -159,7 +159,7 @@ export class EtcdUsage extends Usage {
   /**
    * Warns about missing compaction. etcd does not reveal its settings, so a new cluster only gets a hint at info level.
    */
-  #warnOfHistory(revision: number): void {
+  #warnAboutHistory(revision: number): void {
     if (revision < this.#warnAt) return;
     const isNew = revision < NEW_REVISIONS_MAX;
     this.#warnAt = isNew ? NEW_REVISIONS_MAX : Number.POSITIVE_INFINITY;

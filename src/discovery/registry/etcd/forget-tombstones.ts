@@ -1,7 +1,7 @@
 /** Drops tombstones from a registry in etcd. */
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
-import type { Condition, Operation } from "#wire/etcd/keyspace.ts";
+import type { TxnCondition, TxnOperation } from "#wire/etcd/keyspace.ts";
 import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
 import type { TokenRecord } from "./token-record.ts";
@@ -19,7 +19,7 @@ export interface StoredTombstone {
 export async function forgetTombstones<T extends StoredTombstone>(
   link: StoreLink,
   tombstones: readonly T[],
-  guards: readonly Condition[] = [],
+  guards: readonly TxnCondition[] = [],
 ): Promise<T[]> {
   const indexes = tombstones.flatMap(({ token, record }) =>
     isMintedToken(token) ? [] : (record?.index ?? []),
@@ -33,10 +33,10 @@ export async function forgetTombstones<T extends StoredTombstone>(
   for (let start = 0; start < tombstones.length; start += BATCH_TOKENS) {
     const batch = tombstones.slice(start, start + BATCH_TOKENS);
     const success = batch.map(
-      ({ token, record, modRevision }): Operation => ({
+      ({ token, record, modRevision }): TxnOperation => ({
         type: "txn",
-        compare: [{ key: link.layout.token(token, record), modRevision }],
-        success: link.layout.operations(token, record, undefined),
+        compare: [{ key: link.layout.tokenKey(token, record), modRevision }],
+        success: link.layout.buildOperations(token, record, undefined),
       }),
     );
     const { nested } = await link.write({ compare: guards, success });

@@ -1,11 +1,11 @@
 /** The keys of a registry below its prefix. docs/internals/registry.md describes them. */
 
 import type { Token } from "#discovery/rules/cluster.ts";
-import { isCluster, type TokenState } from "#discovery/rules/cluster-rules.ts";
+import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
-import { type KeySpan, type Operation, type Pair, prefixSpan } from "#wire/etcd/keyspace.ts";
+import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
-import { keyOfLabel, keyOfToken } from "../token-key.ts";
+import { labelToKey, tokenToKey } from "../token-key.ts";
 import type { TokenRecord } from "./token-record.ts";
 
 /** Clusters are listed by the time at which they expire, and tombstones by the time at which they are forgotten. */
@@ -53,64 +53,68 @@ export class Layout {
    * Returns a token's key.
    * @param record The token's stored record. Without it, the result is the key of a new token.
    */
-  token(token: Token, record?: Pick<TokenRecord, "isHashed">): string {
+  tokenKey(token: Token, record?: Pick<TokenRecord, "isHashed">): string {
     const isOld = record !== undefined && record.isHashed !== true && isMintedToken(token);
-    return this.tokens.key + (isOld ? token : keyOfToken(token));
+    return this.tokens.key + (isOld ? token : tokenToKey(token));
   }
 
   /** Returns the key of the token with this hashed label. */
-  label(label: string): string {
-    return this.tokens.key + keyOfLabel(label);
+  labelKey(label: string): string {
+    return this.tokens.key + labelToKey(label);
   }
 
   /**
    * Returns the token that a key in `tokens` belongs to. If the key is a hash and its value is damaged, the result is a
    * name that has no readable record.
    */
-  tokenOf({ key, value }: Pick<Pair, "key" | "value">): Token {
+  parseToken({ key, value }: Pick<KeyspacePair, "key" | "value">): Token {
     const name = key.slice(this.tokens.key.length);
     const token = name.endsWith("/") ? TOKEN_FIELD.exec(value)?.[1] : undefined;
-    return (token !== undefined && keyOfToken(token) === name ? token : name) as Token;
+    return (token !== undefined && tokenToKey(token) === name ? token : name) as Token;
   }
 
-  domain(domain: string): string {
+  domainKey(domain: string): string {
     return `${this.prefix}domains/${reverseLabels(domain)}`;
   }
 
-  idempotency(hash: string): string {
+  idempotencyKey(hash: string): string {
     return `${this.prefix}idempotency/${hash}`;
   }
 
   /** Returns the start of a schedule's keys for one millisecond. */
-  due(schedule: Schedule, time: number): string {
+  dueKey(schedule: Schedule, time: number): string {
     return `${this.prefix}${schedule}/${String(Math.ceil(time)).padStart(TIME_DIGITS, "0")}/`;
   }
 
   /** Returns the keys that point to a token in this state. Their value is the token. */
-  pointers(state: TokenState): readonly string[] {
+  listPointers(state: StoredTokenState): readonly string[] {
     if (state === undefined) return [];
-    const byKey = state.idempotencyHash === undefined ? [] : [this.idempotency(state.idempotencyHash)];
-    if (!isCluster(state)) return [...byKey, this.due("forget", state.forgetAt) + state.token];
+    const byKey = state.idempotencyHash === undefined ? [] : [this.idempotencyKey(state.idempotencyHash)];
+    if (!isCluster(state)) return [...byKey, this.dueKey("forget", state.forgetAt) + state.token];
     return [
       ...byKey,
-      ...(state.domain === undefined ? [] : [this.domain(state.domain)]),
-      ...(state.expiresAt === undefined ? [] : [this.due("expire", state.expiresAt) + state.token]),
+      ...(state.domain === undefined ? [] : [this.domainKey(state.domain)]),
+      ...(state.expiresAt === undefined ? [] : [this.dueKey("expire", state.expiresAt) + state.token]),
     ];
   }
 
   /** Returns the writes that replace a token's record and its pointers. The record's own write comes first. */
-  operations(token: Token, before: TokenRecord | undefined, after: TokenRecord | undefined): Operation[] {
-    const old = this.pointers(before?.state);
-    const wanted = this.pointers(after?.state);
-    const own = this.token(token, before ?? after);
+  buildOperations(
+    token: Token,
+    before: TokenRecord | undefined,
+    after: TokenRecord | undefined,
+  ): TxnOperation[] {
+    const old = this.listPointers(before?.state);
+    const wanted = this.listPointers(after?.state);
+    const own = this.tokenKey(token, before ?? after);
     return [
       after === undefined
         ? { type: "delete", key: own }
         : { type: "put", key: own, value: JSON.stringify(after) },
-      ...old.filter((key) => !wanted.includes(key)).map((key): Operation => ({ type: "delete", key })),
+      ...old.filter((key) => !wanted.includes(key)).map((key): TxnOperation => ({ type: "delete", key })),
       ...wanted
         .filter((key) => !old.includes(key))
-        .map((key): Operation => ({ type: "put", key, value: token })),
+        .map((key): TxnOperation => ({ type: "put", key, value: token })),
     ];
   }
 }

@@ -1,10 +1,10 @@
 /** The values that concern a whole registry. They rarely change, and a new registry has no such key. */
 import { parseJsonObject } from "#lib/json-object.ts";
-import type { Pair } from "#wire/etcd/keyspace.ts";
+import type { KeyspacePair } from "#wire/etcd/keyspace.ts";
 import { StoreError } from "../store.ts";
 import { BASE_INDEX, FORMAT } from "./token-record.ts";
 
-export interface Meta {
+export interface RegistryMeta {
   readonly format: typeof FORMAT;
   /** The highest index of any forgotten custom token. A custom token without a record starts above it. */
   readonly indexFloor: number;
@@ -13,7 +13,7 @@ export interface Meta {
 }
 
 /** @throws StoreError registry_newer, registry_foreign, registry_unfinished. */
-export function parseMeta(pair: Pair | undefined): Meta {
+export function parseMeta(pair: KeyspacePair | undefined): RegistryMeta {
   if (pair === undefined) return { format: FORMAT, indexFloor: BASE_INDEX, serialBase: 1 };
   const { format, indexFloor, serialBase, ...unknown } = parseJsonObject(pair.value) ?? {};
   if ("unfinishedCopy" in unknown)

@@ -25,13 +25,13 @@ export class PeerClocks {
   }
 
   /** Returns the last time that any front end announced. */
-  async last(): Promise<number | undefined> {
+  async readLastTime(): Promise<number | undefined> {
     return parseAnnouncement((await this.#link.get(this.#link.layout.wallClock))?.value ?? "")?.time;
   }
 
   /** Announces this front end's time, and returns the system time of the previous announcement. */
   async announce(time: number, systemTime: number): Promise<number | undefined> {
-    const aheadMs = Math.round(time - this.slowest(time));
+    const aheadMs = Math.round(time - this.getSlowestTime(time));
     if (aheadMs > 0 && !this.#hasWarned)
       this.#link.logger.warn(
         "this clock is ahead of another front end's; synchronise the clocks of all front ends",
@@ -51,7 +51,7 @@ export class PeerClocks {
     return Number.isSafeInteger(previous) ? Number(previous) : undefined;
   }
 
-  heard(value: string): void {
+  receive(value: string): void {
     const peer = parseAnnouncement(value);
     if (peer === undefined || peer.id === this.#id) return;
     this.#peers.set(peer.id, { time: peer.time, heardAt: this.#link.timers.now() });
@@ -62,7 +62,7 @@ export class PeerClocks {
    * Returns the time of the slowest front end, or `own` if the difference is within the tolerance.
    * @param own This front end's time, in milliseconds since 1970.
    */
-  slowest(own: number): number {
+  getSlowestTime(own: number): number {
     let slowest = own;
     for (const [id, { time, heardAt }] of this.#peers) {
       const ageMs = this.#link.timers.now() - heardAt;

@@ -1,8 +1,8 @@
 /** Reads all tokens of a registry a page at a time. */
 
 import type { Token } from "#discovery/rules/cluster.ts";
-import { refuseCursor } from "#discovery/rules/refusal.ts";
-import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import { rejectCursor } from "#discovery/rules/rejection.ts";
+import type { KeyspacePair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import type { Layout } from "./layout.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";
 
@@ -20,7 +20,7 @@ const SPAN_ENDS = Array.from({ length: 255 }, (_, byte) => (byte + 1).toString(1
 
 export interface ScannedToken {
   readonly token: Token;
-  readonly pair: Pair;
+  readonly pair: KeyspacePair;
   /** Undefined if the value is unreadable. */
   readonly record: TokenRecord | undefined;
 }
@@ -43,7 +43,7 @@ export async function* scanTokens(
     while (key !== end) {
       const { pairs, more } = await readSome(range, { key, end, revision });
       for (const pair of pairs) {
-        const token = layout.tokenOf(pair);
+        const token = layout.parseToken(pair);
         yield { token, pair, record: parseRecord(token, pair.value) };
       }
       key = more ? `${pairs.at(-1)?.key}\0` : end;
@@ -58,7 +58,7 @@ export async function readPage(
   registryBytes: number,
   cursor = "/",
 ): Promise<{ readonly tokens: readonly ScannedToken[]; readonly next: string | undefined }> {
-  if (!cursor.startsWith("/")) refuseCursor();
+  if (!cursor.startsWith("/")) rejectCursor();
   const { tokens } = layout;
   const first = cursor.slice(1);
   const spanEnd = registryBytes > SINGLE_SPAN_BYTES_MAX ? SPAN_ENDS.find((end) => end > first) : undefined;
@@ -67,10 +67,10 @@ export async function readPage(
   const last = more ? pairs.at(-1) : undefined;
   return {
     tokens: pairs.map((pair) => {
-      const token = layout.tokenOf(pair);
+      const token = layout.parseToken(pair);
       return { token, pair, record: parseRecord(token, pair.value) };
     }),
-    next: last === undefined ? spanEnd && `/${spanEnd}` : cursorAfter(layout, last.key),
+    next: last === undefined ? spanEnd && `/${spanEnd}` : getCursorAfterKey(layout, last.key),
   };
 }
 
@@ -82,6 +82,6 @@ function readSome(
 }
 
 /** A cursor is a slash and the lowest key in `tokens` that is still to be read. */
-export function cursorAfter({ tokens }: Layout, key: string): string {
+export function getCursorAfterKey({ tokens }: Layout, key: string): string {
   return `/${key.slice(tokens.key.length)}\0`;
 }

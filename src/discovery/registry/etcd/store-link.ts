@@ -1,12 +1,12 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { type AdviceOptions, hasCode, messageOf } from "#lib/errors.ts";
+import { type AdviceOptions, getErrorMessage, hasCode } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { EtcdError, listFailures, OtherClusterError } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
   Keyspace,
-  Pair,
+  KeyspacePair,
   RangeQuery,
   RangeResult,
   Txn,
@@ -14,7 +14,7 @@ import type {
 } from "#wire/etcd/keyspace.ts";
 import { StoreError, UNREACHABLE } from "../store.ts";
 import type { Layout } from "./layout.ts";
-import { StoreMetrics } from "./store-metrics.ts";
+import { EtcdStoreMetrics } from "./store-metrics.ts";
 import type { Timers } from "./timers.ts";
 
 /** Long enough for an election. The client switches away from an unresponsive member much sooner. */
@@ -43,12 +43,12 @@ export class StoreLink {
   readonly layout: Layout;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly metrics = new StoreMetrics();
+  readonly metrics = new EtcdStoreMetrics();
   readonly #onRewind: () => void;
   #revision = 0;
   /** A cluster that has never answered gets only one probe before it counts as down. */
   #failedProbes = FAILED_PROBES_MAX - 1;
-  #outage: { readonly since: number; readonly error: unknown } | undefined;
+  #outage: { readonly since: number; readonly createError: unknown } | undefined;
   /**
    * The kinds of failure that were logged during this outage. Each new kind is logged, because a cluster can come back
    * in a state that needs the operator.
@@ -65,15 +65,15 @@ export class StoreLink {
 
   /** During an outage, all calls except probes fail here, so that requests do not pile up. @throws StoreError */
   checkUp(): void {
-    if (this.#outage !== undefined) throw this.#outage.error;
+    if (this.#outage !== undefined) throw this.#outage.createError;
   }
 
-  error(code: ErrorCode, problem: string, options?: AdviceOptions): StoreError {
+  createError(code: ErrorCode, problem: string, options?: AdviceOptions): StoreError {
     return new StoreError(code, this.layout.prefix, problem, options);
   }
 
-  unreachable(cause?: unknown): StoreError {
-    return this.error(UNREACHABLE, "its etcd cluster does not respond", { advice: "try again", cause });
+  createUnreachableError(cause?: unknown): StoreError {
+    return this.createError(UNREACHABLE, "its etcd cluster does not respond", { advice: "try again", cause });
   }
 
   readonly range = async (query: RangeQuery): Promise<RangeResult> => {
@@ -81,14 +81,14 @@ export class StoreLink {
     return this.#measure("read", this.keyspace.range(query, CALL_TIMEOUT_MS));
   };
 
-  async get(key: string): Promise<Pair | undefined> {
+  async get(key: string): Promise<KeyspacePair | undefined> {
     return (await this.range({ key })).pairs[0];
   }
 
   /** Reads several spans at one revision. */
   async readAll(queries: readonly RangeQuery[]): Promise<TxnResult> {
     this.checkUp();
-    return this.#measure("read", this.keyspace.txn(reading(queries), CALL_TIMEOUT_MS));
+    return this.#measure("read", this.keyspace.txn(buildReadTxn(queries), CALL_TIMEOUT_MS));
   }
 
   async write(txn: Txn): Promise<TxnResult> {
@@ -101,7 +101,7 @@ export class StoreLink {
   }
 
   /** Replaces a JSON value with compare-and-swap. */
-  async modify(key: string, change: (pair: Pair | undefined) => object): Promise<void> {
+  async modify(key: string, change: (pair: KeyspacePair | undefined) => object): Promise<void> {
     for (let attempt = 0; attempt < MODIFY_ATTEMPTS_MAX; attempt++) {
       const pair = await this.get(key);
       const value = JSON.stringify(change(pair));
@@ -109,7 +109,7 @@ export class StoreLink {
       const compare = [{ key, modRevision: pair?.modRevision ?? 0 }];
       if ((await this.write({ compare, success: [{ type: "put", key, value }] })).succeeded) return;
     }
-    throw this.error("registry_busy", `other front ends keep changing ${key}`, { advice: "try again" });
+    throw this.createError("registry_busy", `other front ends keep changing ${key}`, { advice: "try again" });
   }
 
   async tryLock(): Promise<HeldLock | undefined> {
@@ -123,10 +123,10 @@ export class StoreLink {
 
   /** Reads even during an outage. Report the outcome with `recordProbeSuccess` or `recordProbeFailure`. */
   probe(queries: readonly RangeQuery[]): Promise<TxnResult> {
-    return this.#measure("probe", this.keyspace.txn(reading(queries), PROBE_TIMEOUT_MS));
+    return this.#measure("probe", this.keyspace.txn(buildReadTxn(queries), PROBE_TIMEOUT_MS));
   }
 
-  probeSucceeded(): void {
+  recordProbeSuccess(): void {
     this.metrics.up.set(1);
     if (this.#outage === undefined) return;
     const outageMs = Math.round(this.timers.now() - this.#outage.since);
@@ -135,20 +135,20 @@ export class StoreLink {
     this.logger.info("the registry's etcd cluster is reachable again", { "outage-ms": outageMs });
   }
 
-  probeFailed(error: StoreError): void {
+  recordProbeFailure(error: StoreError): void {
     if (hasCode(error, UNREACHABLE) && ++this.#failedProbes < FAILED_PROBES_MAX) return;
-    const reason = messageOf(error.cause ?? error);
+    const reason = getErrorMessage(error.cause ?? error);
     const failures = error.cause instanceof EtcdError ? listFailures(error.cause) : [];
     const kind = failures.some((each) => each instanceof OtherClusterError) ? "other_cluster" : error.code;
     if (!this.#logged.has(kind))
       this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
     this.#logged.add(kind);
-    this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
+    this.#outage = { since: this.#outage?.since ?? this.timers.now(), createError: error };
     this.metrics.up.set(0);
   }
 
   /** Records a revision that the cluster has reached. */
-  saw(revision: number): void {
+  recordRevision(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
   }
 
@@ -162,7 +162,7 @@ export class StoreLink {
         this.#revision = 0;
         this.#onRewind();
       }
-      this.saw(result.revision);
+      this.recordRevision(result.revision);
       return result;
     } catch (error) {
       this.metrics.failures.inc();
@@ -175,12 +175,12 @@ export class StoreLink {
   #translate(error: unknown): unknown {
     if (!(error instanceof EtcdError)) return error;
     if (error.is("noSpace"))
-      return this.error("registry_full", "its etcd cluster is out of space", {
+      return this.createError("registry_full", "its etcd cluster is out of space", {
         advice: "compact and defragment it, then run `etcdctl alarm disarm`",
         cause: error,
       });
-    if (error.outcome !== "rejected") return this.unreachable(error);
-    return this.error("registry_rejected", `its etcd cluster rejected a request: ${error.message}`, {
+    if (error.outcome !== "rejected") return this.createUnreachableError(error);
+    return this.createError("registry_rejected", `its etcd cluster rejected a request: ${error.message}`, {
       cause: error,
     });
   }
@@ -191,6 +191,6 @@ export function isUncertain(error: unknown): boolean {
   return error instanceof StoreError && error.cause instanceof EtcdError && error.cause.outcome === "unknown";
 }
 
-function reading(queries: readonly RangeQuery[]): Txn {
+function buildReadTxn(queries: readonly RangeQuery[]): Txn {
   return { compare: [], success: queries.map((query) => ({ type: "range", ...query })) };
 }

@@ -3,7 +3,7 @@
 import { exponentialBuckets, Registry as MetricRegistry } from "@prometheus-io/client";
 import { Metrics } from "#lib/metrics.ts";
 
-export class StoreMetrics {
+export class EtcdStoreMetrics {
   readonly registry = new MetricRegistry();
   readonly #metrics = new Metrics(this.registry);
   readonly up = this.#metrics.gauge("quorate_store_up", "Whether the registry's etcd cluster is reachable");

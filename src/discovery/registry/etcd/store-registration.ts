@@ -25,12 +25,12 @@ export async function storeRegistration(
   stopping: AbortSignal,
 ): Promise<Updated<RegistrationPlan>> {
   const { result, index } = await writer.update(token, (state, nextIndex) =>
-    asLost(decide(state, nextIndex)),
+    withResponseLost(decide(state, nextIndex)),
   );
   const { plan, needsCorrection } = result;
   // Skip the correction during shutdown, when a response can be lost without anybody reporting it.
   if (needsCorrection && !stopping.aborted) {
-    writer.update(token, asSent(plan)).catch((error: unknown) => {
+    writer.update(token, decideResponseSent(plan)).catch((error: unknown) => {
       if (isOutage(error)) return;
       const fields = { token: tokenHash(token), id: plan.member.id, error };
       logger.warn("could not record whether a response was delivered", fields);
@@ -43,7 +43,7 @@ export async function storeRegistration(
  * Marks the response as lost in a decision. The decision stays unchanged if it stores nothing, or if it registers a
  * proxy, which may always retry.
  */
-function asLost(
+function withResponseLost(
   decision: Decision<RegistrationPlan>,
 ): Decision<{ plan: RegistrationPlan; needsCorrection: boolean }> {
   const { result: plan, states = [] } = decision;
@@ -53,7 +53,7 @@ function asLost(
   return { ...decision, result, states: lost === undefined ? states : [lost] };
 }
 
-function asSent({ member }: RegistrationPlan): Decide<undefined> {
+function decideResponseSent({ member }: RegistrationPlan): Decide<undefined> {
   return (state) => {
     const sent = isCluster(state) ? markResponseSent(state, member.id, member.createdIndex) : undefined;
     return { result: undefined, states: sent === undefined ? [] : [sent] };

@@ -1,9 +1,9 @@
 /** Reads tokens in batches, and caches the newest version that a read, a write or the watch has returned. */
 import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
+import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
-import type { Pair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { KeyspacePair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";
@@ -33,7 +33,7 @@ interface Pin {
 /** DNS has its own lane with one request in flight, so that a flood of random names delays only DNS. */
 export type ReadLane = "members" | "dns";
 
-export class TokenReader {
+export class EtcdTokenReader {
   readonly #link: StoreLink;
   readonly #lanes: Readonly<Record<ReadLane, Batcher<RangeQuery, RangeResult>>>;
   /** Reads that have not been sent. A request must not share a read that was sent before the request arrived. */
@@ -41,8 +41,9 @@ export class TokenReader {
   readonly #cache = new LRUCache<Token, TokenVersion>({
     maxSize: CACHED_BYTES_MAX,
     sizeCalculation: ({ bytes }) => ENTRY_BYTES + 2 * bytes,
-    onInsert: (_version, token, reason) => reason === "add" && this.#labels.set(hashedLabelOf(token), token),
-    dispose: (_version, token, reason) => reason !== "set" && this.#labels.delete(hashedLabelOf(token)),
+    onInsert: (_version, token, reason) =>
+      reason === "add" && this.#labels.set(computeHashedLabel(token), token),
+    dispose: (_version, token, reason) => reason !== "set" && this.#labels.delete(computeHashedLabel(token)),
   });
   /** The cached tokens by hashed label, so that DNS finds them without a read, also during an outage. */
   readonly #labels = new Map<string | undefined, Token>();
@@ -71,22 +72,22 @@ export class TokenReader {
   }
 
   /** Returns a version that includes every change that the watch has delivered. */
-  cached(token: Token): TokenVersion | undefined {
+  getCached(token: Token): TokenVersion | undefined {
     return this.#pinned.get(token)?.newest ?? this.#cache.get(token);
   }
 
   /** @throws StoreError */
-  async tokenOfLabel(label: string): Promise<Token | undefined> {
+  async findTokenByLabel(label: string): Promise<Token | undefined> {
     const cached = this.#labels.get(label);
     if (cached !== undefined) return cached;
     const { layout } = this.#link;
-    const [pair] = (await this.range({ key: layout.label(label) }, "dns")).pairs;
-    return pair && layout.tokenOf(pair);
+    const [pair] = (await this.range({ key: layout.labelKey(label) }, "dns")).pairs;
+    return pair && layout.parseToken(pair);
   }
 
   /** A linearizable read, which also includes every change that the watch has delivered. @throws StoreError */
   read(token: Token, lane: ReadLane = "members"): Promise<TokenVersion> {
-    return this.pinning(token, async () => {
+    return this.withPin(token, async () => {
       for (;;) {
         const { pairs, revision } = await this.#find(token, lane);
         if (revision >= this.#completeSince)
@@ -98,9 +99,9 @@ export class TokenReader {
   /** A token never moves between its two possible keys, so the reads need not share a revision. */
   async #find(token: Token, lane: ReadLane): Promise<RangeResult> {
     const { layout } = this.#link;
-    const hashed = await this.range({ key: layout.token(token) }, lane);
+    const hashed = await this.range({ key: layout.tokenKey(token) }, lane);
     if (hashed.pairs.length > 0 || !isMintedToken(token)) return hashed;
-    const old = await this.range({ key: layout.token(token, {}) }, lane);
+    const old = await this.range({ key: layout.tokenKey(token, {}) }, lane);
     return old.pairs.length > 0 ? old : hashed;
   }
 
@@ -118,7 +119,7 @@ export class TokenReader {
   }
 
   /** Pins a token while running calls whose responses are passed to `remember`. */
-  async pinning<T>(token: Token, calls: () => Promise<T>): Promise<T> {
+  async withPin<T>(token: Token, calls: () => Promise<T>): Promise<T> {
     const pin = this.#pinned.get(token) ?? { calls: 0, newest: undefined };
     this.#pinned.set(token, pin);
     pin.calls++;
@@ -130,15 +131,15 @@ export class TokenReader {
   }
 
   /** Notes the value that a pinned call is about to write, so that `decode` can reuse its record. */
-  sending(token: Token, value: string, record: TokenRecord): void {
+  noteSentValue(token: Token, value: string, record: TokenRecord): void {
     const pin = this.#pinned.get(token);
     if (pin !== undefined) pin.sent = { value, record };
   }
 
-  decode(token: Token, pair: Pair | undefined, revision: number): TokenVersion {
+  decode(token: Token, pair: KeyspacePair | undefined, revision: number): TokenVersion {
     if (pair === undefined) return { revision, modRevision: 0, record: undefined, bytes: 0 };
     const { modRevision, value } = pair;
-    const cached = this.cached(token);
+    const cached = this.getCached(token);
     const sent = this.#pinned.get(token)?.sent;
     const sameAsSent = sent?.value === value ? sent : undefined;
     const known = cached?.modRevision === modRevision ? cached : sameAsSent;
@@ -147,7 +148,7 @@ export class TokenReader {
 
   /** Caches a version, and returns the newest known version, which may be newer than the given one. */
   remember(token: Token, version: TokenVersion): TokenVersion {
-    const known = this.cached(token);
+    const known = this.getCached(token);
     if (known !== undefined && known.revision >= version.revision) return known;
     if (version.revision < this.#completeSince) return version;
     const pin = this.#pinned.get(token);
@@ -169,9 +170,9 @@ export class TokenReader {
    * Returns a version's record, or undefined if the key does not exist.
    * @throws StoreError registry_corrupt if the value is unreadable.
    */
-  recordOf(version: TokenVersion): TokenRecord | undefined {
+  requireRecord(version: TokenVersion): TokenRecord | undefined {
     if (!isUnreadable(version)) return version.record;
-    throw this.#link.error(
+    throw this.#link.createError(
       "registry_corrupt",
       `the token's value at revision ${version.modRevision} is damaged or from a newer version`,
       { advice: "upgrade quorate or use a new token" },

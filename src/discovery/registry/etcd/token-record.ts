@@ -3,11 +3,11 @@
  * A new optional field therefore needs no new format, and front ends can be upgraded one at a time.
  */
 
-import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
-import { anyMessageIn } from "#discovery/rules/signed/stored-messages.ts";
+import { readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { type Check, isText, listOf, objectWith, oneOf, optional } from "#lib/json-shape.ts";
+import { isText, listWith, objectWith, oneOf, optionalField, type ShapeCheck } from "#lib/json-shape.ts";
 import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
 /** Raise this only for a change that older front ends would misread. They then reject the value. */
@@ -26,30 +26,30 @@ export interface TokenRecord {
   readonly writes: readonly string[];
   /** Absent for a token from before DNS labels were hashed. Such a token is its own key and its own label. */
   readonly isHashed?: true;
-  readonly state: Cluster | Tombstone;
+  readonly state: TokenCluster | Tombstone;
 }
 
-const isTime: Check = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
+const isTime: ShapeCheck = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
 
 const member = objectWith({
   id: isText,
   protocol: oneOf("v2", "v3"),
   value: isText,
   name: isText,
-  peerUrls: listOf(isText),
+  peerUrls: listWith(isText),
   createdIndex: Number.isSafeInteger,
   registeredAt: isTime,
   from: isText,
-  discoveryUrl: optional(isText),
+  discoveryUrl: optionalField(isText),
   answered: oneOf(true, false),
-  connection: optional(isText),
+  connection: optionalField(isText),
 });
 
-function envelope(purpose: Purpose): Check {
+function envelope(purpose: Purpose): ShapeCheck {
   const isEnvelope = objectWith({ key: isText, message: isText, signature: isText });
   return (value) => {
     try {
-      return isEnvelope(value) && anyMessageIn(value as Envelope).purpose === purpose;
+      return isEnvelope(value) && readAnyMessage(value as Envelope).purpose === purpose;
     } catch {
       return false;
     }
@@ -57,14 +57,14 @@ function envelope(purpose: Purpose): Check {
 }
 
 const signed = objectWith({
-  descriptor: optional(envelope("descriptor")),
-  registrations: listOf(envelope("registration")),
-  report: optional(envelope("report")),
-  announcements: optional(listOf(envelope("announcement"))),
-  reportedAt: optional(isTime),
-  reportedFrom: optional(isText),
-  announcingUntil: optional(isTime),
-  busyUntil: optional(isTime),
+  descriptor: optionalField(envelope("descriptor")),
+  registrations: listWith(envelope("registration")),
+  report: optionalField(envelope("report")),
+  announcements: optionalField(listWith(envelope("announcement"))),
+  reportedAt: optionalField(isTime),
+  reportedFrom: optionalField(isText),
+  announcingUntil: optionalField(isTime),
+  busyUntil: optionalField(isTime),
 });
 
 const cluster = objectWith({
@@ -74,56 +74,56 @@ const cluster = objectWith({
   size: Number.isSafeInteger,
   createdIndex: Number.isSafeInteger,
   createdAt: isTime,
-  expiresAt: optional(isTime),
-  domain: optional(isText),
-  clientPort: optional(Number.isSafeInteger),
-  srvName: optional(isText),
-  label: optional(isText),
-  createdBy: optional(isText),
-  createdFrom: optional(isText),
-  ownerKeyHash: optional((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
-  idempotencyHash: optional(isText),
-  parametersHash: optional(isText),
-  refusals: optional(
-    listOf(
+  expiresAt: optionalField(isTime),
+  domain: optionalField(isText),
+  clientPort: optionalField(Number.isSafeInteger),
+  srvName: optionalField(isText),
+  label: optionalField(isText),
+  createdBy: optionalField(isText),
+  createdFrom: optionalField(isText),
+  ownerKeyHash: optionalField((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
+  idempotencyHash: optionalField(isText),
+  parametersHash: optionalField(isText),
+  refusals: optionalField(
+    listWith(
       objectWith({
         time: isTime,
         name: isText,
         address: isText,
         reason: isText,
-        advice: optional(isText),
-        code: optional(isText),
+        advice: optionalField(isText),
+        code: optionalField(isText),
       }),
     ),
   ),
-  members: listOf(member),
-  removed: listOf(
+  members: listWith(member),
+  removed: listWith(
     objectWith({
       id: isText,
       createdIndex: Number.isSafeInteger,
       removedIndex: Number.isSafeInteger,
-      from: optional(isText),
+      from: optionalField(isText),
     }),
   ),
-  sealedIndex: optional(Number.isSafeInteger),
-  signed: optional(signed),
+  sealedIndex: optionalField(Number.isSafeInteger),
+  signed: optionalField(signed),
 });
 
 const tombstone = objectWith({
   reason: oneOf("expired", "deleted"),
   at: isTime,
   forgetAt: isTime,
-  isEvicted: optional(oneOf(true)),
-  createdBy: optional(isText),
-  createdFrom: optional(isText),
-  idempotencyHash: optional(isText),
+  isEvicted: optionalField(oneOf(true)),
+  createdBy: optionalField(isText),
+  createdFrom: optionalField(isText),
+  idempotencyHash: optionalField(isText),
   members: oneOf(undefined),
 });
 
 const isRecord = objectWith({
   format: oneOf(FORMAT),
   index: Number.isSafeInteger,
-  writes: listOf(isText),
+  writes: listWith(isText),
   state: (state) => cluster(state) || tombstone(state),
 }) as (value: unknown) => value is TokenRecord;
 
@@ -137,6 +137,6 @@ export function parseRecord(token: Token, value: string): TokenRecord | undefine
 }
 
 /** Returns the cluster in a record, or undefined for a tombstone or a missing record. */
-export function clusterIn(record: TokenRecord | undefined): Cluster | undefined {
+export function getRecordCluster(record: TokenRecord | undefined): TokenCluster | undefined {
   return isCluster(record?.state) ? record.state : undefined;
 }

@@ -1,17 +1,17 @@
 /** Replaces a token's record with compare-and-swap, and finds out whether that happened even if the response is lost. */
 
 import type { Token } from "#discovery/rules/cluster.ts";
-import { refuseTakenDomain } from "#discovery/rules/cluster-rules.ts";
-import { refuseUsedKey } from "#discovery/rules/idempotency.ts";
+import { rejectTakenDomain } from "#discovery/rules/cluster-rules.ts";
+import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
 import { hasCode, toError } from "#lib/errors.ts";
-import type { Condition, Operation, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
+import type { Txn, TxnCondition, TxnOperation, TxnResult } from "#wire/etcd/keyspace.ts";
 import { type StoreError, UNREACHABLE } from "../store.ts";
 import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { isUncertain, type StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
-import type { TokenReader, TokenVersion } from "./token-reader.ts";
-import { clusterIn, FORMAT, type TokenRecord } from "./token-record.ts";
+import type { EtcdTokenReader, TokenVersion } from "./token-reader.ts";
+import { FORMAT, getRecordCluster, type TokenRecord } from "./token-record.ts";
 
 /** A record lists the last write of at most this many front ends. Beyond that, the oldest entry is dropped. */
 const WRITERS_MAX = 32;
@@ -23,19 +23,19 @@ export interface Swap {
   readonly base: TokenVersion;
   readonly next: Pick<TokenRecord, "state" | "index">;
   /** Further conditions on which `next` was decided. */
-  readonly guards: readonly Condition[];
+  readonly guards: readonly TxnCondition[];
   /** Whether a request still waits for the outcome. */
   readonly isWanted: () => boolean;
 }
 
-interface Sent {
+interface SendResult {
   readonly result: TxnResult & { error?: Error };
   readonly wasRepeated: boolean;
 }
 
 export class TokenSwapper {
   readonly #link: StoreLink;
-  readonly #reader: TokenReader;
+  readonly #reader: EtcdTokenReader;
   readonly #batcher: Batcher<Txn, TxnResult>;
   readonly #writer: string;
   /** The idempotency hashes that are being written in a shared batch. */
@@ -43,7 +43,7 @@ export class TokenSwapper {
   #writes = 0;
 
   /** @param id Identifies this front end's process, and changes with each restart. */
-  constructor(id: string, link: StoreLink, reader: TokenReader, feed: ChangeFeed) {
+  constructor(id: string, link: StoreLink, reader: EtcdTokenReader, feed: ChangeFeed) {
     this.#writer = `${id}.`;
     this.#link = link;
     this.#reader = reader;
@@ -51,10 +51,10 @@ export class TokenSwapper {
       inFlightMax: BATCHES_IN_FLIGHT_MAX,
       send: async (txns) => {
         // Each swap is a nested transaction, so that one conflict does not fail the others.
-        const success = txns.map((txn): Operation => ({ type: "txn", ...txn }));
+        const success = txns.map((txn): TxnOperation => ({ type: "txn", ...txn }));
         success.push({ type: "put", key: link.layout.updated, value: "" });
         const { nested, revision } = await link.write({ compare: [], success });
-        await feed.reached(revision);
+        await feed.waitFor(revision);
         return nested;
       },
     });
@@ -89,18 +89,18 @@ export class TokenSwapper {
     // evict the clusters in use.
     if (base.record !== undefined) this.#reader.remember(token, current);
     if (current.record?.writes.includes(write) === true) return undefined;
-    if (wasRepeated && !provesAbsence(base, current)) throw this.uncertain();
+    if (wasRepeated && !wasNeverApplied(base, current)) throw this.createUncertainError();
     if (result.error !== undefined) throw result.error;
     if (current.modRevision === base.modRevision) {
-      if (claim !== undefined && ranges[1]?.count === 1) refuseTakenDomain(claim);
-      if (hash !== undefined && ranges.at(-1)?.count === 1) refuseUsedKey();
+      if (claim !== undefined && ranges[1]?.count === 1) rejectTakenDomain(claim);
+      if (hash !== undefined && ranges.at(-1)?.count === 1) rejectUsedKey();
     }
     this.#link.metrics.conflicts.inc();
     return current;
   }
 
-  uncertain(): StoreError {
-    return this.#link.error(
+  createUncertainError(): StoreError {
+    return this.#link.createError(
       "registry_uncertain",
       "its etcd cluster did not confirm the change, which may still take effect",
       { advice: "try again" },
@@ -112,20 +112,20 @@ export class TokenSwapper {
     record: TokenRecord,
   ): { txn: Txn; bytes: number; weight: number; claim: string | undefined; hash: string | undefined } {
     const { layout } = this.#link;
-    const before = clusterIn(base.record);
-    const after = clusterIn(record);
-    const success = layout.operations(token, base.record, record);
+    const before = getRecordCluster(base.record);
+    const after = getRecordCluster(record);
+    const success = layout.buildOperations(token, base.record, record);
     const value = success[0]?.type === "put" ? success[0].value : "";
     const valueBytes = Buffer.byteLength(value);
     // A new token's texts may be slices of a large request, which the cache must not keep alive.
-    if (base.record !== undefined) this.#reader.sending(token, value, record);
+    if (base.record !== undefined) this.#reader.noteSentValue(token, value, record);
     const movesDomain = before?.domain !== after?.domain;
     const claim = movesDomain ? after?.domain : undefined;
-    const compare = [{ key: layout.token(token, record), modRevision: base.modRevision }];
-    if (claim !== undefined) compare.push({ key: layout.domain(claim), modRevision: 0 });
+    const compare = [{ key: layout.tokenKey(token, record), modRevision: base.modRevision }];
+    if (claim !== undefined) compare.push({ key: layout.domainKey(claim), modRevision: 0 });
     const hash = base.record === undefined ? after?.idempotencyHash : undefined;
-    if (hash !== undefined) compare.push({ key: layout.idempotency(hash), modRevision: 0 });
-    const failure = compare.map(({ key }): Operation => ({ type: "range", key }));
+    if (hash !== undefined) compare.push({ key: layout.idempotencyKey(hash), modRevision: 0 });
+    const failure = compare.map(({ key }): TxnOperation => ({ type: "range", key }));
     // etcd rejects a transaction that writes one key twice, so a change to a domain gets a batch of its own.
     const weight = movesDomain ? BATCH_BYTES_MAX : valueBytes;
     return {
@@ -138,7 +138,7 @@ export class TokenSwapper {
   }
 
   /** One batch must not write a hash twice, so a concurrent request with the same key gets a batch of its own. */
-  #sendWithHash(swap: Swap, txn: Txn, weight: number, hash: string): Promise<Sent> {
+  #sendWithHash(swap: Swap, txn: Txn, weight: number, hash: string): Promise<SendResult> {
     if (this.#batchedHashes.has(hash)) return this.#send(swap, txn, BATCH_BYTES_MAX);
     this.#batchedHashes.add(hash);
     return this.#send(swap, txn, weight).finally(() => this.#batchedHashes.delete(hash));
@@ -148,7 +148,7 @@ export class TokenSwapper {
    * Sends a transaction, and repeats it unchanged if its response is lost. At most one copy can pass the comparison, so
    * a copy that arrives after the token has changed does nothing.
    */
-  async #send({ token, base, isWanted }: Swap, txn: Txn, weight: number): Promise<Sent> {
+  async #send({ token, base, isWanted }: Swap, txn: Txn, weight: number): Promise<SendResult> {
     const link = this.#link;
     for (let wasRepeated = false; ; wasRepeated = true) {
       try {
@@ -157,13 +157,16 @@ export class TokenSwapper {
         if (!wasRepeated && !isUncertain(error)) throw error;
         if (!wasRepeated && hasCode(error, "registry_full"))
           return {
-            result: { ...(await this.#lookUp(link.layout.token(token, base.record))), error: toError(error) },
+            result: {
+              ...(await this.#lookUp(link.layout.tokenKey(token, base.record))),
+              error: toError(error),
+            },
             wasRepeated,
           };
-        if (!hasCode(error, UNREACHABLE)) throw this.uncertain();
+        if (!hasCode(error, UNREACHABLE)) throw this.createUncertainError();
       }
       await backOff(link.timers);
-      if (!isWanted()) throw this.uncertain();
+      if (!isWanted()) throw this.createUncertainError();
       link.metrics.retries.inc();
     }
   }
@@ -176,7 +179,7 @@ export class TokenSwapper {
     try {
       return { ...(await this.#link.readAll([{ key }])), succeeded: false };
     } catch {
-      throw this.uncertain();
+      throw this.createUncertainError();
     }
   }
 }
@@ -185,13 +188,14 @@ export class TokenSwapper {
  * For a write on top of `base` that `current` does not list, returns whether it is certain that the write was never
  * applied and never can be.
  */
-function provesAbsence(base: TokenVersion, current: TokenVersion): boolean {
+function wasNeverApplied(base: TokenVersion, current: TokenVersion): boolean {
   // The token is unchanged, so another key failed the comparison. A delayed copy could still succeed once the domain is
   // free.
   if (current.modRevision === base.modRevision) return false;
   // A deleted token may have been forgotten since, together with its list of writes.
-  const before = clusterIn(base.record);
-  if (before !== undefined && before.createdIndex !== clusterIn(current.record)?.createdIndex) return false;
+  const before = getRecordCluster(base.record);
+  if (before !== undefined && before.createdIndex !== getRecordCluster(current.record)?.createdIndex)
+    return false;
   // The oldest entries are dropped first. As long as an entry from before the write remains, the write's own entry
   // cannot have been dropped.
   const writes = current.record?.writes ?? [];

@@ -4,16 +4,16 @@
  */
 
 import type { Token } from "#discovery/rules/cluster.ts";
-import type { TokenState } from "#discovery/rules/cluster-rules.ts";
+import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { hasCode } from "#lib/errors.ts";
-import type { Condition } from "#wire/etcd/keyspace.ts";
+import type { TxnCondition } from "#wire/etcd/keyspace.ts";
 import type { Decide, Updated } from "../registry.ts";
 import { UNREACHABLE } from "../store.ts";
 import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
-import type { TokenReader, TokenVersion } from "./token-reader.ts";
+import type { EtcdTokenReader, TokenVersion } from "./token-reader.ts";
 import { BASE_INDEX } from "./token-record.ts";
 import type { TokenSwapper } from "./token-swapper.ts";
 
@@ -31,11 +31,11 @@ interface PendingUpdate {
 
 export class TokenWriter {
   readonly #link: StoreLink;
-  readonly #reader: TokenReader;
+  readonly #reader: EtcdTokenReader;
   readonly #swapper: TokenSwapper;
   readonly #queues = new Map<Token, { readonly updates: PendingUpdate[]; readonly drained: Promise<void> }>();
 
-  constructor(link: StoreLink, reader: TokenReader, swapper: TokenSwapper) {
+  constructor(link: StoreLink, reader: EtcdTokenReader, swapper: TokenSwapper) {
     this.#link = link;
     this.#reader = reader;
     this.#swapper = swapper;
@@ -56,14 +56,18 @@ export class TokenWriter {
       },
     };
     const cancel = this.#link.timers.after(UPDATE_TIMEOUT_MS, () => {
-      reject(update.phase === "swapping" ? this.#swapper.uncertain() : this.#link.unreachable());
+      reject(
+        update.phase === "swapping"
+          ? this.#swapper.createUncertainError()
+          : this.#link.createUnreachableError(),
+      );
       update.phase = "timedOut";
     });
     const queue = this.#queues.get(token);
     if (queue !== undefined) queue.updates.push(update);
     else {
       const updates = [update];
-      const drained = this.#reader.pinning(token, () => this.#drain(token, updates, isNew));
+      const drained = this.#reader.withPin(token, () => this.#drain(token, updates, isNew));
       this.#queues.set(token, { updates, drained });
     }
     return promise.finally(cancel);
@@ -75,12 +79,12 @@ export class TokenWriter {
   }
 
   async #drain(token: Token, queue: PendingUpdate[], isNew: boolean): Promise<void> {
-    if (isNew) await this.#round(token, queue.splice(0), ABSENT);
+    if (isNew) await this.#runRound(token, queue.splice(0), ABSENT);
     while (queue.length > 0) {
       // Wait one turn to gather more updates. This also lets a response be sent before the write that records its
       // delivery.
       await this.#link.timers.nextTurn();
-      await this.#round(token, queue.splice(0), this.#reader.cached(token));
+      await this.#runRound(token, queue.splice(0), this.#reader.getCached(token));
     }
     this.#queues.delete(token);
   }
@@ -89,7 +93,7 @@ export class TokenWriter {
    * Resolves or rejects every update that does not time out.
    * @param guess A version that may be out of date.
    */
-  async #round(
+  async #runRound(
     token: Token,
     updates: readonly PendingUpdate[],
     guess: TokenVersion | undefined,
@@ -122,16 +126,16 @@ export class TokenWriter {
     base: TokenVersion,
     isCurrent: boolean,
   ): Promise<TokenVersion | undefined> {
-    const record = this.#reader.recordOf(base);
+    const record = this.#reader.requireRecord(base);
     const floor = record === undefined && !isMintedToken(token) ? await this.#readFloor() : undefined;
     const lastIndex = record?.index ?? floor?.index ?? BASE_INDEX;
     const { state, index, answers } = decideAll(updates.filter(isWanted), record?.state, lastIndex);
     if (state !== undefined && state !== record?.state) {
       const guards = floor === undefined ? [] : [floor.guard];
-      enter(updates, "swapping");
+      setPhase(updates, "swapping");
       const conflict = await this.#swapper
         .swap({ token, base, next: { index, state }, guards, isWanted: () => updates.some(isWanted) })
-        .finally(() => enter(updates, "waiting"));
+        .finally(() => setPhase(updates, "waiting"));
       if (conflict !== undefined) return conflict;
     } else if (!isCurrent) {
       // The decisions ran on a cached version, and no swap has confirmed it. A rejection or a repeated success could be
@@ -146,7 +150,7 @@ export class TokenWriter {
    * Reads the index floor for a new custom token. The guard fails if the token is created and forgotten before the
    * swap, which comparing its missing key would not reveal.
    */
-  async #readFloor(): Promise<{ readonly index: number; readonly guard: Condition }> {
+  async #readFloor(): Promise<{ readonly index: number; readonly guard: TxnCondition }> {
     const key = this.#link.layout.meta;
     const [pair] = (await this.#reader.range({ key }, "members")).pairs;
     return { index: parseMeta(pair).indexFloor, guard: { key, modRevision: pair?.modRevision ?? 0 } };
@@ -157,7 +161,7 @@ function isWanted({ phase }: PendingUpdate): boolean {
   return phase !== "timedOut";
 }
 
-function enter(updates: readonly PendingUpdate[], phase: PendingUpdate["phase"]): void {
+function setPhase(updates: readonly PendingUpdate[], phase: PendingUpdate["phase"]): void {
   for (const update of updates) if (isWanted(update)) update.phase = phase;
 }
 
@@ -167,9 +171,9 @@ function enter(updates: readonly PendingUpdate[], phase: PendingUpdate["phase"])
  */
 function decideAll(
   updates: readonly PendingUpdate[],
-  stored: TokenState,
+  stored: StoredTokenState,
   lastIndex: number,
-): { state: TokenState; index: number; answers: ((index: number) => void)[] } {
+): { state: StoredTokenState; index: number; answers: ((index: number) => void)[] } {
   let state = stored;
   let index = lastIndex;
   const answers = updates.map(({ decide, reject }) => {

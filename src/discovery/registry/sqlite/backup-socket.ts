@@ -12,7 +12,7 @@ import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { LAST_BACKUP } from "#discovery/rules/activity.ts";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { SqliteStore } from "./sqlite.ts";
 
@@ -26,7 +26,7 @@ export interface BackupSocket {
 }
 
 /** @param registry The path of the registry file. */
-export function backupSocketOf(registry: string): string {
+export function getBackupSocketPath(registry: string): string {
   return join(dirname(registry), "backup.sock");
 }
 
@@ -36,7 +36,7 @@ export async function openBackupSocket(
   registry: string,
   logger: Logger,
 ): Promise<BackupSocket> {
-  const path = backupSocketOf(registry);
+  const path = getBackupSocketPath(registry);
   let current: { readonly socket: Socket; readonly end: () => void } | undefined;
   const server = createServer((socket) => {
     socket.on("error", () => {});
@@ -49,7 +49,7 @@ export async function openBackupSocket(
       release = store.holdFile();
     } catch (error) {
       logger.error("the registry cannot be copied", { error });
-      socket.end(`${messageOf(error)}\n`);
+      socket.end(`${getErrorMessage(error)}\n`);
       return;
     }
     socket.setTimeout(HELD_MS_MAX, () => {
@@ -71,7 +71,7 @@ export async function openBackupSocket(
       else
         void store
           .changeActivity(LAST_BACKUP, () => ({ time: Number(time) }))
-          .then(() => "recorded", messageOf)
+          .then(() => "recorded", getErrorMessage)
           .then(reply);
     });
     socket.write("still\n");

@@ -12,8 +12,8 @@ export class FileGuard {
     this.#path = path;
     this.#logPath = `${realpathSync(path)}-wal`;
     const stats = stat(path);
-    this.#inodes = this.#inodesOf(stats);
-    this.#stamp = stampOf(stats);
+    this.#inodes = this.#getInodes(stats);
+    this.#stamp = computeStamp(stats);
   }
 
   /**
@@ -22,7 +22,7 @@ export class FileGuard {
    */
   write<T>(work: () => T): T {
     const stats = stat(this.#path);
-    if (this.#inodesOf(stats) !== this.#inodes || stampOf(stats) !== this.#stamp) {
+    if (this.#getInodes(stats) !== this.#inodes || computeStamp(stats) !== this.#stamp) {
       throw new StoreError(
         "registry_replaced",
         this.#path,
@@ -33,11 +33,11 @@ export class FileGuard {
     try {
       return work();
     } finally {
-      this.#stamp = stampOf(stat(this.#path));
+      this.#stamp = computeStamp(stat(this.#path));
     }
   }
 
-  #inodesOf(registry: Stats | undefined): string {
+  #getInodes(registry: Stats | undefined): string {
     return `${registry?.ino} ${stat(this.#logPath)?.ino}`;
   }
 }
@@ -48,6 +48,6 @@ const stat = (path: string): Stats | undefined => statSync(path, { throwIfNoEntr
  * Combines the size and modification time, because `cp` keeps the inode of its target. Whole seconds are compared,
  * because some backup tools round file times.
  */
-function stampOf(stats: Stats | undefined): string {
+function computeStamp(stats: Stats | undefined): string {
   return stats === undefined ? "" : `${stats.size} ${Math.floor(stats.mtimeMs / 1000)}`;
 }

@@ -33,13 +33,13 @@ export function readMigrations(folder = MIGRATIONS): readonly Migration[] {
  * Rejects the database of another program or a newer quorate, without modifying it.
  * @throws EnvironmentError registry_newer, registry_foreign.
  */
-export function refuseForeign(
+export function checkRegistryFormat(
   db: Database.Database,
   path: string,
   migrations: readonly Migration[] = readMigrations(),
 ): void {
   const newest = migrations.length;
-  const version = versionOf(db);
+  const version = readSchemaVersion(db);
   const application = Number(db.pragma("application_id", { simple: true }));
   const empty = db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1").get() === undefined;
   if (!empty && application !== APPLICATION_ID)
@@ -67,8 +67,8 @@ export function migrate(
 ): void {
   const newest = migrations.length;
   const work = db.transaction(() => {
-    refuseForeign(db, path, migrations);
-    const version = versionOf(db);
+    checkRegistryFormat(db, path, migrations);
+    const version = readSchemaVersion(db);
     if (version === newest) return;
     for (const { sql } of migrations.slice(version)) db.exec(sql);
     db.pragma(`application_id = ${APPLICATION_ID}`);
@@ -77,6 +77,6 @@ export function migrate(
   work.immediate();
 }
 
-function versionOf(db: Database.Database): number {
+function readSchemaVersion(db: Database.Database): number {
   return Number(db.pragma("user_version", { simple: true }));
 }

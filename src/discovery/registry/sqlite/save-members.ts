@@ -1,13 +1,13 @@
 /** Stores the members of a cluster in SQLite. */
-import type { Member } from "#discovery/rules/cluster.ts";
+import type { TokenMember } from "#discovery/rules/cluster.ts";
 import type { Statements } from "./sqlite-statements.ts";
 
 /** Writes only the differences. Members are immutable, so an unchanged member is the same object. */
 export function saveMembers(
   sql: Statements,
   cluster: number,
-  before: readonly Member[],
-  after: readonly Member[],
+  before: readonly TokenMember[],
+  after: readonly TokenMember[],
 ): void {
   if (before === after || before.length + after.length === 0) return;
   const kept = new Set(after.map((member) => member.createdIndex));

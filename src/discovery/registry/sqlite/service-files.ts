@@ -9,8 +9,8 @@ import Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
-import { readFileOf } from "#wire/pki/reloading.ts";
-import { explained } from "./sqlite-errors.ts";
+import { readPkiFile } from "#wire/pki/reloading.ts";
+import { withRegistryErrors } from "./sqlite-errors.ts";
 
 export interface ServiceFile {
   /** Relative to the data directory. */
@@ -33,7 +33,7 @@ export function collectServiceFiles(dataDir: string): ServiceFile[] {
   return globSync([ADMIN_KEY_FILE, "acme/*/*"], { cwd: dataDir })
     .filter(isServiceFile)
     .toSorted()
-    .map((path) => ({ path, content: readFileOf("key", join(dataDir, path)) }));
+    .map((path) => ({ path, content: readPkiFile("key", join(dataDir, path)) }));
 }
 
 export function packServiceFiles(db: Database.Database, files: readonly ServiceFile[]): void {
@@ -79,7 +79,7 @@ export function unpackServiceFiles(registry: string): string[] {
 export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: string): string[] {
   return files.flatMap(({ path, content }) => {
     const target = join(dataDir, path);
-    const existing = existsSync(target) ? readFileOf("key", target) : undefined;
+    const existing = existsSync(target) ? readPkiFile("key", target) : undefined;
     if (existing !== undefined && (existing.equals(content) || path.endsWith(".pem"))) return [];
     makeDirectory(dirname(target), 0o700);
     if (existing !== undefined) writePrivateFile(`${target}.replaced`, existing);
@@ -106,7 +106,7 @@ function isBackup(file: string): boolean {
 }
 
 function useDatabase<T>(file: string, work: (db: Database.Database) => T): T {
-  return explained(file, () => {
+  return withRegistryErrors(file, () => {
     const db = new Database(file, { fileMustExist: true });
     try {
       return work(db);

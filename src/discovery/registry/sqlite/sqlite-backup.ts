@@ -5,11 +5,11 @@ import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import { backupSocketOf } from "./backup-socket.ts";
-import { refuseForeign } from "./migrations.ts";
+import { getBackupSocketPath } from "./backup-socket.ts";
+import { checkRegistryFormat } from "./migrations.ts";
 import { PartialFile } from "./partial-file.ts";
 import { packServiceFiles, type ServiceFile } from "./service-files.ts";
-import { explained, toEnvironmentError } from "./sqlite-errors.ts";
+import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
 import { checkIntegrity } from "./sqlite-file.ts";
 
 /**
@@ -45,7 +45,7 @@ export async function backUpSqlite(
   let part: PartialFile | undefined;
   try {
     part = new PartialFile(target);
-    const service = await tryConnect(backupSocketOf(registry));
+    const service = await tryConnect(getBackupSocketPath(registry));
     if (service === undefined) await copyOffline(registry, part.path);
     else await copyOnline(service, registry, part.path);
     const copy = finishBackup(part.path, indexJump, files);
@@ -63,8 +63,8 @@ export async function backUpSqlite(
 }
 
 /** Whether a running service uses the registry. */
-export async function isServed(registry: string): Promise<boolean> {
-  return (await tryConnect(backupSocketOf(registry)))?.destroy() !== undefined;
+export async function isRegistryInUse(registry: string): Promise<boolean> {
+  return (await tryConnect(getBackupSocketPath(registry)))?.destroy() !== undefined;
 }
 
 function isSameFile(one: string, other: string): boolean {
@@ -111,7 +111,7 @@ async function copyOffline(registry: string, part: string): Promise<void> {
     db = new Database(registry, { fileMustExist: true });
     // The lock keeps a service from starting during the copy.
     db.pragma("locking_mode = EXCLUSIVE");
-    refuseForeign(db, registry);
+    checkRegistryFormat(db, registry);
     await db.backup(part);
   } catch (error) {
     throw toEnvironmentError(error, registry);
@@ -126,10 +126,10 @@ export function finishBackup(
   indexJump: number,
   files: readonly ServiceFile[] = [],
 ): BackupCounts {
-  return explained(part, () => {
+  return withRegistryErrors(part, () => {
     const db = new Database(part, { fileMustExist: true });
     try {
-      refuseForeign(db, part);
+      checkRegistryFormat(db, part);
       db.pragma("journal_mode = DELETE");
       checkIntegrity(db, part, Number.POSITIVE_INFINITY);
       db.prepare("UPDATE registry SET last_index = last_index + ?").run(indexJump);

@@ -43,7 +43,7 @@ export function toEnvironmentError(error: unknown, path: string): unknown {
 }
 
 /** Runs synchronous work on the file at `path`. @throws the result of `toEnvironmentError`. */
-export function explained<T>(path: string, work: () => T): T {
+export function withRegistryErrors<T>(path: string, work: () => T): T {
   try {
     return work();
   } catch (error) {

@@ -16,7 +16,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { migrate, refuseForeign } from "./migrations.ts";
+import { checkRegistryFormat, migrate } from "./migrations.ts";
 import { getPartialPath } from "./partial-file.ts";
 
 /** How long to wait for a previous process to release the lock. */
@@ -48,7 +48,7 @@ export function openRegistryFile(path: string, logger: Logger): Database.Databas
     // The exclusive lock rejects a second quorate process, and lets the WAL index work without shared memory.
     db.pragma("locking_mode = EXCLUSIVE");
     // Check before configuring, because WAL mode is persistent and the file may belong to another program.
-    refuseForeign(db, path);
+    checkRegistryFormat(db, path);
     configure(db);
     migrate(db, path);
     checkIntegrity(db, path);
@@ -132,7 +132,7 @@ export function preallocateWal(path: string): void {
  * @throws EnvironmentError registry_corrupt.
  */
 export function checkIntegrity(db: Database.Database, path: string, bytesMax = CHECKED_BYTES_MAX): void {
-  const damaged = (what: string): never => {
+  const throwDamaged = (what: string): never => {
     throw new EnvironmentError("registry_corrupt", `registry ${path}: it is damaged (${what})`, {
       advice: "restore it from a backup, or recover what is left with `sqlite3 FILE .recover`",
     });
@@ -141,7 +141,7 @@ export function checkIntegrity(db: Database.Database, path: string, bytesMax = C
   const pageBytes = Number(db.pragma("page_size", { simple: true }));
   if (pages * pageBytes <= bytesMax) {
     const verdict = String(db.pragma("quick_check(1)", { simple: true }));
-    if (verdict !== "ok") damaged(verdict.replaceAll(/\s*\n\s*/g, " "));
+    if (verdict !== "ok") throwDamaged(verdict.replaceAll(/\s*\n\s*/g, " "));
   }
   const highest = db
     .prepare<[], { kept: number | null; seen: number | null }>(
@@ -153,5 +153,5 @@ export function checkIntegrity(db: Database.Database, path: string, bytesMax = C
     .get();
   const kept = highest?.kept ?? 0;
   const seen = highest?.seen ?? 0;
-  if (kept < 1 || seen > kept) damaged(`its last index is ${kept}, but it contains event ${seen}`);
+  if (kept < 1 || seen > kept) throwDamaged(`its last index is ${kept}, but it contains event ${seen}`);
 }

@@ -1,13 +1,13 @@
 /** The registry's row types and their conversion to domain values. */
 import type {
-  Cluster,
-  Member,
   MemberId,
   Protocol,
   RefusedRegistration,
   RemovedMember,
   SignedMessages,
   Token,
+  TokenCluster,
+  TokenMember,
   Tombstone,
 } from "#discovery/rules/cluster.ts";
 
@@ -68,9 +68,9 @@ export interface RemovedRow {
 
 export function toCluster(
   row: ClusterRow,
-  members: readonly Member[],
+  members: readonly TokenMember[],
   removed: readonly RemovedMember[],
-): Cluster {
+): TokenCluster {
   return {
     token: row.token as Token,
     kind: row.signed === null ? row.kind : "signed",
@@ -98,7 +98,7 @@ export function toCluster(
   };
 }
 
-export function toMember(row: MemberRow): Member {
+export function toMember(row: MemberRow): TokenMember {
   return {
     id: row.member_id as MemberId,
     protocol: row.protocol,

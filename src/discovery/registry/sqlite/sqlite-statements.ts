@@ -36,7 +36,7 @@ export function prepareStatements(db: Database.Database) {
       "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT ?",
     ),
     token: prepare<[number], { token: Token }>("SELECT token FROM clusters WHERE created_index = ?"),
-    tokenOfIdempotencyHash: prepare<[string], { token: Token }>(
+    tokenByIdempotencyHash: prepare<[string], { token: Token }>(
       "SELECT token FROM clusters WHERE idempotency_hash = ?",
     ),
     clusterByDomain: prepare<[string], ClusterRow>("SELECT * FROM clusters WHERE domain_path = ?"),

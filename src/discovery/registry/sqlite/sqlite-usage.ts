@@ -2,7 +2,7 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
-import type { TokenState } from "#discovery/rules/cluster-rules.ts";
+import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { type Space, Usage } from "../usage.ts";
 import type { ClusterRow } from "./sqlite-rows.ts";
@@ -18,13 +18,13 @@ export class SqliteUsage extends Usage {
   #space: Space = { capacity: undefined, used: 0 };
   #measuredAt = Number.NEGATIVE_INFINITY;
 
-  constructor(db: Database.Database, stateOf: (row: ClusterRow) => TokenState) {
+  constructor(db: Database.Database, toState: (row: ClusterRow) => StoredTokenState) {
     super();
     this.#db = db;
-    const steps = this.#countAll(stateOf);
+    const steps = this.#countAll(toState);
     // Run the first step at once. New tokens are not charged until the count reaches them, so a small registry should
     // be fully counted without waiting for a turn.
-    if (steps.next().done !== true) void ownLane.inSlices(steps);
+    if (steps.next().done !== true) void ownLane.runInSlices(steps);
   }
 
   get space(): Space {
@@ -44,20 +44,20 @@ export class SqliteUsage extends Usage {
   }
 
   /** Accounts for a durable change to the row with this creation index. */
-  replaced(createdIndex: number, before: TokenState, after: TokenState): void {
+  recordChange(createdIndex: number, before: StoredTokenState, after: StoredTokenState): void {
     if (createdIndex > this.#counted) return;
     this.count(after, 1);
     this.count(before, -1);
   }
 
-  *#countAll(stateOf: (row: ClusterRow) => TokenState): Generator<void, void> {
+  *#countAll(toState: (row: ClusterRow) => StoredTokenState): Generator<void, void> {
     try {
       const next = this.#db.prepare<[number], ClusterRow>(
         "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1",
       );
       let rows = 0;
       for (let row = next.get(0); row !== undefined; row = next.get(this.#counted)) {
-        this.count(stateOf(row), 1);
+        this.count(toState(row), 1);
         this.#counted = row.created_index;
         if (++rows % STEP_ROWS === 0) yield;
       }

@@ -6,15 +6,15 @@
 
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
-import type { Cluster, Token, Tombstone } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import { type Change, RejectedChangeError, type StoreStats } from "../store.ts";
+import { RejectedChangeError, type StoreChange, type StoreStats } from "../store.ts";
 import { FileGuard } from "./file-guard.ts";
 import { saveMembers } from "./save-members.ts";
-import { explained, toEnvironmentError } from "./sqlite-errors.ts";
+import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
 import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
 import {
   type ClusterRow,
@@ -50,7 +50,7 @@ export function openSqliteStore(
   logger: Logger = silentLogger,
   generationTokens?: number,
 ): Promise<SqliteStore> {
-  return settle<SqliteStore>(path, () => {
+  return toPromise<SqliteStore>(path, () => {
     const db = openRegistryFile(path, logger);
     try {
       const store = new SqliteStore(db, path, generationTokens);
@@ -65,8 +65,8 @@ export function openSqliteStore(
 }
 
 /** Wraps synchronous work in a promise and translates its errors. */
-function settle<T>(path: string, work: () => T): Promise<T> {
-  return new Promise((resolve) => resolve(explained(path, work)));
+function toPromise<T>(path: string, work: () => T): Promise<T> {
+  return new Promise((resolve) => resolve(withRegistryErrors(path, work)));
 }
 
 export class SqliteStore {
@@ -100,7 +100,7 @@ export class SqliteStore {
   }
 
   /** The first call starts to count the stored tokens. */
-  usage(): SqliteUsage {
+  getUsage(): SqliteUsage {
     this.#usage ??= new SqliteUsage(this.#db, (row) => toTombstone(row) ?? this.#loadCluster(row));
     return this.#usage;
   }
@@ -110,60 +110,60 @@ export class SqliteStore {
     return this.#lastIndex;
   }
 
-  savedTime(): Promise<number | undefined> {
-    return settle(this.#path, () => this.#sql.savedTime.get()?.saved_time ?? undefined);
+  readSavedTime(): Promise<number | undefined> {
+    return toPromise(this.#path, () => this.#sql.savedTime.get()?.saved_time ?? undefined);
   }
 
   saveTime(time: number, systemTime = time): Promise<number | undefined> {
-    return settle(this.#path, () => {
+    return toPromise(this.#path, () => {
       const previous = this.#sql.savedTime.get()?.system_time ?? undefined;
       this.#transact(() => this.#sql.saveTime.run(time, systemTime));
       return previous;
     });
   }
 
-  activity(): Promise<ReadonlyMap<string, string>> {
-    return settle(this.#path, () => new Map(this.#sql.allActivity.all().map((it) => [it.name, it.value])));
+  readActivity(): Promise<ReadonlyMap<string, string>> {
+    return toPromise(this.#path, () => new Map(this.#sql.allActivity.all().map((it) => [it.name, it.value])));
   }
 
   changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
-    return settle(this.#path, () => {
+    return toPromise(this.#path, () => {
       const before = this.#sql.activity.get(name)?.value;
       const after = JSON.stringify(change(before));
       if (after !== before) this.#transact(() => this.#sql.setActivity.run(name, after));
     });
   }
 
-  load(token: Token): Cluster | Tombstone | undefined {
-    return explained(this.#path, () => {
+  load(token: Token): TokenCluster | Tombstone | undefined {
+    return withRegistryErrors(this.#path, () => {
       const createdIndex = this.#tokens.find(token);
       const row = createdIndex === undefined ? undefined : this.#sql.cluster.get(createdIndex);
       return row && (toTombstone(row) ?? this.#loadCluster(row));
     });
   }
 
-  tokenOfLabel(label: string): Promise<Token | undefined> {
-    return settle(this.#path, () => {
+  findTokenByLabel(label: string): Promise<Token | undefined> {
+    return toPromise(this.#path, () => {
       const createdIndex = this.#tokens.findByLabel(label);
       return createdIndex === undefined ? undefined : this.#sql.token.get(createdIndex)?.token;
     });
   }
 
-  tokenOfIdempotencyHash(hash: string): Promise<Token | undefined> {
-    return settle(this.#path, () => this.#sql.tokenOfIdempotencyHash.get(hash)?.token);
+  findTokenByIdempotencyHash(hash: string): Promise<Token | undefined> {
+    return toPromise(this.#path, () => this.#sql.tokenByIdempotencyHash.get(hash)?.token);
   }
 
-  loadByDomain(domain: string): Promise<Cluster | undefined> {
-    return settle(this.#path, () => {
+  loadByDomain(domain: string): Promise<TokenCluster | undefined> {
+    return toPromise(this.#path, () => {
       const row = this.#sql.clusterByDomain.get(reverseLabels(domain));
       return row && this.#loadCluster(row);
     });
   }
 
-  domainBelow(domain: string): Promise<boolean> {
+  hasDomainBelow(domain: string): Promise<boolean> {
     const above = reverseLabels(domain);
     // "/" is the character after ".", so this range covers all subdomains.
-    return settle(this.#path, () => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
+    return toPromise(this.#path, () => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
   }
 
   /**
@@ -171,8 +171,8 @@ export class SqliteStore {
    * @throws EnvironmentError if the disk fails. Nothing was stored.
    * @throws RejectedChangeError if one change is at fault. Nothing was stored, and the others can be retried.
    */
-  commit(changes: readonly Change[], index: number): Promise<void> {
-    return settle(this.#path, () => {
+  commit(changes: readonly StoreChange[], index: number): Promise<void> {
+    return toPromise(this.#path, () => {
       assert(
         index >= this.#lastIndex,
         () => `batch up to index ${index} after ${this.#lastIndex}: the index decreased`,
@@ -189,7 +189,7 @@ export class SqliteStore {
               members += this.#save(change.before, change.after);
               if (change.before === undefined) clusters++;
             } else {
-              this.#retire(change.before, change.tombstone);
+              this.#markDeleted(change.before, change.tombstone);
               members -= change.before.members.length;
               clusters--;
             }
@@ -202,7 +202,7 @@ export class SqliteStore {
         this.#sql.setLastIndex.run(index);
       });
       for (const { before, after, tombstone } of changes)
-        this.#usage?.replaced((after ?? before).createdIndex, before, after ?? tombstone);
+        this.#usage?.recordChange((after ?? before).createdIndex, before, after ?? tombstone);
       this.#lastIndex = index;
       this.#clusters += clusters;
       this.#complete += complete;
@@ -210,17 +210,19 @@ export class SqliteStore {
     });
   }
 
-  expired(now: number, limit: number): Promise<readonly Cluster[]> {
-    return settle(this.#path, () => this.#loadPage(this.#sql.expired.all(now, limit)));
+  listExpired(now: number, limit: number): Promise<readonly TokenCluster[]> {
+    return toPromise(this.#path, () => this.#loadPage(this.#sql.expired.all(now, limit)));
   }
 
   forget(now: number, limit: number): Promise<number> {
-    return settle(this.#path, () => this.#dropRows(this.#sql.expiredTombstones.all(now, limit)).length);
+    return toPromise(this.#path, () => this.#dropRows(this.#sql.expiredTombstones.all(now, limit)).length);
   }
 
   /** Synchronously drops the tombstones with these creation indexes, and resolves to the indexes that still existed. */
   forgetRows(indexes: readonly number[]): Promise<readonly number[]> {
-    return settle(this.#path, () => this.#dropRows(indexes.flatMap((it) => this.#sql.cluster.get(it) ?? [])));
+    return toPromise(this.#path, () =>
+      this.#dropRows(indexes.flatMap((it) => this.#sql.cluster.get(it) ?? [])),
+    );
   }
 
   #dropRows(rows: readonly ClusterRow[]): readonly number[] {
@@ -231,7 +233,7 @@ export class SqliteStore {
         this.#tokens.drop(token, created_index);
       }
     });
-    for (const row of rows) this.#usage?.replaced(row.created_index, toTombstone(row), undefined);
+    for (const row of rows) this.#usage?.recordChange(row.created_index, toTombstone(row), undefined);
     return rows.map((row) => row.created_index);
   }
 
@@ -239,8 +241,8 @@ export class SqliteStore {
    * Returns the next few rows with their creation indexes. They include the old tombstones of a custom token that was
    * created again.
    */
-  scan(after: number): Promise<{ rows: Map<Cluster | Tombstone, number>; until: number | undefined }> {
-    return settle(this.#path, () => {
+  scan(after: number): Promise<{ rows: Map<TokenCluster | Tombstone, number>; until: number | undefined }> {
+    return toPromise(this.#path, () => {
       const read = this.#sql.clustersAfter.all(after, SCAN_ROWS);
       const page = this.#loadPage(read);
       const tombstones = read.map(toTombstone);
@@ -257,8 +259,8 @@ export class SqliteStore {
   search(
     afterCreatedIndex: number,
     query: Partial<TokenQuery>,
-  ): Promise<{ readonly clusters: readonly Cluster[]; readonly until: number | undefined }> {
-    return settle(this.#path, () => {
+  ): Promise<{ readonly clusters: readonly TokenCluster[]; readonly until: number | undefined }> {
+    return toPromise(this.#path, () => {
       this.#search ??= prepareSearch(this.#db);
       const { rows, until } = this.#search(afterCreatedIndex, query);
       const clusters = this.#loadPage(rows);
@@ -267,7 +269,7 @@ export class SqliteStore {
   }
 
   /** Yields every cluster and tombstone. The store cannot be written until the iteration ends. */
-  *states(): Generator<Cluster | Tombstone> {
+  *readStates(): Generator<TokenCluster | Tombstone> {
     for (const row of this.#db
       .prepare<[], ClusterRow>("SELECT * FROM clusters ORDER BY created_index")
       .iterate()) {
@@ -278,12 +280,12 @@ export class SqliteStore {
   }
 
   /** An upper bound on the number of items that `readStates` yields. */
-  rowCount(): number {
+  countRows(): number {
     return Number(this.#db.prepare("SELECT count(*) FROM clusters").pluck().get());
   }
 
   checkWritable(): Promise<void> {
-    return settle(this.#path, () => this.probe());
+    return toPromise(this.#path, () => this.probe());
   }
 
   /** Commits a real write. A rollback or a free-space check could succeed on a full or failing disk. */
@@ -292,7 +294,7 @@ export class SqliteStore {
   }
 
   stats(): Promise<StoreStats> {
-    return settle(this.#path, () => ({
+    return toPromise(this.#path, () => ({
       clusters: this.#clusters,
       complete: this.#complete,
       members: this.#members,
@@ -322,7 +324,7 @@ export class SqliteStore {
   }
 
   close(): Promise<void> {
-    return settle(this.#path, () => {
+    return toPromise(this.#path, () => {
       this.#db.close();
     });
   }
@@ -334,10 +336,10 @@ export class SqliteStore {
       try {
         work();
         this.#sql.commit.run();
-        this.#tokens.committed();
+        this.#tokens.onCommit();
       } catch (error) {
         // Some errors (full disk, failed I/O) have rolled back already.
-        this.#tokens.rolledBack();
+        this.#tokens.onRollback();
         if (this.#db.inTransaction) this.#sql.rollback.run();
         throw error;
       }
@@ -345,7 +347,7 @@ export class SqliteStore {
   }
 
   /** Writes a new or changed cluster, and returns the change in the number of members. */
-  #save(before: Cluster | undefined, after: Cluster): number {
+  #save(before: TokenCluster | undefined, after: TokenCluster): number {
     const sql = this.#sql;
     if (before === undefined) {
       sql.insertCluster.run(
@@ -392,18 +394,18 @@ export class SqliteStore {
   }
 
   /** Turns the row into a tombstone in place. Adjacent rows expire together, so this touches few pages. */
-  #retire(cluster: Cluster, { reason, at, forgetAt, isEvicted }: Tombstone): void {
+  #markDeleted(cluster: TokenCluster, { reason, at, forgetAt, isEvicted }: Tombstone): void {
     if (cluster.members.length > 0) this.#sql.deleteMembers.run(cluster.createdIndex);
     if (cluster.removed.length > 0) this.#sql.deleteRemoved.run(cluster.createdIndex);
     this.#sql.setTombstone.run(reason, at, forgetAt, isEvicted ? 1 : null, cluster.createdIndex);
   }
 
   /** Loads clusters until the page has PAGE_MEMBERS members. A query for each cluster would take ten times as long. */
-  #loadPage(rows: readonly ClusterRow[]): readonly Cluster[] {
-    const listOf = (some: readonly ClusterRow[]): string =>
+  #loadPage(rows: readonly ClusterRow[]): readonly TokenCluster[] {
+    const toIndexList = (some: readonly ClusterRow[]): string =>
       JSON.stringify(some.map((it) => it.created_index));
     const memberRows: MemberRow[] = [];
-    for (const row of this.#sql.members.iterate(listOf(rows))) {
+    for (const row of this.#sql.members.iterate(toIndexList(rows))) {
       if (memberRows.length >= PAGE_MEMBERS && row.cluster !== memberRows.at(-1)?.cluster) break;
       memberRows.push(row);
     }
@@ -414,7 +416,7 @@ export class SqliteStore {
       count += (members.get(index)?.length ?? 0) + (signed?.length ?? 0) / MEMBER_LENGTH;
       return fits;
     });
-    const removed = Map.groupBy(this.#sql.removed.all(listOf(page)), (it) => it.cluster);
+    const removed = Map.groupBy(this.#sql.removed.all(toIndexList(page)), (it) => it.cluster);
     return page.map((row) =>
       toCluster(
         row,
@@ -428,7 +430,7 @@ export class SqliteStore {
     );
   }
 
-  #loadCluster(row: ClusterRow): Cluster {
+  #loadCluster(row: ClusterRow): TokenCluster {
     return must(this.#loadPage([row])[0], () => "a page lacks its first cluster");
   }
 }

@@ -4,7 +4,7 @@
  * sorted buckets. A restart recovers unflushed tokens from the cluster rows.
  */
 import type Database from "better-sqlite3";
-import { keyOfLabel, keyOfToken } from "../token-key.ts";
+import { labelToKey, tokenToKey } from "../token-key.ts";
 
 /** The number of tokens that starts a flush. Memory holds at most two generations, about 15 MiB. */
 const GENERATION_TOKENS = 65_536;
@@ -33,7 +33,7 @@ export class TokenIndex {
   readonly #drop;
   readonly #setUntil;
   readonly #generationTokens: number;
-  #recent = newGeneration();
+  #recent = createGeneration();
   #flushing: Generation | undefined;
   /** The number of buckets of `#flushing` that are in the file. */
   #flushed = 0;
@@ -55,21 +55,22 @@ export class TokenIndex {
       `SELECT token, created_index FROM clusters
        WHERE created_index > (SELECT indexed_until FROM registry) AND kind = 'minted' ORDER BY created_index`,
     );
-    for (const row of unflushed.iterate()) remember(this.#recent, keyOfToken(row.token), row.created_index);
+    for (const row of unflushed.iterate())
+      addToGeneration(this.#recent, tokenToKey(row.token), row.created_index);
     // Frequent restarts must not postpone the flush of a full generation indefinitely.
     if (this.#recent.clusters.size >= generationTokens) db.transaction(() => this.#flushAll()).immediate();
   }
 
   /** Returns the creation index of the token's cluster, which is the key of its row. */
   find(token: string): number | undefined {
-    const key = keyOfToken(token);
+    const key = tokenToKey(token);
     // A token that was flushed before labels were hashed is its own key.
     return this.#get(key) ?? (key === token ? undefined : this.#select.get(token)?.cluster);
   }
 
   /** @param label A hashed label. */
   findByLabel(label: string): number | undefined {
-    return this.#get(keyOfLabel(label));
+    return this.#get(labelToKey(label));
   }
 
   #get(key: string): number | undefined {
@@ -81,17 +82,17 @@ export class TokenIndex {
   // ---- within a transaction
 
   addMinted(token: string, cluster: number): void {
-    this.#created.push([keyOfToken(token), cluster]);
+    this.#created.push([tokenToKey(token), cluster]);
   }
 
   /** Custom tokens are written immediately, because they are rare and a name can be reused. */
   addCustom(token: string, cluster: number): void {
-    this.#insert.run(keyOfToken(token), cluster);
+    this.#insert.run(tokenToKey(token), cluster);
   }
 
   /** Removes a token, unless it now refers to a newer cluster. */
   drop(token: string, cluster: number): void {
-    const key = keyOfToken(token);
+    const key = tokenToKey(token);
     if (this.#drop.run(key, cluster).changes === 0) this.#drop.run(token, cluster);
     // A rollback does not undo this, which is harmless because the tombstone has expired.
     for (const { clusters } of [this.#recent, this.#flushing ?? this.#recent])
@@ -104,7 +105,7 @@ export class TokenIndex {
     if (this.#flushing === undefined) {
       if (this.#recent.clusters.size < this.#generationTokens) return;
       this.#flushing = this.#recent;
-      this.#recent = newGeneration();
+      this.#recent = createGeneration();
       this.#flushed = 0;
       this.#flushedAfterCommit = 0;
       this.#credit = 0;
@@ -126,7 +127,7 @@ export class TokenIndex {
     const { buckets, clusters, until } = this.#recent;
     for (const bucket of buckets) this.#flushBucket(bucket ?? [], clusters);
     this.#setUntil.run(until);
-    this.#recent = newGeneration();
+    this.#recent = createGeneration();
   }
 
   #flushBucket(bucket: readonly string[], clusters: ReadonlyMap<string, number>): void {
@@ -138,24 +139,24 @@ export class TokenIndex {
 
   // ---- after a transaction
 
-  committed(): void {
-    for (const [key, cluster] of this.#created) remember(this.#recent, key, cluster);
+  onCommit(): void {
+    for (const [key, cluster] of this.#created) addToGeneration(this.#recent, key, cluster);
     this.#created = [];
     this.#flushed = this.#flushedAfterCommit;
     if (this.#flushed === BUCKETS) this.#flushing = undefined;
   }
 
-  rolledBack(): void {
+  onRollback(): void {
     this.#created = [];
     this.#flushedAfterCommit = this.#flushed;
   }
 }
 
-function newGeneration(): Generation {
+function createGeneration(): Generation {
   return { clusters: new Map(), buckets: Array.from({ length: BUCKETS }, () => undefined), until: 0 };
 }
 
-function remember(generation: Generation, key: string, cluster: number): void {
+function addToGeneration(generation: Generation, key: string, cluster: number): void {
   generation.clusters.set(key, cluster);
   generation.until = cluster;
   const at = Number.parseInt(key.slice(0, 2), 16);

@@ -3,13 +3,13 @@
  * replay the announcement that it withdrew. It is dropped earlier only if a later announcement needs its slot. Pure.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { isFault } from "#wire/signed/judge-health.ts";
+import { isFault } from "#wire/signed/assess-health.ts";
 import { ANNOUNCEMENT_TTL_MS, type Announcement, type Envelope } from "#wire/signed/messages.ts";
-import type { Cluster, SignedCluster } from "../cluster.ts";
-import type { Outcome, Rules, SignedMoment } from "../cluster-rules.ts";
+import type { SignedTokenCluster, TokenCluster } from "../cluster.ts";
+import type { RuleOutcome, Rules, SignedMoment } from "../cluster-rules.ts";
 import { countAnnouncementSlots } from "../storage/stored-size.ts";
-import { wantedSizeOf } from "./current-members.ts";
-import { messageIn } from "./stored-messages.ts";
+import { getWantedSize } from "./current-members.ts";
+import { readStoredMessage } from "./stored-messages.ts";
 
 /**
  * How far an announcement's time may lie in the future. Machines use the service's clock, so this only allows for the
@@ -24,19 +24,19 @@ const REFILL_MS = 60_000;
 /** @throws RefusedError wrong_clock, value_malformed, too_many_members. */
 export function acceptAnnouncement(
   rules: Rules,
-  cluster: SignedCluster,
+  cluster: SignedTokenCluster,
   message: Announcement,
   envelope: Envelope,
   { now, systemNow }: SignedMoment,
-): Outcome {
+): RuleOutcome {
   checkTime(message, systemNow);
   checkLength(envelope);
   const kept = dropExpired(cluster.signed.announcements, systemNow) ?? [];
-  const messages = kept.map((each) => messageIn("announcement", each));
+  const messages = kept.map((each) => readStoredMessage("announcement", each));
   let slot = messages.findIndex((each) => identifyMachine(each) === identifyMachine(message));
   const earlier = messages[slot];
   if (earlier !== undefined && earlier.time >= message.time) return { state: cluster };
-  const slots = countAnnouncementSlots(Math.max(cluster.size, wantedSizeOf(cluster)));
+  const slots = countAnnouncementSlots(Math.max(cluster.size, getWantedSize(cluster)));
   if (!hasRoom(message, earlier, messages, slots)) {
     if (message.kind === "resolved") return { state: cluster };
     slot = findWithdrawnSlot(message, messages, slots);
@@ -68,7 +68,7 @@ export function dropExpired(
   announcements: readonly Envelope[] | undefined,
   now: number,
 ): Envelope[] | undefined {
-  const kept = announcements?.filter((each) => isCurrent(messageIn("announcement", each), now));
+  const kept = announcements?.filter((each) => isCurrent(readStoredMessage("announcement", each), now));
   return kept?.length === 0 ? undefined : kept;
 }
 
@@ -114,10 +114,10 @@ function isIdle({ kind }: Announcement): boolean {
 }
 
 /** Extends the token's lifetime, because a cluster that has a fault and cannot report still needs its token. */
-function postponeExpiry(rules: Rules, { expiresAt }: Cluster, now: number): number | undefined {
+function postponeExpiry(rules: Rules, { expiresAt }: TokenCluster, now: number): number | undefined {
   if (expiresAt === undefined) return undefined;
-  const lifeMs = Math.max(rules.reportTtlMs ?? rules.tokenTtlMs, ANNOUNCEMENT_TTL_MS);
-  return Math.max(expiresAt, now + Math.round(lifeMs));
+  const lifetimeMs = Math.max(rules.reportTtlMs ?? rules.tokenTtlMs, ANNOUNCEMENT_TTL_MS);
+  return Math.max(expiresAt, now + Math.round(lifetimeMs));
 }
 
 function isCurrent({ time }: Announcement, now: number): boolean {

@@ -1,42 +1,48 @@
 /** Decides what a verified message does to its token. Like cluster-rules.ts, it throws a RefusedError or returns the new state. */
 
 import { formatDuration } from "#lib/flags/flags.ts";
-import { REPORT_INTERVAL_MS, unhealthyMembers } from "#wire/signed/judge-health.ts";
-import { checkFounderProtection } from "#wire/signed/judge-protection.ts";
+import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
+import { checkFounderProtection } from "#wire/signed/check-protection.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Deletion,
   type Descriptor,
-  isNewer,
-  type Message,
+  hasSameMembers,
+  isNewerReport,
   type Report,
+  type SignedMessage,
   type SignedRegistration,
-  sameMembers,
 } from "#wire/signed/messages.ts";
-import { isTwin, supersedes } from "#wire/signed/supersedes.ts";
+import { isSameFounder, supersedes } from "#wire/signed/supersedes.ts";
 import { checkDomain } from "../check-domain.ts";
-import { type Cluster, isSealed, type SignedCluster, type Token, type Tombstone } from "../cluster.ts";
+import {
+  isSealed,
+  type SignedTokenCluster,
+  type Token,
+  type TokenCluster,
+  type Tombstone,
+} from "../cluster.ts";
 import {
   checkSize,
   createCluster,
-  deletionOf,
   isCluster,
-  type Outcome,
+  type RuleOutcome,
   type Rules,
-  refuseGone,
   registerMember,
+  rejectMissingToken,
   type SignedMoment,
-  type TokenState,
+  type StoredTokenState,
+  toDeletionTombstone,
   VALUES_LENGTH_MAX,
 } from "../cluster-rules.ts";
-import { memberIdOf } from "../member-id.ts";
+import { computeDiscoveryMemberId } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
-import { refuse } from "../refusal.ts";
+import { rejectRequest } from "../rejection.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
-import { placesOf, usePrepaidMessage } from "../storage/stored-size.ts";
+import { countPrepaidMembers, usePrepaidMessage } from "../storage/stored-size.ts";
 import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
-import { wantedSizeOf } from "./current-members.ts";
-import { descriptorOf, messageIn, reportOf } from "./stored-messages.ts";
+import { getWantedSize } from "./current-members.ts";
+import { getStoredDescriptor, getStoredReport, readStoredMessage } from "./stored-messages.ts";
 
 /**
  * A report that comes at least this long after the previous one is free of charge. In a crowded store that keeps old
@@ -47,21 +53,21 @@ const FREE_REPORT_MS = 3_600_000;
 const SPARE_MEMBERS = 2;
 
 /** Returns false for a custom token that took this name before signed tokens existed. */
-export function isSignedCluster(state: TokenState): state is SignedCluster {
+export function isSignedCluster(state: StoredTokenState): state is SignedTokenCluster {
   return isCluster(state) && state.signed !== undefined;
 }
 
 /** Whether the cluster should report although nothing has changed. */
-export function isReportDue(cluster: Cluster, now: number): boolean {
-  return hasPaused(cluster, now, REPORT_INTERVAL_MS);
+export function isReportDue(cluster: TokenCluster, now: number): boolean {
+  return isReportOlderThan(cluster, now, REPORT_INTERVAL_MS);
 }
 
 /**
  * Whether the last report is at least `pauseMs` old, or half of the time from that report to the token's expiry has
  * passed.
  */
-function hasPaused(
-  { signed, expiresAt = Number.POSITIVE_INFINITY }: Cluster,
+function isReportOlderThan(
+  { signed, expiresAt = Number.POSITIVE_INFINITY }: TokenCluster,
   now: number,
   pauseMs: number,
 ): boolean {
@@ -75,21 +81,22 @@ function hasPaused(
  */
 export function acceptMessage(
   rules: Rules,
-  state: TokenState,
+  state: StoredTokenState,
   request: SignedRequest,
   moment: SignedMoment,
-): Outcome {
+): RuleOutcome {
   const { message } = request;
-  if (!isSignedCluster(state)) return create(rules, isCluster(state) ? undefined : state, request, moment);
+  if (!isSignedCluster(state))
+    return createSignedToken(rules, isCluster(state) ? undefined : state, request, moment);
   switch (message.purpose) {
     case "descriptor":
       return claimDomain(rules, state, message, request, moment);
     case "registration":
-      return register(state, message, request, moment);
+      return acceptRegistration(state, message, request, moment);
     case "report":
-      return follow(rules, state, message, request, moment);
+      return acceptReport(rules, state, message, request, moment);
     case "deletion":
-      return retire(rules, state, message, moment);
+      return acceptDeletion(rules, state, message, moment);
     case "announcement":
       return acceptAnnouncement(rules, state, message, request.envelope, moment);
     default:
@@ -97,16 +104,16 @@ export function acceptMessage(
   }
 }
 
-function create(
+function createSignedToken(
   rules: Rules,
   tombstone: Tombstone | undefined,
   request: SignedRequest,
   moment: SignedMoment,
-): Outcome {
+): RuleOutcome {
   const { message, envelope } = request;
-  if (message.purpose !== "descriptor" && message.purpose !== "report") return refuseGone(tombstone);
+  if (message.purpose !== "descriptor" && message.purpose !== "report") return rejectMissingToken(tombstone);
   if (tombstone?.reason === "deleted" && (message.purpose === "report" || message.time <= tombstone.at))
-    refuseGone(tombstone);
+    rejectMissingToken(tombstone);
   if (message.purpose === "report" || message.time > moment.systemNow) checkClock(message, moment);
   else if (moment.systemNow - message.time > CLOCK_SKEW_MAX_MS) {
     // A descriptor without a window is valid only while its time is current.
@@ -115,13 +122,13 @@ function create(
   }
   const { token, size, label, domain, clientPort, srvName } = message;
   const settings = { size, label, clientPort, srvName, domain };
-  const cluster: SignedCluster = {
+  const cluster: SignedTokenCluster = {
     ...createCluster(rules, token as Token, { ...settings, caller: request.creator(), baseUrl: "" }, moment),
     kind: "signed",
     signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
   };
   if (message.purpose === "descriptor") return { state: cluster, events: 1 };
-  const { state } = follow(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
+  const { state } = acceptReport(rules, { ...cluster, expiresAt: undefined }, message, request, moment);
   return { state, events: 1 };
 }
 
@@ -132,13 +139,13 @@ function create(
  */
 function claimDomain(
   rules: Rules,
-  cluster: SignedCluster,
+  cluster: SignedTokenCluster,
   descriptor: Descriptor,
   request: SignedRequest,
   moment: SignedMoment,
-): Outcome {
+): RuleOutcome {
   const { domain } = descriptor;
-  if (cluster.domain !== undefined || domain === undefined || domain !== reportOf(cluster)?.domain)
+  if (cluster.domain !== undefined || domain === undefined || domain !== getStoredReport(cluster)?.domain)
     return { state: cluster };
   checkClock(descriptor, moment);
   // Claiming a domain needs the same key as creating a token.
@@ -153,14 +160,14 @@ function claimDomain(
  * Converts a signed registration to the request that the discovery protocols would carry. Its ID is provisional and
  * only identifies its URLs: see `withFinalIds`.
  */
-export function registerRequestOf(
+export function toRegisterRequest(
   { token, name, peerUrls }: SignedRegistration,
   from: string,
 ): RegisterRequest {
   return {
     token: token as Token,
     protocol: "v3",
-    id: memberIdOf(peerUrls, token),
+    id: computeDiscoveryMemberId(peerUrls, token),
     value: peerUrls
       .toSorted()
       .map((url) => `${name}=${url}`)
@@ -170,62 +177,62 @@ export function registerRequestOf(
   };
 }
 
-function register(
-  cluster: SignedCluster,
+function acceptRegistration(
+  cluster: SignedTokenCluster,
   message: SignedRegistration,
   { envelope, from }: SignedRequest,
   moment: SignedMoment,
-): Outcome {
-  const descriptor = descriptorOf(cluster);
+): RuleOutcome {
+  const descriptor = getStoredDescriptor(cluster);
   if (descriptor === undefined || isSealed(cluster)) return { state: cluster };
-  const stored = cluster.signed.registrations.map((each) => messageIn("registration", each));
+  const stored = cluster.signed.registrations.map((each) => readStoredMessage("registration", each));
   // Check for a replay first, so that a replayed message does not even leave a refusal on the token.
   if (stored.some((each) => supersedes(each, message))) return { state: cluster };
   checkClock(message, moment);
   checkWindow(descriptor, moment);
   // Founders check the protection themselves, but they cannot see another founder that registers at the same time.
-  const others = stored.filter((each) => each.nonce !== message.nonce && !isTwin(each, message));
+  const others = stored.filter((each) => each.nonce !== message.nonce && !isSameFounder(each, message));
   if (message.protection !== undefined) checkFounderProtection(message.protection, others);
   // No member starts before the token is complete, so a founder with a new name or address can give up its old slot.
-  const oldRank = stored.findIndex((each) => each.nonce === message.nonce && !isTwin(each, message));
+  const oldRank = stored.findIndex((each) => each.nonce === message.nonce && !isSameFounder(each, message));
   const members = cluster.members.filter((_, rank) => rank !== oldRank);
-  const plan = registerMember({ ...cluster, members }, registerRequestOf(message, from), moment);
+  const plan = registerMember({ ...cluster, members }, toRegisterRequest(message, from), moment);
   const registrations = cluster.signed.registrations
     .filter((_, rank) => rank !== oldRank)
     .toSpliced(plan.rank, 1, envelope);
   const length = registrations.reduce((sum, each) => sum + each.message.length, 0);
   if (length > VALUES_LENGTH_MAX)
-    refuse(
+    rejectRequest(
       "too_many_members",
       `the registrations would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
   const state = { ...plan.cluster, signed: { ...cluster.signed, registrations } };
   const hasMoved = oldRank >= 0;
-  const isFounder = plan.created && !hasMoved && plan.rank < placesOf(cluster);
+  const isFounder = plan.created && !hasMoved && plan.rank < countPrepaidMembers(cluster);
   return { ...prepay(state, isFounder, moment.now), events: plan.created || hasMoved ? 1 : 0, plan };
 }
 
-function follow(
+function acceptReport(
   rules: Rules,
-  cluster: SignedCluster,
+  cluster: SignedTokenCluster,
   report: Report,
   { envelope, from }: SignedRequest,
   moment: SignedMoment,
-): Outcome {
+): RuleOutcome {
   const { now, nextIndex } = moment;
-  const last = reportOf(cluster);
-  if (last !== undefined && !isNewer(report, last))
-    refuse(
+  const last = getStoredReport(cluster);
+  if (last !== undefined && !isNewerReport(report, last))
+    rejectRequest(
       "report_stale",
       `the token has report ${last.sequence} of generation ${last.generation}, so report ${report.sequence} of generation ${report.generation} is not newer; read the token and the members again`,
     );
   checkClock(report, moment);
-  if (last !== undefined && last.clusterId !== report.clusterId) checkThisLife(cluster, report);
+  if (last !== undefined && last.clusterId !== report.clusterId) checkNotBeforeCreation(cluster, report);
   // A lower --max-size must not stop the reports of an existing cluster.
-  if (report.size !== wantedSizeOf(cluster)) checkSize(rules, report.size);
+  if (report.size !== getWantedSize(cluster)) checkSize(rules, report.size);
   const membersMax = Math.max(rules.maxSize, report.size) + SPARE_MEMBERS;
   if (report.members.length > Math.max(membersMax, last?.members.length ?? 0))
-    refuse(
+    rejectRequest(
       "size_out_of_range",
       `the report has ${report.members.length} members, more than ${membersMax}; remove members, or ask the operator to raise --max-size`,
     );
@@ -237,7 +244,7 @@ function follow(
   const announcements = dropExpired(stored, moment.systemNow);
   const state = {
     ...cluster,
-    expiresAt: expiryAfterReport(rules, cluster, now),
+    expiresAt: computeExpiryAfterReport(rules, cluster, now),
     sealedIndex: cluster.sealedIndex ?? nextIndex,
     signed: {
       ...kept,
@@ -247,12 +254,13 @@ function follow(
       reportedFrom: from,
     },
   };
-  const isFree = hasPaused(cluster, now, FREE_REPORT_MS);
-  const isRenewal = last?.size === report.size && sameMembers(report.members, last.members);
+  const isFree = isReportOlderThan(cluster, now, FREE_REPORT_MS);
+  const isRenewal = last?.size === report.size && hasSameMembers(report.members, last.members);
   if (!isRenewal) return { ...prepay(state, isFree, now), events: 1 };
   // The members are unchanged, so do not use up a prepaid message. Raise the DNS serial only if a change in health
   // affects the DNS records.
-  const hasSameRecords = unhealthyMembers(report.health).join() === unhealthyMembers(last.health).join();
+  const hasSameRecords =
+    listUnhealthyMembers(report.health).join() === listUnhealthyMembers(last.health).join();
   return {
     state,
     isPrepaid: isFree,
@@ -265,24 +273,29 @@ function follow(
  * Uses one of the token's prepaid messages for a change, if any is left.
  * @param isFree Whether the change counts as prepaid without using a message.
  */
-function prepay(state: SignedCluster, isFree: boolean, now: number): Outcome {
+function prepay(state: SignedTokenCluster, isFree: boolean, now: number): RuleOutcome {
   const busyUntil = isFree ? undefined : usePrepaidMessage(state.signed.busyUntil, now);
   if (busyUntil === undefined) return { state, isPrepaid: isFree };
   return { state: { ...state, signed: { ...state.signed, busyUntil } }, isPrepaid: true };
 }
 
-function retire(rules: Rules, cluster: SignedCluster, deletion: Deletion, moment: SignedMoment): Outcome {
+function acceptDeletion(
+  rules: Rules,
+  cluster: SignedTokenCluster,
+  deletion: Deletion,
+  moment: SignedMoment,
+): RuleOutcome {
   checkClock(deletion, moment);
-  checkThisLife(cluster, deletion);
-  return { state: deletionOf(rules, cluster, moment.now), events: 1 };
+  checkNotBeforeCreation(cluster, deletion);
+  return { state: toDeletionTombstone(rules, cluster, moment.now), events: 1 };
 }
 
 /**
  * Returns the token's expiry after a report. A report never shortens the lifetime, so it does not undo an extension.
  */
-function expiryAfterReport(
+function computeExpiryAfterReport(
   { reportTtlMs }: Rules,
-  { domain, expiresAt = 0 }: Cluster,
+  { domain, expiresAt = 0 }: TokenCluster,
   now: number,
 ): number | undefined {
   if (reportTtlMs === undefined || domain !== undefined) return undefined;
@@ -293,11 +306,11 @@ function expiryAfterReport(
  * Rejects a message whose time is not current. Anybody with the URL can read a message, and must not be able to replay
  * it much later.
  */
-function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): void {
+function checkClock({ purpose, time }: SignedMessage, { systemNow }: SignedMoment): void {
   if (Math.abs(time - systemNow) <= CLOCK_SKEW_MAX_MS) return;
-  refuse(
+  rejectRequest(
     "wrong_clock",
-    `the ${purpose} was signed at ${isoTime(time)}, but the service's clock says ${isoTime(systemNow)}, and the two may differ by ${formatDuration(CLOCK_SKEW_MAX_MS)}; correct the wrong clock, and try again`,
+    `the ${purpose} was signed at ${toIsoTime(time)}, but the service's clock says ${toIsoTime(systemNow)}, and the two may differ by ${formatDuration(CLOCK_SKEW_MAX_MS)}; correct the wrong clock, and try again`,
   );
 }
 
@@ -305,25 +318,25 @@ function checkClock({ purpose, time }: Message, { systemNow }: SignedMoment): vo
  * Rejects a message from before the token's creation. If a token was deleted and created again, messages for the old
  * token must not be replayed.
  */
-function checkThisLife(cluster: Cluster, { purpose, time, to }: Message): void {
+function checkNotBeforeCreation(cluster: TokenCluster, { purpose, time, to }: SignedMessage): void {
   // `checkRecipient` has already checked the message's challenge, which is more reliable than comparing two clocks.
   if (to !== undefined) return;
-  const createdAt = descriptorOf(cluster)?.time ?? 0;
+  const createdAt = getStoredDescriptor(cluster)?.time ?? 0;
   if (time >= createdAt) return;
-  refuse(
+  rejectRequest(
     "wrong_clock",
-    `the ${purpose} was signed at ${isoTime(time)}, before the token was created at ${isoTime(createdAt)}; check this machine's clock, and try again`,
+    `the ${purpose} was signed at ${toIsoTime(time)}, before the token was created at ${toIsoTime(createdAt)}; check this machine's clock, and try again`,
   );
 }
 
 function checkWindow({ foundUntil }: Descriptor, { systemNow }: SignedMoment): void {
   if (systemNow <= foundUntil) return;
-  refuse(
+  rejectRequest(
     "window_ended",
-    `${foundUntil === 0 ? "this token has no founding window" : `the founding window ended at ${isoTime(foundUntil)}`}; for a new cluster, get a token with \`quorate new --signed\`; for a running one, use \`quorate adopt\``,
+    `${foundUntil === 0 ? "this token has no founding window" : `the founding window ended at ${toIsoTime(foundUntil)}`}; for a new cluster, get a token with \`quorate new --signed\`; for a running one, use \`quorate adopt\``,
   );
 }
 
-function isoTime(ms: number): string {
+function toIsoTime(ms: number): string {
   return new Date(ms).toISOString();
 }

@@ -6,18 +6,18 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { RefusedError } from "#lib/errors.ts";
-import type { Cluster } from "../cluster.ts";
-import { isCluster, type TokenState } from "../cluster-rules.ts";
+import type { TokenCluster } from "../cluster.ts";
+import { isCluster, type StoredTokenState } from "../cluster-rules.ts";
 import type { SignedRequest } from "../requests.ts";
 import { isSignedCluster } from "./accept-message.ts";
-import { descriptorOf, reportOf } from "./stored-messages.ts";
+import { getStoredDescriptor, getStoredReport } from "./stored-messages.ts";
 
 /**
  * Returns the value that a message must repeat. It is public, and all front ends of a registry agree on it.
  * @param cluster Undefined if the token does not exist. The challenge then depends only on `--public-url`, because
  *   founders must be able to send the descriptor again after a lost registry.
  */
-export function getChallenge(cluster: Cluster | undefined, publicUrl = ""): string {
+export function getChallenge(cluster: TokenCluster | undefined, publicUrl = ""): string {
   if (cluster !== undefined) return `${Math.floor(cluster.createdAt)}-${cluster.createdIndex}`;
   return `new-${bytesToHex(sha256(utf8ToBytes(publicUrl))).slice(0, 16)}`;
 }
@@ -27,7 +27,7 @@ export function getChallenge(cluster: Cluster | undefined, publicUrl = ""): stri
  * @param state The token's state, with expiry applied.
  * @throws RefusedError report_stale if the signer should read the token again, or bad_signature for a deletion.
  */
-export function checkRecipient(state: TokenState, { message, publicUrl }: SignedRequest): void {
+export function checkRecipient(state: StoredTokenState, { message, publicUrl }: SignedRequest): void {
   const { purpose, to } = message;
   if (to === undefined) return;
   const cluster = isSignedCluster(state) ? state : undefined;
@@ -48,8 +48,8 @@ export function checkRecipient(state: TokenState, { message, publicUrl }: Signed
  * Checks the URL to which a deletion was sent. A service that the token no longer uses could relay our challenge as its
  * own, but it cannot change the URL that the operator typed.
  */
-function checkOrigin(cluster: Cluster, origin: string, publicUrl: string | undefined): void {
-  const used = (reportOf(cluster) ?? descriptorOf(cluster))?.to?.origin ?? origin;
+function checkOrigin(cluster: TokenCluster, origin: string, publicUrl: string | undefined): void {
+  const used = (getStoredReport(cluster) ?? getStoredDescriptor(cluster))?.to?.origin ?? origin;
   if (origin === used || `${publicUrl}/`.startsWith(`${origin}/`)) return;
   throw new RefusedError(
     "bad_signature",

@@ -5,43 +5,43 @@ import {
   type Descriptor,
   type Envelope,
   isLive,
-  type Message,
-  type MessageOf,
+  type MessageByPurpose,
   type Purpose,
   type Report,
+  type SignedMessage,
 } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
-import type { Cluster } from "../cluster.ts";
+import type { TokenCluster } from "../cluster.ts";
 
-const parsed = new WeakMap<Envelope, Message>();
+const parsed = new WeakMap<Envelope, SignedMessage>();
 
 /** Parses a stored envelope, once. Throws if the store has damaged it. */
-export function anyMessageIn(envelope: Envelope): Message {
+export function readAnyMessage(envelope: Envelope): SignedMessage {
   const message = parsed.get(envelope) ?? parseMessage(envelope.message);
   parsed.set(envelope, message);
   return message;
 }
 
 /** @throws InvariantError if the stored message has another purpose. */
-export function messageIn<P extends Purpose>(purpose: P, envelope: Envelope): MessageOf<P> {
-  const message = anyMessageIn(envelope);
+export function readStoredMessage<P extends Purpose>(purpose: P, envelope: Envelope): MessageByPurpose<P> {
+  const message = readAnyMessage(envelope);
   assert(message.purpose === purpose, () => `a ${message.purpose} is stored as a ${purpose}`);
-  return message as MessageOf<P>;
+  return message as MessageByPurpose<P>;
 }
 
 /** The token's descriptor. Undefined for an open token, and for a token that was created by a report. */
-export function descriptorOf({ signed }: Pick<Cluster, "signed">): Descriptor | undefined {
-  return signed?.descriptor && messageIn("descriptor", signed.descriptor);
+export function getStoredDescriptor({ signed }: Pick<TokenCluster, "signed">): Descriptor | undefined {
+  return signed?.descriptor && readStoredMessage("descriptor", signed.descriptor);
 }
 
 /** The last report. Undefined for an open token, and until the cluster has reported. */
-export function reportOf({ signed }: Cluster): Report | undefined {
-  return signed?.report && messageIn("report", signed.report);
+export function getStoredReport({ signed }: TokenCluster): Report | undefined {
+  return signed?.report && readStoredMessage("report", signed.report);
 }
 
 /** Lists the announcements that are live at `now`, in milliseconds since 1970. Pass 0 to include the expired ones. */
-export function listAnnouncements({ signed }: Cluster, now: number): Announcement[] {
+export function listAnnouncements({ signed }: TokenCluster, now: number): Announcement[] {
   return (signed?.announcements ?? [])
-    .map((each) => messageIn("announcement", each))
+    .map((each) => readStoredMessage("announcement", each))
     .filter((each) => isLive(each, now));
 }

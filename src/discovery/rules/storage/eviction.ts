@@ -4,7 +4,7 @@
  */
 import { type Client, identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { type Cluster, hasRegistered, type Tombstone, votersOf } from "../cluster.ts";
+import { hasRegistered, listRegisteredVoters, type TokenCluster, type Tombstone } from "../cluster.ts";
 import { isCluster, isExpired } from "../cluster-rules.ts";
 import { getCreatorBytes, getPayer, hasAllFounders, isSignedDeletion } from "./stored-size.ts";
 
@@ -29,13 +29,13 @@ const STEP_ADDRESSES = 1000;
 /** An address loses its tokens in this order of classes. */
 const EVICTION_ORDER = ["tombstone", "unused", "used", "justFounded"] as const;
 type Evictable = (typeof EVICTION_ORDER)[number];
-export type Standing = Evictable | "protected";
+export type EvictionClass = Evictable | "protected";
 
 /**
  * Returns whether a token is protected from eviction, or else its place in the eviction order.
  * @param now Milliseconds since 1970.
  */
-export function judgeStanding(state: Cluster | Tombstone, now: number): Standing {
+export function classifyForEviction(state: TokenCluster | Tombstone, now: number): EvictionClass {
   if (state.createdBy !== undefined) return "protected";
   if (!isCluster(state)) {
     // Keep a deleted signed token's tombstone for as long as anybody could replay the token's last report or
@@ -50,7 +50,7 @@ export function judgeStanding(state: Cluster | Tombstone, now: number): Standing
   // Announcements count too. A cluster without a quorum cannot report, and needs its token for the recovery.
   if (reportedAt !== undefined)
     return now - Math.max(reportedAt, announcingUntil) < REPORT_PROTECTED_MS ? "protected" : "used";
-  const founders = votersOf(state).filter(hasRegistered);
+  const founders = listRegisteredVoters(state).filter(hasRegistered);
   if (founders.length === 0) return now - state.createdAt < UNUSED_PROTECTED_MS ? "protected" : "unused";
   const idleMs = now - Math.max(...founders.map(({ registeredAt }) => registeredAt));
   if (state.signed === undefined && hasAllFounders(state))
@@ -62,7 +62,7 @@ export function judgeStanding(state: Cluster | Tombstone, now: number): Standing
  * Returns the tombstone of an evicted token. The token counts as expired, so that a signed token's cluster can create
  * it again with its next report.
  */
-export function toEvicted(cluster: Cluster, now: number, keptMs: number): Tombstone {
+export function toEvicted(cluster: TokenCluster, now: number, keptMs: number): Tombstone {
   const { token, createdFrom, idempotencyHash } = cluster;
   return {
     token,
@@ -76,8 +76,8 @@ export function toEvicted(cluster: Cluster, now: number, keptMs: number): Tombst
 }
 
 /** A token as eviction sees it. */
-export interface Candidate extends Client {
-  readonly standing: Standing;
+export interface EvictionCandidate extends Client {
+  readonly standing: EvictionClass;
   /**
    * Only the bytes that are charged to the creator, so that nobody can get another client's token evicted by filling
    * it.
@@ -85,18 +85,22 @@ export interface Candidate extends Client {
   readonly bytes: number;
 }
 
-export function toCandidate(state: Cluster | Tombstone, keepsHistory: boolean, now: number): Candidate {
+export function toCandidate(
+  state: TokenCluster | Tombstone,
+  keepsHistory: boolean,
+  now: number,
+): EvictionCandidate {
   const payer = getPayer(state);
   return {
     ...identifyClient(payer),
     // Tokens from older releases have no recorded creator. Protect them, because they would otherwise look like one
     // large network.
-    standing: payer === "" ? "protected" : judgeStanding(state, now),
+    standing: payer === "" ? "protected" : classifyForEviction(state, now),
     bytes: getCreatorBytes(state, keepsHistory),
   };
 }
 
-type BytesByStanding = Record<Standing, number>;
+type BytesByClass = Record<EvictionClass, number>;
 
 /**
  * Plans an eviction in two passes over the tokens, and stores only sums. First call `count` for each token, then
@@ -104,12 +108,12 @@ type BytesByStanding = Record<Standing, number>;
  */
 export class EvictionPlan {
   /** The bytes by network and address. */
-  readonly #held = new Map<string, Map<string, BytesByStanding>>();
+  readonly #held = new Map<string, Map<string, BytesByClass>>();
   /** The bytes that are still to be evicted from each network, and from each class of each address. */
   readonly #quotas = new Map<string, number>();
 
-  count({ network, address, standing, bytes }: Candidate): void {
-    const addresses = this.#held.get(network) ?? new Map<string, BytesByStanding>();
+  count({ network, address, standing, bytes }: EvictionCandidate): void {
+    const addresses = this.#held.get(network) ?? new Map<string, BytesByClass>();
     const held = addresses.get(address) ?? { tombstone: 0, unused: 0, used: 0, justFounded: 0, protected: 0 };
     held[standing] += bytes;
     this.#held.set(network, addresses.set(address, held));
@@ -153,7 +157,7 @@ export class EvictionPlan {
   }
 
   /** Returns whether the token is to be evicted, and counts it if so. */
-  take({ network, address, standing, bytes }: Candidate): boolean {
+  take({ network, address, standing, bytes }: EvictionCandidate): boolean {
     const names = [network, `${address} ${standing}`];
     if (names.some((name) => (this.#quotas.get(name) ?? 0) <= 0)) return false;
     for (const name of names) this.#quotas.set(name, (this.#quotas.get(name) ?? 0) - bytes);
@@ -169,7 +173,7 @@ interface Holder {
 
 interface AddressHolder extends Holder {
   readonly address: string;
-  readonly held: BytesByStanding;
+  readonly held: BytesByClass;
 }
 
 /**
@@ -182,16 +186,16 @@ function* cutHeaviest<T extends Holder>(
 ): Generator<void, (readonly [T, number])[]> {
   const getLoss = ({ bytes, spare }: Holder, level: number): number =>
     Math.max(0, Math.min(spare, bytes - level));
-  const able = holders.filter(({ spare }) => spare > 0);
+  const reducible = holders.filter(({ spare }) => spare > 0);
   let low = 0;
-  let high = able.reduce((most, { bytes }) => Math.max(most, bytes), 0);
+  let high = reducible.reduce((most, { bytes }) => Math.max(most, bytes), 0);
   while (low < high) {
     const level = Math.ceil((low + high) / 2);
-    if (able.reduce((freed, holder) => freed + getLoss(holder, level), 0) >= wanted) low = level;
+    if (reducible.reduce((freed, holder) => freed + getLoss(holder, level), 0) >= wanted) low = level;
     else high = level - 1;
-    if (able.length >= STEP_ADDRESSES) yield;
+    if (reducible.length >= STEP_ADDRESSES) yield;
   }
-  return able.map((holder) => [holder, getLoss(holder, low)] as const).filter(([, loss]) => loss > 0);
+  return reducible.map((holder) => [holder, getLoss(holder, low)] as const).filter(([, loss]) => loss > 0);
 }
 
 function sum(numbers: readonly number[]): number {

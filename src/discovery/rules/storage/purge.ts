@@ -1,10 +1,10 @@
 /** Selects the tokens and tombstones that an operator deletes in bulk. Pure. */
 import { RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import type { Cluster, Tombstone } from "../cluster.ts";
+import type { TokenCluster, Tombstone } from "../cluster.ts";
 import { isCluster } from "../cluster-rules.ts";
-import { judgeStanding } from "./eviction.ts";
-import { eachCharge, getPayer } from "./stored-size.ts";
+import { classifyForEviction } from "./eviction.ts";
+import { forEachCharge, getPayer } from "./stored-size.ts";
 
 /** A token must match every filter that is set. */
 export interface PurgeQuery {
@@ -35,8 +35,8 @@ export function checkPurgeQuery({ networks, label, olderThanMs, newerThanMs }: P
  * not match.
  * @param now Milliseconds since 1970.
  */
-export function judgePurge(
-  state: Cluster | Tombstone,
+export function evaluatePurge(
+  state: TokenCluster | Tombstone,
   { networks, label, olderThanMs, newerThanMs, includesProtected, previewedAt }: PurgeQuery,
   now: number,
 ): "deleted" | "kept" | undefined {
@@ -49,7 +49,7 @@ export function judgePurge(
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs);
   if (!isMatch) return undefined;
-  const standing = judgeStanding(state, now);
+  const standing = classifyForEviction(state, now);
   const isProtected = !isCreator || standing === "protected" || standing === "justFounded";
   return isProtected && !includesProtected ? "kept" : "deleted";
 }
@@ -59,10 +59,10 @@ export function judgePurge(
  * attacker could escape a purge by creating tokens from one network and filling them from others. Such a token may also
  * belong to a victim, so the caller treats it as protected.
  */
-function isFilledBy(state: Cluster | Tombstone, networks: readonly string[]): boolean {
+function isFilledBy(state: TokenCluster | Tombstone, networks: readonly string[]): boolean {
   if (state.createdBy !== undefined) return false;
   let lead = 0;
-  eachCharge(state, false, (payer, bytes) => {
+  forEachCharge(state, false, (payer, bytes) => {
     lead += networks.includes(identifyClient(payer).network) ? bytes : -bytes;
   });
   return lead > 0;

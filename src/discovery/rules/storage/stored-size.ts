@@ -6,7 +6,13 @@
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { ANNOUNCEMENTS_MAX, type Envelope } from "#wire/signed/messages.ts";
-import { type Cluster, hasRegistered, type Member, type Tombstone, votersOf } from "../cluster.ts";
+import {
+  hasRegistered,
+  listRegisteredVoters,
+  type TokenCluster,
+  type TokenMember,
+  type Tombstone,
+} from "../cluster.ts";
 import { isCluster } from "../cluster-rules.ts";
 
 /**
@@ -23,17 +29,17 @@ const ANNOUNCEMENT_ROOM = 1024;
 /**
  * The creator prepays for at most this many members. Further members are charged to the addresses that register them.
  */
-const PLACES_MAX = 15;
+const PREPAID_MEMBERS_MAX = 15;
 /** A signed token has paid for this many messages in quick succession, and regains one every MESSAGE_REFILL_MS. */
 const MESSAGES_PREPAID = 4;
 const MESSAGE_REFILL_MS = 1_800_000;
 
 /** Caches the size of each member. Members are immutable, and a token can have a thousand of them. */
-const memberSizes = new WeakMap<Member, number>();
+const memberSizes = new WeakMap<TokenMember, number>();
 
 /** Returns the number of members that the creator has paid for. */
-export function placesOf({ size }: Cluster): number {
-  return Math.min(size, PLACES_MAX);
+export function countPrepaidMembers({ size }: TokenCluster): number {
+  return Math.min(size, PREPAID_MEMBERS_MAX);
 }
 
 /** Returns the number of machines that can announce themselves: every member, its replacement, and two more of each. */
@@ -42,49 +48,50 @@ export function countAnnouncementSlots(size: number): number {
 }
 
 /** Returns an upper estimate of the bytes of one version of a token. */
-export function storedBytes(state: Cluster | Tombstone): number {
-  let total = ownBytes(state);
+export function estimateStoredBytes(state: TokenCluster | Tombstone): number {
+  let total = getOwnBytes(state);
   if (!isCluster(state)) return total;
-  eachPart(state, (_, bytes) => {
+  forEachPart(state, (_, bytes) => {
     total += bytes;
   });
   return total;
 }
 
 /** Returns the address that pays for a token, or `key NAME`, which counts as a network of its own. */
-export function getPayer({ createdBy, createdFrom = "" }: Cluster | Tombstone): string {
+export function getPayer({ createdBy, createdFrom = "" }: TokenCluster | Tombstone): string {
   return createdBy === undefined ? createdFrom : `key ${createdBy}`;
 }
 
 /**
- * Calls `charge` with each payer's address, possibly several times. The sum is at least `storedBytes`.
+ * Calls `charge` with each payer's address, possibly several times. The sum is at least `estimateStoredBytes`.
  * A charge is pinned if eviction may be unable to free it: its token can be protected, or belongs to somebody else.
  * @param keepsHistory Whether the store keeps old versions. The creator then also pays for those of the prepaid changes.
  */
-export function eachCharge(
-  state: Cluster | Tombstone,
+export function forEachCharge(
+  state: TokenCluster | Tombstone,
   keepsHistory: boolean,
   charge: (address: string, bytes: number, isPinned: boolean) => void,
 ): void {
   const creator = getPayer(state);
   const isPinned = canBeProtected(state);
-  if (!isCluster(state)) return charge(creator, ownBytes(state), isPinned);
+  if (!isCluster(state)) return charge(creator, getOwnBytes(state), isPinned);
   charge(
     creator,
-    prepaidBytes(state) * (1 + (keepsHistory ? prepaidVersions(state) : 0)) + getAnnouncementRoom(state),
+    getPrepaidBytes(state) * (1 + (keepsHistory ? countPrepaidVersions(state) : 0)) +
+      getAnnouncementRoom(state),
     isPinned,
   );
-  eachPart(state, (address, bytes, room) => {
+  forEachPart(state, (address, bytes, room) => {
     const payer = address || creator;
     if (bytes > room) charge(payer, bytes - room, isPinned || !isSameClient(payer, creator));
   });
 }
 
 /** Returns the part of a token's charges that its creator pays. */
-export function getCreatorBytes(state: Cluster | Tombstone, keepsHistory: boolean): number {
+export function getCreatorBytes(state: TokenCluster | Tombstone, keepsHistory: boolean): number {
   const creator = getPayer(state);
   let total = 0;
-  eachCharge(state, keepsHistory, (address, bytes) => {
+  forEachCharge(state, keepsHistory, (address, bytes) => {
     if (isSameClient(address, creator)) total += bytes;
   });
   return total;
@@ -94,8 +101,8 @@ function isSameClient(one: string, other: string): boolean {
   return identifyClient(one).address === identifyClient(other).address;
 }
 
-/** Whether `judgeStanding` in eviction.ts protects the token now, or could do so after a prepaid change. */
-function canBeProtected(state: Cluster | Tombstone): boolean {
+/** Whether `classifyForEviction` in eviction.ts protects the token now, or could do so after a prepaid change. */
+function canBeProtected(state: TokenCluster | Tombstone): boolean {
   if (state.createdBy !== undefined) return true;
   if (!isCluster(state)) return isSignedDeletion(state);
   return state.signed !== undefined || state.domain !== undefined || !hasAllFounders(state);
@@ -106,14 +113,16 @@ export function isSignedDeletion({ token, reason }: Tombstone): boolean {
   return reason === "deleted" && /^[0-9a-f]{48}$/.test(token);
 }
 
-export function hasAllFounders(cluster: Cluster): boolean {
-  return cluster.members.length >= cluster.size && votersOf(cluster).every(hasRegistered);
+export function hasAllFounders(cluster: TokenCluster): boolean {
+  return cluster.members.length >= cluster.size && listRegisteredVoters(cluster).every(hasRegistered);
 }
 
 /** Returns the size up to which a token can grow without a further charge, apart from its announcements. */
-export function prepaidBytes(cluster: Cluster): number {
-  const open = ownBytes(cluster) + placesOf(cluster) * (MEMBER_ROOM + FIXED_BYTES.removal);
-  return cluster.signed === undefined ? open : open + placesOf(cluster) * MEMBER_ROOM + reportRoom(cluster);
+export function getPrepaidBytes(cluster: TokenCluster): number {
+  const open = getOwnBytes(cluster) + countPrepaidMembers(cluster) * (MEMBER_ROOM + FIXED_BYTES.removal);
+  return cluster.signed === undefined
+    ? open
+    : open + countPrepaidMembers(cluster) * MEMBER_ROOM + getReportRoom(cluster);
 }
 
 /**
@@ -129,36 +138,42 @@ export function usePrepaidMessage(busyUntil: number | undefined, now: number): n
  * The number of old versions that the creator prepays for. Each founder causes two writes, but the token has only half
  * of its final size on average, so one version per founder is enough.
  */
-function prepaidVersions(cluster: Cluster): number {
+function countPrepaidVersions(cluster: TokenCluster): number {
   const isFounded = cluster.signed?.report !== undefined || hasAllFounders(cluster);
-  return Math.max(isFounded ? 0 : placesOf(cluster), cluster.signed === undefined ? 0 : MESSAGES_PREPAID);
+  return Math.max(
+    isFounded ? 0 : countPrepaidMembers(cluster),
+    cluster.signed === undefined ? 0 : MESSAGES_PREPAID,
+  );
 }
 
 /** Visits everything that is added to a token after its creation, and its declared members. `room` is the prepaid part. */
-function eachPart(cluster: Cluster, visit: (address: string, bytes: number, room: number) => void): void {
+function forEachPart(
+  cluster: TokenCluster,
+  visit: (address: string, bytes: number, room: number) => void,
+): void {
   const { members, removed, refusals = [], signed } = cluster;
-  const places = placesOf(cluster);
+  const prepaidMembers = countPrepaidMembers(cluster);
   for (let rank = 0, member = members[0]; member !== undefined; member = members[++rank]) {
-    const room = rank < places ? MEMBER_ROOM : 0;
-    visit(member.from, memberBytes(member), room);
-    if (signed !== undefined) visit(member.from, envelopeBytes(signed.registrations[rank]), room);
+    const room = rank < prepaidMembers ? MEMBER_ROOM : 0;
+    visit(member.from, getMemberBytes(member), room);
+    if (signed !== undefined) visit(member.from, getEnvelopeBytes(signed.registrations[rank]), room);
   }
   for (const [at, { from = "" }] of removed.entries())
-    visit(from, FIXED_BYTES.removal, at < places ? FIXED_BYTES.removal : 0);
+    visit(from, FIXED_BYTES.removal, at < prepaidMembers ? FIXED_BYTES.removal : 0);
   for (const { address, name, reason, advice, code } of refusals)
     visit(
       address,
-      FIXED_BYTES.refusal + textBytes(address + name + reason + JSON.stringify({ advice, code })),
+      FIXED_BYTES.refusal + getTextBytes(address + name + reason + JSON.stringify({ advice, code })),
       0,
     );
   if (signed === undefined) return;
   const { reportedFrom = "", report, announcements = [] } = signed;
-  visit(reportedFrom, envelopeBytes(report), reportRoom(cluster));
-  const announcedBytes = announcements.reduce((sum, each) => sum + envelopeBytes(each), 0);
+  visit(reportedFrom, getEnvelopeBytes(report), getReportRoom(cluster));
+  const announcedBytes = announcements.reduce((sum, each) => sum + getEnvelopeBytes(each), 0);
   visit(reportedFrom, announcedBytes, getAnnouncementRoom(cluster));
 }
 
-function getAnnouncementRoom({ signed, size }: Cluster): number {
+function getAnnouncementRoom({ signed, size }: TokenCluster): number {
   return signed === undefined ? 0 : countAnnouncementSlots(size) * ANNOUNCEMENT_ROOM;
 }
 
@@ -166,34 +181,34 @@ function getAnnouncementRoom({ signed, size }: Cluster): number {
  * Returns the size of a token without its members and other parts. The name counts four times, because it is also in
  * the token's key, and in the key and value that schedule its expiry.
  */
-function ownBytes(state: Cluster | Tombstone): number {
+function getOwnBytes(state: TokenCluster | Tombstone): number {
   const hashes = state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES;
-  if (!isCluster(state)) return FIXED_BYTES.tombstone + hashes + 4 * textBytes(state.token);
-  const name = 4 * (state.kind === "custom" ? textBytes(state.token) : state.token.length);
+  if (!isCluster(state)) return FIXED_BYTES.tombstone + hashes + 4 * getTextBytes(state.token);
+  const name = 4 * (state.kind === "custom" ? getTextBytes(state.token) : state.token.length);
   const { domain = "", label = "", createdBy = "", srvName = "", signed } = state;
   const settings = 2 * domain.length + label.length + createdBy.length + srvName.length;
-  return FIXED_BYTES.token + hashes + name + settings + envelopeBytes(signed?.descriptor);
+  return FIXED_BYTES.token + hashes + name + settings + getEnvelopeBytes(signed?.descriptor);
 }
 
-function reportRoom(cluster: Cluster): number {
-  return (placesOf(cluster) + 1) * MEMBER_ROOM;
+function getReportRoom(cluster: TokenCluster): number {
+  return (countPrepaidMembers(cluster) + 1) * MEMBER_ROOM;
 }
 
-function memberBytes(member: Member): number {
+function getMemberBytes(member: TokenMember): number {
   let bytes = memberSizes.get(member);
   if (bytes === undefined) {
     const { value, name, peerUrls, from, discoveryUrl = "", connection = "" } = member;
-    bytes = FIXED_BYTES.member + textBytes([value, name, from, discoveryUrl, connection, ...peerUrls]);
+    bytes = FIXED_BYTES.member + getTextBytes([value, name, from, discoveryUrl, connection, ...peerUrls]);
     memberSizes.set(member, bytes);
   }
   return bytes;
 }
 
-function envelopeBytes(envelope: Envelope | undefined): number {
-  return envelope === undefined ? 0 : FIXED_BYTES.envelope + textBytes(envelope.message);
+function getEnvelopeBytes(envelope: Envelope | undefined): number {
+  return envelope === undefined ? 0 : FIXED_BYTES.envelope + getTextBytes(envelope.message);
 }
 
-function textBytes(text: string | readonly string[]): number {
+function getTextBytes(text: string | readonly string[]): number {
   if (typeof text === "string" && /^[\w/-]*$/.test(text)) return text.length + 2;
   const json = JSON.stringify(text);
   // Skip the encoding for ASCII, because it allocates a buffer, and every front end measures every new member.

@@ -30,13 +30,13 @@ export function parseTarget(target: string): RequestTarget | undefined {
 }
 
 /** Cleans a path like `ServeMux`, which keeps a trailing slash. */
-export function muxPath(path: string): string {
+export function cleanMuxPath(path: string): string {
   const clean = cleanPath(path);
   return path.endsWith("/") && clean !== "/" ? `${clean}/` : clean;
 }
 
 /** Builds a `Location` header from a decoded path. */
-export function locationOf(path: string, query: string): string {
+export function formatLocationHeader(path: string, query: string): string {
   // Go escapes a few characters that `encodeURI` keeps.
   const text = encodeURI(path.toWellFormed()).replace(
     /[!#'()*?]/g,
@@ -54,7 +54,7 @@ const HTML_ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /** The body of Go's 301. */
-export function movedPage(location: string): string {
+export function renderMovedPage(location: string): string {
   const shown = location.replace(/[&<>"']/g, (character) => HTML_ESCAPES[character] ?? character);
   return `<a href="${shown}">Moved Permanently</a>.\n\n`;
 }

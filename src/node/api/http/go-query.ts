@@ -3,9 +3,9 @@
  * see them. Pure. Source: Go `net/url/url.go` parseQuery, `net/http/request.go` parsePostForm.
  */
 
-import { decodeLikeGo, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { decodeLikeGo, decodeRawText } from "#lib/bytes/raw-text.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { goQuote } from "#lib/go/quote.ts";
 
 /** The first value of each parameter, and the parse error if there was one. */
 export interface Parameters {
@@ -42,7 +42,7 @@ export function parseParameters(text: string): Parameters {
 }
 
 /** Returns all values of one parameter, skipping malformed pairs. */
-export function parameterValues(query: string, name: string): readonly string[] {
+export function getParameterValues(query: string, name: string): readonly string[] {
   return query
     .split("&", PARAMETERS_MAX)
     .map((piece) => parseParameters(piece).values.get(name))
@@ -65,11 +65,11 @@ const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
 
 /** Decodes a name or value of a query, in which `+` means a space. */
 function unescapeQuery(text: string): string | BrokenEscape {
-  return unescapePercent(text.includes("+") ? plusToSpace(text) : text, text);
+  return unescapePercent(text.includes("+") ? replacePlusWithSpace(text) : text, text);
 }
 
 /** Works on bytes, because a form may contain millions of plus signs and `replaceAll` allocates for each match. */
-function plusToSpace(text: string): string {
+function replacePlusWithSpace(text: string): string {
   const bytes = utf8Encode(text);
   for (let at = 0; at < bytes.length; at++) if (bytes[at] === PLUS) bytes[at] = SPACE;
   return utf8Decode(bytes);
@@ -84,23 +84,23 @@ export function unescapePercent(text: string, original = text): string | BrokenE
   const broken = BROKEN_ESCAPE.exec(text);
   if (broken !== null) {
     const escape = utf8Encode(original.slice(broken.index, broken.index + 4)).subarray(0, 3);
-    return { message: `invalid URL escape ${quoted(textOfRaw(escape))}` };
+    return { message: `invalid URL escape ${goQuote(decodeRawText(escape))}` };
   }
   try {
     return decodeURIComponent(text);
   } catch {
-    return decodeLikeGo(bytesOf(text));
+    return decodeLikeGo(unescapeToBytes(text));
   }
 }
 
-function bytesOf(text: string): Uint8Array {
+function unescapeToBytes(text: string): Uint8Array {
   const source = utf8Encode(text);
   const bytes = new Uint8Array(source.length);
   let length = 0;
   for (let at = 0; at < source.length; at++) {
     const byte = source[at] ?? 0;
     if (byte === PERCENT) {
-      bytes[length++] = hexValue(source[at + 1]) * 16 + hexValue(source[at + 2]);
+      bytes[length++] = parseHexDigit(source[at + 1]) * 16 + parseHexDigit(source[at + 2]);
       at += 2;
     } else bytes[length++] = byte;
   }
@@ -111,7 +111,7 @@ const SPACE = 0x20;
 const PERCENT = 0x25;
 const PLUS = 0x2b;
 
-const hexValue = (digit = 0): number => (digit & 0xf) + (digit > 0x39 ? 9 : 0);
+const parseHexDigit = (digit = 0): number => (digit & 0xf) + (digit > 0x39 ? 9 : 0);
 
 const UINT64_MAX = 2n ** 64n - 1n;
 
@@ -134,11 +134,11 @@ export function parseMediaType(header: string): {
 } {
   const end = header.indexOf(";");
   const base = (end === -1 ? header : header.slice(0, end)).trim().toLowerCase();
-  const error = mediaTypeError(base) ?? (end === -1 ? undefined : parametersError(header.slice(end)));
+  const error = checkMediaType(base) ?? (end === -1 ? undefined : checkMediaParameters(header.slice(end)));
   return { type: base, error };
 }
 
-function mediaTypeError(base: string): string | undefined {
+function checkMediaType(base: string): string | undefined {
   const type = MEDIA_TYPE.exec(base)?.[1];
   if (type === undefined) return "mime: no media type";
   const rest = base.slice(type.length);
@@ -149,7 +149,7 @@ function mediaTypeError(base: string): string | undefined {
   return rest.length > subtype.length + 1 ? "mime: unexpected content after media subtype" : undefined;
 }
 
-function parametersError(parameters: string): string | undefined {
+function checkMediaParameters(parameters: string): string | undefined {
   const seen = new Set<string>();
   let rest = parameters;
   while (rest !== "") {

@@ -4,7 +4,7 @@
  */
 import { type ApiResponse, type HeaderList, plainError } from "./response.ts";
 
-const ANY_ORIGIN = corsHeadersFor("*");
+const ANY_ORIGIN = buildCorsHeaders("*");
 
 export class HostAndOriginPolicy {
   readonly #origins: ReadonlySet<string> | undefined;
@@ -17,16 +17,16 @@ export class HostAndOriginPolicy {
   }
 
   /** Returns an error response if the Host header is not whitelisted (DNS rebinding, CVE-2018-5702). */
-  refuseHost(host: string): ApiResponse | undefined {
+  checkHost(host: string): ApiResponse | undefined {
     if (this.#hosts === undefined) return undefined;
-    const name = hostName(host);
-    return this.#hosts.has(name) ? undefined : plainError(421, unrecognizedHost(name));
+    const name = removePort(host);
+    return this.#hosts.has(name) ? undefined : plainError(421, describeUnrecognizedHost(name));
   }
 
   /** Returns no headers for an origin that is not allowed. */
   corsHeaders(origin: string): HeaderList {
     if (this.#origins === undefined) return ANY_ORIGIN;
-    return this.#origins.has(origin) ? corsHeadersFor(origin) : [];
+    return this.#origins.has(origin) ? buildCorsHeaders(origin) : [];
   }
 }
 
@@ -35,7 +35,7 @@ function toAllowList(list: readonly string[]): ReadonlySet<string> | undefined {
   return list.length === 0 || list.includes("*") ? undefined : new Set(list);
 }
 
-function corsHeadersFor(origin: string): HeaderList {
+function buildCorsHeaders(origin: string): HeaderList {
   return [
     "Access-Control-Allow-Headers",
     "accept, content-type, authorization",
@@ -47,12 +47,12 @@ function corsHeadersFor(origin: string): HeaderList {
 }
 
 /** Removes the port like Go's `net.SplitHostPort`. A host that cannot be split is returned unchanged. */
-function hostName(host: string): string {
+function removePort(host: string): string {
   const match = /^(?:\[([^[\]]*)\]|([^:[\]]*)):[^:[\]]*$/.exec(host);
   return match === null ? host : (match[1] ?? match[2] ?? "");
 }
 
-function unrecognizedHost(host: string): string {
+function describeUnrecognizedHost(host: string): string {
   return `
 etcd received your request, but the Host header was unrecognized.
 

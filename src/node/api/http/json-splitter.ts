@@ -97,7 +97,7 @@ export class JsonSplitter {
       const byte = bytes[at] ?? 0;
       if (byte === QUOTE) break;
       if (byte === BACKSLASH) at += 1;
-      else if (byte < SPACE) throw unexpected(byte);
+      else if (byte < SPACE) throw unexpectedByteError(byte);
     }
     this.#isInString = at >= bytes.length;
     this.#isEscaped = at > bytes.length;
@@ -123,12 +123,12 @@ export class JsonSplitter {
       this.#isInString = true;
       this.#isEmpty = false;
     } else if (byte === COLON || byte === COMMA) {
-      if (this.#expected !== byte) throw unexpected(byte);
+      if (this.#expected !== byte) throw unexpectedByteError(byte);
       this.#expected = byte === COLON ? VALUE : this.#nextMember;
     } else if (byte === this.#closers.pop() && (this.#expected === COMMA || this.#isEmpty)) {
       this.#expected = COMMA;
       this.#isEmpty = false;
-    } else throw unexpected(byte);
+    } else throw unexpectedByteError(byte);
   }
 
   get #nextMember(): number {
@@ -136,7 +136,7 @@ export class JsonSplitter {
   }
 
   #startValue(byte: number): void {
-    if (this.#expected !== VALUE) throw unexpected(byte);
+    if (this.#expected !== VALUE) throw unexpectedByteError(byte);
     this.#expected = COMMA;
     this.#isEmpty = false;
     this.#values += 1;
@@ -157,7 +157,7 @@ export function parseJson(text: string): Json {
 const isSpace = (byte: number | undefined): boolean =>
   byte === SPACE || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 
-function unexpected(byte: number): JsonError {
+function unexpectedByteError(byte: number): JsonError {
   const name = byte > SPACE && byte < 0x7f ? `'${String.fromCharCode(byte)}'` : `byte 0x${byte.toString(16)}`;
   return new JsonError(`invalid JSON: unexpected ${name}`);
 }

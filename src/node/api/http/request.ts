@@ -4,8 +4,8 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
-import { type Lane, laneOf } from "#lib/limits/scheduler.ts";
-import { commonNameOf } from "#wire/pki/common-name.ts";
+import { getLane, type Lane } from "#lib/limits/scheduler.ts";
+import { getCommonName } from "#wire/pki/common-name.ts";
 import type { ApiResponse } from "./response.ts";
 
 export interface ApiRequest {
@@ -28,7 +28,7 @@ export interface ApiRequest {
     lost: (error: BodyLostError) => void,
   ): void;
   /** Returns the common names in the client's verified certificate chain, leaf first. */
-  certificateNames(): readonly string[];
+  getCertificateNames(): readonly string[];
 }
 
 export type Handler = (request: ApiRequest) => ApiResponse | Promise<ApiResponse>;
@@ -58,7 +58,7 @@ export class IncomingRequest implements ApiRequest {
   }
 
   get lane(): Lane {
-    return laneOf(this.#incoming);
+    return getLane(this.#incoming);
   }
 
   header(name: string): string {
@@ -93,7 +93,7 @@ export class IncomingRequest implements ApiRequest {
       else body.push(chunk);
       if (lane.takeTurn()) return;
       incoming.pause();
-      lane.later(() => incoming.resume());
+      lane.runLater(() => incoming.resume());
     });
     incoming.on("end", () => {
       isFinished = true;
@@ -108,13 +108,13 @@ export class IncomingRequest implements ApiRequest {
     incoming.on("close", fail);
   }
 
-  certificateNames(): readonly string[] {
+  getCertificateNames(): readonly string[] {
     const { socket } = this.#incoming;
     if (!isEncrypted(socket) || !socket.authorized) return [];
     const names: string[] = [];
     let certificate: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
     while (certificate?.subject !== undefined && names.length < CHAIN_LENGTH_MAX) {
-      names.push(commonNameOf(certificate) ?? "");
+      names.push(getCommonName(certificate) ?? "");
       const issuer: DetailedPeerCertificate | undefined = certificate.issuerCertificate;
       certificate = issuer === certificate ? undefined : issuer;
     }

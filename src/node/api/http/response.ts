@@ -2,10 +2,10 @@
  * HTTP responses as values, in the formats that etcd uses. Header names have Go's capitalization. Pure. Source: etcd
  * `server/etcdserver/api/v2http/httptypes/errors.go`, Go `net/http`.
  */
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import { renderError } from "#node/state/v2store/render.ts";
 import { V2_ERRORS, type V2Error } from "#node/state/v2store/v2-error.ts";
-import { locationOf, movedPage } from "./go-path.ts";
+import { formatLocationHeader, renderMovedPage } from "./go-path.ts";
 
 /** Alternating names and values. */
 export type HeaderList = readonly string[];
@@ -77,12 +77,12 @@ export function notFound(): ApiResponse {
  * @param path The decoded target path.
  */
 export function redirect(method: string, path: string, query: string): ApiResponse {
-  const location = locationOf(path, query);
+  const location = formatLocationHeader(path, query);
   const isRead = method === "GET" || method === "HEAD";
   return {
     status: 301,
     headers: [...(isRead ? ["Content-Type", "text/html; charset=utf-8"] : []), "Location", location],
-    body: method === "GET" ? movedPage(location) : "",
+    body: method === "GET" ? renderMovedPage(location) : "",
   };
 }
 
@@ -93,7 +93,7 @@ export function methodNotAllowed(allow: string, headers: HeaderList = []): ApiRe
 
 /** etcd's error format outside `/v2/keys`. It has no trailing newline. */
 export function messageError(status: number, message: string, headers: HeaderList = []): ApiResponse {
-  return jsonResponse(status, `{"message":${goString(message)}}`, headers);
+  return jsonResponse(status, `{"message":${toGoJsonString(message)}}`, headers);
 }
 
 /** etcd's error format for `/v2/keys`. */

@@ -3,10 +3,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
-import { laneOf } from "#lib/limits/scheduler.ts";
-import type { Account } from "#lib/limits/slow-client-budget.ts";
-import { metricsText } from "#lib/metrics.ts";
-import { muxPath, type RequestTarget } from "./go-path.ts";
+import { getLane } from "#lib/limits/scheduler.ts";
+import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
+import { renderMetrics } from "#lib/metrics.ts";
+import { cleanMuxPath, type RequestTarget } from "./go-path.ts";
 import {
   type ApiResponse,
   type HeaderList,
@@ -42,7 +42,7 @@ export function sendLong(outgoing: ServerResponse, response: LongResponse, extra
     return;
   }
   chargeHeldBytes(outgoing, response);
-  const next = (): void => laneOf(outgoing.req).later(step);
+  const next = (): void => getLane(outgoing.req).runLater(step);
   const step = (): void => {
     if (outgoing.destroyed) return;
     const piece = response.pieces.next();
@@ -63,15 +63,20 @@ export function sendStream(outgoing: ServerResponse, response: StreamResponse, e
     end: (text) => void outgoing.end(text),
     onDrained: (drained) => void outgoing.on("drain", drained),
   });
-  whenClosed(outgoing, stop);
+  onResponseClosed(outgoing, stop);
 }
 
 /**
  * Runs `work` when the client has room for a response of `bytes`, which stay reserved until the response ends.
  * A client that has too many waiting requests gets 429 instead.
  */
-export function whenRoom(outgoing: ServerResponse, bytes: number, extra: HeaderList, work: () => void): void {
-  const account = bytes < TINY_BYTES ? undefined : accountOfRequest(outgoing.req);
+export function runWhenClientHasRoom(
+  outgoing: ServerResponse,
+  bytes: number,
+  extra: HeaderList,
+  work: () => void,
+): void {
+  const account = bytes < TINY_BYTES ? undefined : findRequestAccount(outgoing.req);
   if (account === undefined) {
     work();
     return;
@@ -83,23 +88,23 @@ export function whenRoom(outgoing: ServerResponse, bytes: number, extra: HeaderL
     else sendResponse(outgoing, plainError(429, "Too Many Requests", ["Retry-After", "1"]), extra);
   };
   attempt();
-  whenClosed(outgoing, () => reservation.release());
+  onResponseClosed(outgoing, () => reservation.release());
 }
 
 /**
  * Returns the client's account in the slow-client budget, or undefined if the budget does not cover this connection.
  */
-export function accountOfRequest({ socket }: IncomingMessage): Account | undefined {
-  return Http1Meter.of(socket)?.account;
+export function findRequestAccount({ socket }: IncomingMessage): BudgetAccount | undefined {
+  return Http1Meter.find(socket)?.account;
 }
 
 function chargeHeldBytes({ req }: ServerResponse, { heldBytes }: LongResponse | StreamResponse): void {
-  const meter = Http1Meter.of(req.socket);
+  const meter = Http1Meter.find(req.socket);
   if (meter !== undefined) meter.heldBytes = heldBytes;
 }
 
 /** Calls back when the response is complete or the client is gone, immediately if that has already happened. */
-export function whenClosed(outgoing: ServerResponse, then: () => void): void {
+export function onResponseClosed(outgoing: ServerResponse, then: () => void): void {
   if (outgoing.destroyed) then();
   else outgoing.once("close", then);
 }
@@ -130,12 +135,16 @@ export function redirectIfUnclean(
   { path, query }: RequestTarget,
   extra: HeaderList,
 ): boolean {
-  const clean = muxPath(path);
+  const clean = cleanMuxPath(path);
   if (clean !== path) sendResponse(outgoing, redirect(outgoing.req.method ?? "", clean, query), extra);
   return clean !== path;
 }
 
 /** The page at `/metrics`, for any method. */
-export async function metricsResponse(registry: Registry): Promise<ApiResponse> {
-  return { status: 200, headers: ["Content-Type", registry.contentType], body: await metricsText(registry) };
+export async function buildMetricsResponse(registry: Registry): Promise<ApiResponse> {
+  return {
+    status: 200,
+    headers: ["Content-Type", registry.contentType],
+    body: await renderMetrics(registry),
+  };
 }

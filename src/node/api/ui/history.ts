@@ -1,6 +1,6 @@
 /** Recent samples for the charts of the status page. Pure. */
 
-export interface Sample {
+export interface ChartSample {
   /** Milliseconds, on any clock. */
   readonly at: number;
   /** Database size in bytes. */
@@ -15,9 +15,9 @@ export const SAMPLE_INTERVAL_MS = 2000;
 /** Three minutes of samples. */
 export const SAMPLES_MAX = 90;
 /** A sample that follows sooner than this is dropped, because rates over short intervals are noisy. */
-const APART_MS = 1000;
+const SAMPLE_GAP_MS_MIN = 1000;
 /** After a longer gap between samples, the older ones are discarded. */
-const GAP_MS = 10_000;
+const SAMPLE_GAP_MS_MAX = 10_000;
 
 export interface Rates {
   /** Database sizes in bytes. All series have their oldest value first. */
@@ -29,22 +29,22 @@ export interface Rates {
 }
 
 export class History {
-  #samples: readonly Sample[] = [];
+  #samples: readonly ChartSample[] = [];
 
-  add(sample: Sample): void {
+  add(sample: ChartSample): void {
     const last = this.#samples.at(-1);
-    if (last !== undefined && sample.at - last.at < APART_MS) return;
-    const kept = last === undefined || sample.at - last.at > GAP_MS ? [] : this.#samples;
+    if (last !== undefined && sample.at - last.at < SAMPLE_GAP_MS_MIN) return;
+    const kept = last === undefined || sample.at - last.at > SAMPLE_GAP_MS_MAX ? [] : this.#samples;
     // Keep one extra sample, because each rate needs two.
     this.#samples = [...kept, sample].slice(-SAMPLES_MAX - 1);
   }
 
-  rates(): Rates {
-    const perSecond = (of: (sample: Sample) => number): number[] =>
+  computeRates(): Rates {
+    const perSecond = (select: (sample: ChartSample) => number): number[] =>
       this.#samples.slice(1).map((sample, before) => {
         const from = this.#samples[before] ?? sample;
         // Restoring a snapshot from the leader may reset a counter.
-        return Math.max(0, ((of(sample) - of(from)) * 1000) / (sample.at - from.at));
+        return Math.max(0, ((select(sample) - select(from)) * 1000) / (sample.at - from.at));
       });
     return {
       size: this.#samples.map(({ size }) => size),

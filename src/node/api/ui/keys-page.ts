@@ -1,14 +1,20 @@
 /** The pages of the key browser for both APIs: a folder listing and a single key. */
 import { html } from "hono/html";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { banner, verdict } from "#wire/web/status.ts";
-import { textOfValue } from "./key-text.ts";
-import { type FolderEntry, KEY_LENGTH_MAX, type KeyEntry, type KeyView, type Level } from "./keys.ts";
-import { hexDump, indentedJson } from "./value-text.ts";
+import {
+  type FolderEntry,
+  type FolderListing,
+  KEY_LENGTH_MAX,
+  type KeyEntry,
+  type KeyView,
+} from "./key-access.ts";
+import { toPrintableText } from "./key-text.ts";
+import { formatHexDump, indentJson } from "./value-text.ts";
 
-export interface Content {
+export interface UiPageContent {
   readonly title: string;
   readonly main: Markup;
 }
@@ -33,46 +39,46 @@ const CRUMB_LENGTH_MAX = 512;
 const LONG_KEY_SHOWN = 100;
 
 /** Lists as many entries as fit into a page, and links to the rest. @param folder A key prefix, or "" for all keys. */
-export function levelPage(folder: string, level: Level, mayWrite: boolean): Content {
+export function renderFolderPage(folder: string, listing: FolderListing, mayWrite: boolean): UiPageContent {
   const title = folder === "" || folder === "/" ? "Keys" : folder;
   const rows: Markup[] = [];
   let bytes = 0;
-  for (const entry of level.entries) {
-    const row = rowOf(entry, folder);
-    bytes += bytesOf(row);
+  for (const entry of listing.entries) {
+    const row = renderRow(entry, folder);
+    bytes += measureBytes(row);
     if (bytes > HTML_BYTES_MAX && rows.length > 0) break;
     rows.push(row);
   }
-  const next = level.entries[rows.length]?.key ?? level.next;
+  const next = listing.entries[rows.length]?.key ?? listing.next;
   return {
     title,
-    main: html`${folder === "" ? "" : crumbs(folder)}<h1>${title}</h1>
-${level.count ? html`<p class="hint">${countText(level.count)}</p>` : ""}
-${finder(folder)}
+    main: html`${folder === "" ? "" : renderBreadcrumbs(folder)}<h1>${title}</h1>
+${listing.count ? html`<p class="hint">${formatKeyCount(listing.count)}</p>` : ""}
+${renderFilterForm(folder)}
 ${rows.length === 0 ? html`<p class="empty">No keys found.</p>` : html`<ul class="keys">${rows}</ul>`}
-${next === undefined ? "" : html`<p><a href="${addressOf({ folder, from: next.slice(0, KEY_LENGTH_MAX) })}">Next page</a></p>`}
-${mayWrite ? newKey(folder) : ""}`,
+${next === undefined ? "" : html`<p><a href="${buildQueryLink({ folder, from: next.slice(0, KEY_LENGTH_MAX) })}">Next page</a></p>`}
+${mayWrite ? renderNewKeyForm(folder) : ""}`,
   };
 }
 
-function rowOf(entry: FolderEntry | KeyEntry, folder: string): Markup {
+function renderRow(entry: FolderEntry | KeyEntry, folder: string): Markup {
   const { key } = entry;
   const name = key.slice(folder.length) || key;
   const link =
     key.length > KEY_LENGTH_MAX
       ? html`<span>${truncate(name, LONG_KEY_SHOWN)}</span>`
-      : html`<a href="${addressOf(entry.type === "folder" ? { folder: key } : { key })}">${name}</a>`;
+      : html`<a href="${buildQueryLink(entry.type === "folder" ? { folder: key } : { key })}">${name}</a>`;
   if (entry.type === "folder")
-    return html`<li class="folder">${link}${entry.count === undefined ? "" : html`<small>${countText(entry.count)}</small>`}</li>`;
+    return html`<li class="folder">${link}${entry.count === undefined ? "" : html`<small>${formatKeyCount(entry.count)}</small>`}</li>`;
   const { preview, bytes, expiry } = entry;
-  return html`<li>${link}<small>${humanBytes(bytes)}</small><samp>${preview}</samp>${expiry === undefined ? "" : html`<small class="lease">${expiry}</small>`}</li>`;
+  return html`<li>${link}<small>${formatHumanBytes(bytes)}</small><samp>${preview}</samp>${expiry === undefined ? "" : html`<small class="lease">${expiry}</small>`}</li>`;
 }
 
-function countText(count: number): string {
+function formatKeyCount(count: number): string {
   return `${count.toLocaleString("en")} ${count === 1 ? "key" : "keys"}`;
 }
 
-function bytesOf(markup: Markup): number {
+function measureBytes(markup: Markup): number {
   // oxlint-disable-next-line typescript/no-base-to-string -- Markup without a promise in it is a string.
   return Buffer.byteLength(String(markup));
 }
@@ -82,15 +88,20 @@ function bytesOf(markup: Markup): number {
  * @param isRaw Shows JSON as it is stored.
  * @param note The reason why a change was not saved.
  */
-export function keyPage(view: KeyView, mayWrite: boolean, isRaw: boolean, note?: string): Content {
+export function renderKeyPage(
+  view: KeyView,
+  mayWrite: boolean,
+  isRaw: boolean,
+  note?: string,
+): UiPageContent {
   const { key, value, facts, revision } = view;
   const hidden = html`<input type="hidden" name="key" value="${key}"><input type="hidden" name="revision" value="${revision}">`;
   return {
     title: key,
-    main: html`${crumbs(key)}<h1>${key}</h1>
+    main: html`${renderBreadcrumbs(key)}<h1>${key}</h1>
 ${note === undefined ? "" : banner("bad", "Not saved", html`${note}`)}
-${valueOf(view, isRaw, mayWrite ? hidden : undefined)}
-<dl class="pairs card">${[...facts, ["Size", humanBytes(value.length)]].map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}</dl>
+${renderValue(view, isRaw, mayWrite ? hidden : undefined)}
+<dl class="pairs card">${[...facts, ["Size", formatHumanBytes(value.length)]].map(([name, fact]) => html`<div><dt>${name}</dt><dd>${fact}</dd></div>`)}</dl>
 ${mayWrite ? html`<form method="post"><details id="deletion"><summary>Delete this key</summary>${hidden}<button class="danger" name="delete" value="yes">Delete permanently</button></details></form>` : ""}`,
   };
 }
@@ -99,16 +110,16 @@ ${mayWrite ? html`<form method="post"><details id="deletion"><summary>Delete thi
  * Renders a value as a hex dump, as text, or in a form for editing.
  * @param hidden The hidden fields of the form that saves the value, or undefined if the page is read-only.
  */
-function valueOf({ key, value }: KeyView, isRaw: boolean, hidden: Markup | undefined): Markup {
+function renderValue({ key, value }: KeyView, isRaw: boolean, hidden: Markup | undefined): Markup {
   const cut = html`<p class="hint">Value truncated. Read all of it with <code>quorate ctl get</code>.</p>`;
-  const text = textOfValue(value);
+  const text = toPrintableText(value);
   if (text === undefined)
-    return html`<p class="hint">Binary value</p><pre class="value dump" tabindex="0">${hexDump(value.subarray(0, DUMPED_MAX))}</pre>${value.length > DUMPED_MAX ? cut : ""}`;
-  const json = indentedJson(text, SHOWN_MAX);
+    return html`<p class="hint">Binary value</p><pre class="value dump" tabindex="0">${formatHexDump(value.subarray(0, DUMPED_MAX))}</pre>${value.length > DUMPED_MAX ? cut : ""}`;
+  const json = indentJson(text, SHOWN_MAX);
   // Forms send every line break as CRLF, so a value that contains CR would not survive editing.
-  const isEditable = hidden !== undefined && fitting(text) === text && !text.includes("\r");
+  const isEditable = hidden !== undefined && truncateToFit(text) === text && !text.includes("\r");
   const link = (label: string, toRaw: boolean): Markup =>
-    html`<a href="${addressOf({ key })}${toRaw ? "&raw" : ""}"${toRaw === isRaw ? html` aria-current="page"` : ""}>${label}</a>`;
+    html`<a href="${buildQueryLink({ key })}${toRaw ? "&raw" : ""}"${toRaw === isRaw ? html` aria-current="page"` : ""}>${label}</a>`;
   const views =
     json === undefined
       ? ""
@@ -119,28 +130,28 @@ function valueOf({ key, value }: KeyView, isRaw: boolean, hidden: Markup | undef
 ${text}</textarea></label><button>Save</button></form>`;
   if (text === "") return html`<p class="empty">The value is empty.</p>`;
   const whole = isRaw ? text : (json ?? text);
-  const shown = fitting(whole);
+  const shown = truncateToFit(whole);
   return html`${views}<pre class="value" tabindex="0">
 ${shown}</pre>${shown === whole ? "" : cut}`;
 }
 
 /** Returns as much of a value as a page has room for. An escaped character takes up to six bytes. */
-function fitting(text: string): string {
+function truncateToFit(text: string): string {
   let length = SHOWN_MAX;
-  while (bytesOf(html`${text.slice(0, length)}`) > HTML_BYTES_MAX) length -= 1000;
+  while (measureBytes(html`${text.slice(0, length)}`) > HTML_BYTES_MAX) length -= 1000;
   return text.slice(0, length);
 }
 
-export function missingPage(key: string, mayWrite: boolean): Content {
+export function renderMissingKeyPage(key: string, mayWrite: boolean): UiPageContent {
   const title = "Key not found";
   return {
     title,
-    main: html`${crumbs(key)}${verdict("neutral", title, html`<span class="url">${key}</span>`)}${mayWrite ? newKey(key) : ""}`,
+    main: html`${renderBreadcrumbs(key)}${verdict("neutral", title, html`<span class="url">${key}</span>`)}${mayWrite ? renderNewKeyForm(key) : ""}`,
   };
 }
 
 /** Renders links to the parent folders. */
-function crumbs(key: string): Markup {
+function renderBreadcrumbs(key: string): Markup {
   const above = [
     ...key
       .slice(0, -1)
@@ -149,18 +160,18 @@ function crumbs(key: string): Markup {
   ]
     .slice(-CRUMBS_MAX)
     .map(({ index }) => key.slice(0, index + 1));
-  return html`<nav class="crumbs" aria-label="Parent folders"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${addressOf({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;
+  return html`<nav class="crumbs" aria-label="Parent folders"><a href="?">Keys</a>${above.map((folder, at) => html` <a href="${buildQueryLink({ folder })}">${folder.slice(above[at - 1]?.length ?? 0)}</a>`)}</nav>`;
 }
 
-function finder(folder: string): Markup {
+function renderFilterForm(folder: string): Markup {
   return html`<form class="finder"><label>Filter by prefix <input name="folder" value="${folder}" autocapitalize="off" spellcheck="false"></label><button>Filter</button></form>`;
 }
 
-function newKey(folder: string): Markup {
+function renderNewKeyForm(folder: string): Markup {
   return html`<details id="new"><summary>New key</summary><form method="post" class="fields"><input type="hidden" name="revision" value="0"><label>Key<input name="key" value="${folder}" required autocapitalize="off" spellcheck="false"></label><label>Value<textarea name="value" rows="4" spellcheck="false"></textarea></label><button>Save</button></form></details>`;
 }
 
 /** Returns a link relative to the current page, so that it stays within the same API. */
-export function addressOf(parameters: Readonly<Record<string, string>>): string {
+export function buildQueryLink(parameters: Readonly<Record<string, string>>): string {
   return `?${new URLSearchParams(parameters).toString()}`;
 }

@@ -19,10 +19,10 @@ export interface UiSession {
  * Identifies the user by the session cookie, or else by the client certificate.
  * @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide.
  */
-export function sessionOf(incoming: IncomingMessage, clusterId: bigint): UiSession {
-  const [commonName] = new IncomingRequest(incoming).certificateNames();
+export function readUiSession(incoming: IncomingMessage, clusterId: bigint): UiSession {
+  const [commonName] = new IncomingRequest(incoming).getCertificateNames();
   const pairs = (incoming.headers.cookie ?? "").split(/; */);
-  const value = pairs.find((pair) => pair.startsWith(`${nameOf(clusterId)}=`))?.split("=")[1] ?? "";
+  const value = pairs.find((pair) => pair.startsWith(`${getCookieName(clusterId)}=`))?.split("=")[1] ?? "";
   const [user = "", token] = value.split(":").map((text) => unescape(text));
   return token === undefined || token === ""
     ? { user: commonName ?? "", token: undefined, commonName }
@@ -30,7 +30,7 @@ export function sessionOf(incoming: IncomingMessage, clusterId: bigint): UiSessi
 }
 
 /** Returns the Set-Cookie value. Scripts and other sites cannot use the cookie. An empty token ends the session. */
-export function sessionCookie(
+export function buildUiSessionCookie(
   incoming: IncomingMessage,
   clusterId: bigint,
   user: string,
@@ -40,10 +40,10 @@ export function sessionCookie(
   const secure = isEncrypted(incoming.socket) ? "; Secure" : "";
   const end = token === "" ? "; Max-Age=0" : "";
   // Without a Path, the browser sends the cookie to `/ui/` only and not to the API.
-  return `${nameOf(clusterId)}=${value}; HttpOnly; SameSite=Strict${secure}${end}`;
+  return `${getCookieName(clusterId)}=${value}; HttpOnly; SameSite=Strict${secure}${end}`;
 }
 
-const nameOf = (clusterId: bigint): string => `quorate-${clusterId.toString(16)}`;
+const getCookieName = (clusterId: bigint): string => `quorate-${clusterId.toString(16)}`;
 
 /** Protects against cross-site requests by checking Origin, which browsers send with every POST. */
 export function isSameOrigin(incoming: IncomingMessage): boolean {

@@ -1,9 +1,9 @@
 /** The status page: each member's role, lag and version, and alarms and load as this member sees them. */
 import { html } from "hono/html";
 import type { Member } from "#etcd/members/member.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
-import { shellQuoted } from "#lib/shell-quoted.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { PeerReport } from "#node/peer/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type Chart, chart } from "#wire/web/chart.ts";
@@ -45,28 +45,28 @@ etcdctl alarm disarm`,
   },
 };
 
-export function statusPage(view: StatusView): { readonly title: string; readonly main: Markup } {
+export function renderNodeStatusPage(view: StatusView): { readonly title: string; readonly main: Markup } {
   const { node, v3, quotaBytes, rates } = view;
-  const [tone, title, detail] = verdictOf(node);
+  const [tone, title, detail] = summarizeHealth(node);
   const { term, commit, applied } = node.raftStatus();
-  const quota = Number.isFinite(quotaBytes) ? humanBytes(quotaBytes) : "Unlimited";
+  const quota = Number.isFinite(quotaBytes) ? formatHumanBytes(quotaBytes) : "Unlimited";
   const steps = [
-    ...troubleOf(node),
+    ...renderRepairSteps(node),
     ...[...new Set(node.alarms)].map((alarm) => ALARMS[alarm]?.remedy ?? alarm),
   ];
   return {
     title,
     main: html`${verdict(tone, title, detail)}
 <section id="trouble" aria-label="What to do"${steps.length === 0 ? html` hidden` : ""}>${steps.length === 0 ? "" : html`<h2>What to do</h2>${steps}`}</section>
-<section id="members" aria-label="Members"><h2>Members</h2><ol class="members nodes">${sortByName(node.members).map((member) => rowOf(member, view))}</ol></section>
+<section id="members" aria-label="Members"><h2>Members</h2><ol class="members nodes">${sortByName(node.members).map((member) => renderMemberRow(member, view))}</ol></section>
 <section id="load" aria-label="Activity"><h2>Activity <span class="hint">up to the last 3 minutes</span></h2><div id="charts">
-${recent("Database", rates.size, humanBytes, quotaBytes)}
-${recent("Writes", rates.changes, perSecond)}
-${recent("Reads", rates.reads, perSecond)}
+${renderRecentChart("Database", rates.size, formatHumanBytes, quotaBytes)}
+${renderRecentChart("Writes", rates.changes, formatPerSecond)}
+${renderRecentChart("Reads", rates.reads, formatPerSecond)}
 </div></section>
 <section id="numbers" aria-label="Details"><h2>Details</h2><dl class="pairs card">
 ${pair("Keys", String(v3.machine.kv.keyCount))}${pair("Revision", String(v3.machine.kv.revision))}
-${pair("Space in use", humanBytes(v3.machine.backend.sizeInUse))}${pair("Quota", quota)}
+${pair("Space in use", formatHumanBytes(v3.machine.backend.sizeInUse))}${pair("Quota", quota)}
 ${pair("Cluster version", node.clusterVersion ?? "Not set yet")}
 ${pair("Raft term", String(term))}${pair("Entries applied", `${applied} of ${commit}`)}
 ${pair("Member ID", formatId(node.memberId))}${pair("Cluster ID", formatId(node.clusterId))}
@@ -75,15 +75,15 @@ ${pair("Member ID", formatId(node.memberId))}${pair("Cluster ID", formatId(node.
 }
 
 /** Counts the voting members: all of them, the reachable ones, and the size of a quorum. */
-function quorumOf(node: NodePort): { total: number; reachable: number; needed: number } {
+function countVoters(node: NodePort): { total: number; reachable: number; needed: number } {
   const voters = node.members.filter(({ isLearner }) => !isLearner);
   const reachable = voters.filter(({ id }) => node.isConnected(id)).length;
   return { total: voters.length, reachable, needed: Math.floor(voters.length / 2) + 1 };
 }
 
-function verdictOf(node: NodePort): [tone: Tone, title: string, detail: string] {
-  const { total, reachable, needed } = quorumOf(node);
-  const reach = `${nameOf(node, node.memberId)} reaches ${reachable} of ${plural(total, "voting member")}. A quorum needs ${needed}.`;
+function summarizeHealth(node: NodePort): [tone: Tone, title: string, detail: string] {
+  const { total, reachable, needed } = countVoters(node);
+  const reach = `${getDisplayName(node, node.memberId)} reaches ${reachable} of ${plural(total, "voting member")}. A quorum needs ${needed}.`;
   if (node.leader === 0n) return ["bad", "No leader: writes are unavailable", reach];
   const [alarm] = node.alarms;
   if (alarm !== undefined)
@@ -94,7 +94,7 @@ function verdictOf(node: NodePort): [tone: Tone, title: string, detail: string] 
     ];
   const connected = node.members.filter(({ id }) => node.isConnected(id)).length;
   const summary = `${connected} of ${plural(node.members.length, "member")}`;
-  const leader = `Leader: ${nameOf(node, node.leader)}`;
+  const leader = `Leader: ${getDisplayName(node, node.leader)}`;
   const spare = reachable - needed;
   if (spare < 0) return ["bad", `Degraded: ${summary}`, `${leader} · ${reach}`];
   if (connected < node.members.length) {
@@ -112,18 +112,18 @@ function verdictOf(node: NodePort): [tone: Tone, title: string, detail: string] 
 }
 
 /** Returns the steps to take about missing members or a missing leader. */
-function troubleOf(node: NodePort): readonly Markup[] {
+function renderRepairSteps(node: NodePort): readonly Markup[] {
   if (node.leader !== 0n && node.members.every(({ id }) => node.isConnected(id))) return [];
   const [own] = node.members.find(({ id }) => id === node.memberId)?.clientUrls ?? [];
-  if (own === undefined) return [html`<p>${adviceOf(node)}</p>`];
+  if (own === undefined) return [html`<p>${renderAdvice(node)}</p>`];
   return [
-    html`<p>${adviceOf(node)} To find the cause, run:</p>`,
-    copyable(`quorate doctor ${shellQuoted(own)}`, "Copy the doctor command"),
+    html`<p>${renderAdvice(node)} To find the cause, run:</p>`,
+    copyable(`quorate doctor ${quoteForShell(own)}`, "Copy the doctor command"),
   ];
 }
 
-function adviceOf(node: NodePort): Markup {
-  const { reachable, needed } = quorumOf(node);
+function renderAdvice(node: NodePort): Markup {
+  const { reachable, needed } = countVoters(node);
   if (reachable < needed)
     return html`Start the unreachable members. If they are permanently lost, <a href="docs/cluster/lost-quorum">recover from lost quorum</a>.`;
   if (node.leader === 0n)
@@ -131,12 +131,12 @@ function adviceOf(node: NodePort): Markup {
   return html`Start each unreachable member, or <a href="docs/cluster/members">replace it</a> if it is permanently lost.`;
 }
 
-function nameOf(node: NodePort, id: bigint): string {
+function getDisplayName(node: NodePort, id: bigint): string {
   const name = node.members.find((member) => member.id === id)?.name ?? "";
   return name === "" ? formatId(id) : name;
 }
 
-function rowOf(member: Member, view: StatusView): Markup {
+function renderMemberRow(member: Member, view: StatusView): Markup {
   const { node, reports } = view;
   const { id, clientUrls } = member;
   const [url] = clientUrls;
@@ -144,14 +144,15 @@ function rowOf(member: Member, view: StatusView): Markup {
   const { etcd, quorate } = reports.get(id) ?? {};
   // A member that runs the real etcd has no web UI to link to.
   const hasPage = url?.startsWith("http") === true && (etcd === undefined || quorate !== undefined);
-  const name = hasPage && !isOwn ? html`<a href="${url}/ui/">${nameOf(node, id)}</a>` : nameOf(node, id);
+  const name =
+    hasPage && !isOwn ? html`<a href="${url}/ui/">${getDisplayName(node, id)}</a>` : getDisplayName(node, id);
   const note = isOwn ? "this member" : member.isLearner ? "does not vote" : "";
   const version =
     quorate === undefined ? etcd && `etcd ${etcd}` : `quorate ${quorate}${etcd ? ` as etcd ${etcd}` : ""}`;
-  return html`<li><span><b>${name}</b> <span class="hint">${note}</span></span>${roleOf(member, node)}<span class="url">${clientUrls.join(" ")}</span><span class="hint version">${version ?? "Version unknown"}</span>${lagOf(id, view)}</li>`;
+  return html`<li><span><b>${name}</b> <span class="hint">${note}</span></span>${renderRoleBadge(member, node)}<span class="url">${clientUrls.join(" ")}</span><span class="hint version">${version ?? "Version unknown"}</span>${renderLag(id, view)}</li>`;
 }
 
-function roleOf({ id, name, isLearner }: Member, node: NodePort): Markup {
+function renderRoleBadge({ id, name, isLearner }: Member, node: NodePort): Markup {
   if (!node.isConnected(id))
     return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
   if (isLearner) return badge("pending", "Learner");
@@ -163,7 +164,7 @@ function roleOf({ id, name, isLearner }: Member, node: NodePort): Markup {
  * Renders how many committed entries a member lacks. Only the leader knows this, so the lag is unknown if the leader is
  * a real etcd, which does not report it.
  */
-function lagOf(id: bigint, { node, reports }: StatusView): Markup {
+function renderLag(id: bigint, { node, reports }: StatusView): Markup {
   const lag = reports.get(node.leader)?.lags[formatId(id)];
   if (lag === undefined || (lag === 0 && !node.isConnected(id)))
     return html`<span class="hint lag">Lag unknown</span>`;
@@ -171,12 +172,12 @@ function lagOf(id: bigint, { node, reports }: StatusView): Markup {
   return html`<span class="hint lag${lag < BEHIND_MIN ? "" : " warning"}">${text}</span>`;
 }
 
-const perSecond = (value: number): string =>
+const formatPerSecond = (value: number): string =>
   `${value > 0 && value < 10 ? value.toFixed(1) : Math.round(value)}/s`;
 
 const pair = (name: string, value: string): Markup => html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 
-function recent(
+function renderRecentChart(
   name: string,
   all: readonly number[],
   format: Chart["format"],

@@ -4,20 +4,20 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
-import { remoteOf } from "#lib/host-port.ts";
-import { laneOf } from "#lib/limits/scheduler.ts";
+import { formatRemoteAddress } from "#lib/host-port.ts";
+import { getLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Permission } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { wantedBy } from "#wire/web/accept.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
-import { EventStreams, type View } from "#wire/web/event-stream.ts";
+import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
 import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
-import { type Link, type Page, pageResponse, rootOf } from "#wire/web/page.ts";
+import { getRelativeRoot, type Link, type Page, renderPageResponse } from "#wire/web/page.ts";
 import { parseForm } from "#wire/web/parse-form.ts";
 import { banner } from "#wire/web/status.ts";
 import { IncomingRequest } from "../http/request.ts";
@@ -25,11 +25,17 @@ import type { NodePort } from "../v2/node-port.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3NodePort } from "../v3/node-port.ts";
 import { type History, SAMPLE_INTERVAL_MS } from "./history.ts";
-import { KEY_LENGTH_MAX, type Keys, KeysRefusal } from "./keys.ts";
-import { addressOf, type Content, keyPage, levelPage, missingPage } from "./keys-page.ts";
-import { isSameOrigin, sessionCookie, sessionOf, type UiSession } from "./session.ts";
-import { deniedPage, signInPage } from "./sign-in-page.ts";
-import { type StatusView, statusPage } from "./status-page.ts";
+import { KEY_LENGTH_MAX, type KeyAccess, KeyAccessError } from "./key-access.ts";
+import {
+  buildQueryLink,
+  renderFolderPage,
+  renderKeyPage,
+  renderMissingKeyPage,
+  type UiPageContent,
+} from "./keys-page.ts";
+import { buildUiSessionCookie, isSameOrigin, readUiSession, type UiSession } from "./session.ts";
+import { renderDeniedPage, renderUiSignInPage } from "./sign-in-page.ts";
+import { renderNodeStatusPage, type StatusView } from "./status-page.ts";
 import { UI_PREFIX } from "./ui-prefix.ts";
 import { type V2Access, V2Keys } from "./v2-keys.ts";
 import { V3Keys } from "./v3-keys.ts";
@@ -87,7 +93,7 @@ export class Ui {
       ...(v2 === undefined ? [] : [["v2 keys", "v2"] as const]),
       ["Documentation", "docs/"],
     ];
-    this.#listener = getRequestListener(this.#routes().fetch);
+    this.#listener = getRequestListener(this.#createApp().fetch);
   }
 
   handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
@@ -99,11 +105,11 @@ export class Ui {
     for (const end of this.#ends) end();
   }
 
-  #routes(): Hono<{ Bindings: HttpBindings }> {
+  #createApp(): Hono<{ Bindings: HttpBindings }> {
     const app = new Hono<{ Bindings: HttpBindings }>();
     app.use(async (c, next) => {
       if (c.req.method === "GET" || c.req.method === "HEAD" || isSameOrigin(c.env.incoming)) return next();
-      return this.#refuse(
+      return this.#sendErrorPage(
         c,
         403,
         "The request came from another site. Use the form on this member’s own page.",
@@ -112,37 +118,43 @@ export class Ui {
     app.get("/ui/", (c) => this.#serveStatus(c));
     for (const api of ["keys", ...(this.#v2 === undefined ? [] : ["v2" as const])] as const) {
       app.get(`/ui/${api}`, (c) =>
-        this.#show(c, this.#keysOf(c, api)).catch((error: unknown) => this.#explain(c, api, error)),
+        this.#show(c, this.#createKeyAccess(c, api)).catch((error: unknown) =>
+          this.#handleAccessError(c, api, error),
+        ),
       );
       app.post(`/ui/${api}`, (c) =>
-        this.#change(c, this.#keysOf(c, api)).catch((error: unknown) => this.#explain(c, api, error)),
+        this.#change(c, this.#createKeyAccess(c, api)).catch((error: unknown) =>
+          this.#handleAccessError(c, api, error),
+        ),
       );
     }
     app.post("/ui/sign-in", (c) => this.#signIn(c));
     app.post("/ui/sign-out", (c) =>
-      seeOther("./", sessionCookie(c.env.incoming, this.#node.clusterId, "", "")),
+      seeOther("./", buildUiSessionCookie(c.env.incoming, this.#node.clusterId, "", "")),
     );
     app.get("/ui/assets/:name", (c) => {
       const asset = findAsset(c.req.param("name"));
       return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
     });
     const documentation = new Documentation(this.#links, UI_PREFIX);
-    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, laneOf(c.env.incoming)));
-    app.notFound((c) => this.#page(c, notFoundPage(rootOf(c.req.url, UI_PREFIX)), { status: 404 }));
+    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, getLane(c.env.incoming)));
+    app.notFound((c) =>
+      this.#sendPage(c, notFoundPage(getRelativeRoot(c.req.url, UI_PREFIX)), { status: 404 }),
+    );
     app.onError((error, c) => {
-      if (error instanceof KeysRefusal) return this.#refuse(c, 400, error.message);
+      if (error instanceof KeyAccessError) return this.#sendErrorPage(c, 400, error.message);
       logBug(this.#options.logger, `${c.req.method} ${c.req.path}`, error);
-      return this.#refuse(c, 500, "An internal error occurred. Check this member’s log.");
+      return this.#sendErrorPage(c, 500, "An internal error occurred. Check this member’s log.");
     });
 
     return app;
   }
 
   async #serveStatus(c: UiContext): Promise<Response> {
-    if (wantedBy(c.req.header("accept")) !== "events" || c.req.method !== "GET")
-      return this.#page(c, await this.#status(), { live: "seen" });
-    const render = async (): Promise<View> => ({
-      content: String(await (await this.#status()).main),
+    if (negotiateResponseKind(c.req.header("accept")) !== "events" || c.req.method !== "GET")
+      return this.#sendPage(c, await this.#renderStatus(), { live: "seen" });
+    const render = async (): Promise<LiveView> => ({
+      content: String(await (await this.#renderStatus()).main),
       over: false,
     });
     return this.#streams.open(STATUS, "", render, (end) => {
@@ -152,25 +164,25 @@ export class Ui {
   }
 
   async #signIn(c: UiContext): Promise<Response> {
-    const form = await formOf(c);
+    const form = await readForm(c);
     const name = form.get("name") ?? "";
     const returnTo = form.get("place") ?? "";
     try {
-      const session = sessionOf(c.env.incoming, this.#node.clusterId);
+      const session = readUiSession(c.env.incoming, this.#node.clusterId);
       const password = form.get("password") ?? "";
-      const { token } = await this.#clientOf(c, session).call(Auth.Authenticate, { name, password });
-      const cookie = sessionCookie(c.env.incoming, this.#node.clusterId, name, token);
+      const { token } = await this.#createClient(c, session).call(Auth.Authenticate, { name, password });
+      const cookie = buildUiSessionCookie(c.env.incoming, this.#node.clusterId, name, token);
       return seeOther(/^keys(\?|$)/.test(returnTo) ? returnTo : "keys", cookie);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      return this.#page(c, signInPage(returnTo, error.message, name), { status: 401 });
+      return this.#sendPage(c, renderUiSignInPage(returnTo, error.message, name), { status: 401 });
     }
   }
 
-  #page(c: UiContext, content: Content, more: Partial<Page> = {}): Promise<Response> {
-    const { user, token } = sessionOf(c.env.incoming, this.#node.clusterId);
-    const root = rootOf(c.req.url, UI_PREFIX);
-    return pageResponse({
+  #sendPage(c: UiContext, content: UiPageContent, more: Partial<Page> = {}): Promise<Response> {
+    const { user, token } = readUiSession(c.env.incoming, this.#node.clusterId);
+    const root = getRelativeRoot(c.req.url, UI_PREFIX);
+    return renderPageResponse({
       links: this.#links,
       here: c.req.path.slice(UI_PREFIX.length),
       root,
@@ -181,126 +193,130 @@ export class Ui {
     });
   }
 
-  async #status(): Promise<Content> {
+  async #renderStatus(): Promise<UiPageContent> {
     const reports = await this.#options.reports();
-    return statusPage({ ...this.#options, reports, rates: this.#history.rates() });
+    return renderNodeStatusPage({ ...this.#options, reports, rates: this.#history.computeRates() });
   }
 
-  #clientOf(c: UiContext, session: UiSession): InProcessClient {
+  #createClient(c: UiContext, session: UiSession): InProcessClient {
     return new InProcessClient(this.#options, {
       token: session.token,
       commonName: session.commonName,
-      remoteAddress: remoteOf(c.env.incoming.socket),
-      lane: laneOf(c.env.incoming),
+      remoteAddress: formatRemoteAddress(c.env.incoming.socket),
+      lane: getLane(c.env.incoming),
     });
   }
 
-  #keysOf(c: UiContext, api: "keys" | "v2"): Keys {
+  #createKeyAccess(c: UiContext, api: "keys" | "v2"): KeyAccess {
     return api === "v2" && this.#v2 !== undefined
       ? new V2Keys(this.#node, this.#v2, new IncomingRequest(c.env.incoming))
       : new V3Keys(
-          this.#clientOf(c, sessionOf(c.env.incoming, this.#node.clusterId)),
+          this.#createClient(c, readUiSession(c.env.incoming, this.#node.clusterId)),
           this.#node.leader !== 0n,
         );
   }
 
-  async #show(c: UiContext, keys: Keys): Promise<Response> {
+  async #show(c: UiContext, keys: KeyAccess): Promise<Response> {
     const { mayWrite } = this.#options;
     const { key = "", folder = "", from = "", raw } = c.req.query();
     if ([key, folder, from].some(({ length }) => length > KEY_LENGTH_MAX))
-      return this.#refuse(c, 414, KEY_TOO_LONG);
+      return this.#sendErrorPage(c, 414, KEY_TOO_LONG);
     if (key === "")
-      return this.#page(
+      return this.#sendPage(
         c,
-        this.#withLeaderBanner(levelPage(folder, await keys.level(folder, from), mayWrite)),
+        this.#withLeaderBanner(renderFolderPage(folder, await keys.listFolder(folder, from), mayWrite)),
       );
     const found = await keys.find(key);
     return found === undefined
-      ? this.#page(c, this.#withLeaderBanner(missingPage(key, mayWrite)), { status: 404 })
-      : this.#page(c, this.#withLeaderBanner(keyPage(found, mayWrite, raw !== undefined)));
+      ? this.#sendPage(c, this.#withLeaderBanner(renderMissingKeyPage(key, mayWrite)), { status: 404 })
+      : this.#sendPage(c, this.#withLeaderBanner(renderKeyPage(found, mayWrite, raw !== undefined)));
   }
 
-  #withLeaderBanner(content: Content): Content {
+  #withLeaderBanner(content: UiPageContent): UiPageContent {
     if (this.#node.leader !== 0n) return content;
     const text = html`Writes are unavailable, and keys may be out of date. See <a href="./">the status</a>.`;
     return { ...content, main: html`${banner("bad", "No leader", text)}${content.main}` };
   }
 
-  async #change(c: UiContext, keys: Keys): Promise<Response> {
+  async #change(c: UiContext, keys: KeyAccess): Promise<Response> {
     const { mayWrite } = this.#options;
     if (!mayWrite)
-      return this.#refuse(
+      return this.#sendErrorPage(
         c,
         403,
         "These pages are read-only. Start the member with --ui-write to edit keys.",
       );
-    const form = await formOf(c);
+    const form = await readForm(c);
     const key = form.get("key") ?? "";
     const revision = Number(form.get("revision"));
     if (!Number.isSafeInteger(revision) || revision < 0)
-      return this.#refuse(c, 400, "The form has no valid revision. Reload the key and try again.");
-    if (key.length > KEY_LENGTH_MAX) return this.#refuse(c, 400, KEY_TOO_LONG);
+      return this.#sendErrorPage(c, 400, "The form has no valid revision. Reload the key and try again.");
+    if (key.length > KEY_LENGTH_MAX) return this.#sendErrorPage(c, 400, KEY_TOO_LONG);
     const isDeletion = form.has("delete");
     const value = (form.get("value") ?? "").replaceAll("\r\n", "\n");
     if (await keys.change(key, revision, isDeletion ? undefined : value)) {
       const folder = key.slice(0, key.lastIndexOf("/") + 1);
-      return seeOther(addressOf(isDeletion ? { folder } : { key }));
+      return seeOther(buildQueryLink(isDeletion ? { folder } : { key }));
     }
     const found = await keys.find(key);
     const note = "Another client changed this key first. Review its current value below and try again.";
-    const content = found === undefined ? missingPage(key, mayWrite) : keyPage(found, mayWrite, true, note);
-    return this.#page(c, content, { status: 409 });
+    const content =
+      found === undefined ? renderMissingKeyPage(key, mayWrite) : renderKeyPage(found, mayWrite, true, note);
+    return this.#sendPage(c, content, { status: 409 });
   }
 
-  #refuse(c: UiContext, code: number, message: string): Promise<Response> {
-    const content = errorPage(code, message, rootOf(c.req.url, UI_PREFIX));
-    return this.#page(c, this.#withLeaderBanner(content), { status: code });
+  #sendErrorPage(c: UiContext, code: number, message: string): Promise<Response> {
+    const content = errorPage(code, message, getRelativeRoot(c.req.url, UI_PREFIX));
+    return this.#sendPage(c, this.#withLeaderBanner(content), { status: code });
   }
 
   /** Turns a `KeyAccessError` into an error page, a sign-in prompt, or a list of the keys that the user may read. */
-  async #explain(c: UiContext, api: "keys" | "v2", error: unknown): Promise<Response> {
-    if (!(error instanceof KeysRefusal)) throw error;
+  async #handleAccessError(c: UiContext, api: "keys" | "v2", error: unknown): Promise<Response> {
+    if (!(error instanceof KeyAccessError)) throw error;
     if (error.reason === "failed")
-      return this.#refuse(c, 503, TIMEOUT.test(error.message) ? TIMED_OUT : error.message);
+      return this.#sendErrorPage(c, 503, TIMEOUT.test(error.message) ? TIMED_OUT : error.message);
     if (api === "v2") {
       // The browser then prompts for name and password, and sends them with each request.
       const headers = { "WWW-Authenticate": 'Basic realm="v2 keys", charset="UTF-8"' };
       const title = "Sign in";
-      return this.#page(
+      return this.#sendPage(
         c,
         { title, main: html`<h1>${title}</h1><p>${error.message}</p>` },
         { status: 401, headers },
       );
     }
     const returnTo = `keys${new URL(c.req.url).search}`;
-    if (error.reason === "signIn") return this.#page(c, signInPage(returnTo), { status: 401 });
-    const session = sessionOf(c.env.incoming, this.#node.clusterId);
-    const permissions = await permissionsOf(this.#clientOf(c, session), session.user).catch(onlyRefusals);
-    return this.#page(c, deniedPage(session.user, permissions), { status: 403 });
+    if (error.reason === "signIn") return this.#sendPage(c, renderUiSignInPage(returnTo), { status: 401 });
+    const session = readUiSession(c.env.incoming, this.#node.clusterId);
+    const permissions = await listPermissions(this.#createClient(c, session), session.user).catch(
+      ignoreRpcError,
+    );
+    return this.#sendPage(c, renderDeniedPage(session.user, permissions), { status: 403 });
   }
 }
 
 /** Lists a user's permissions. Every user may read their own roles and the permissions of those roles. */
-async function permissionsOf(client: InProcessClient, name: string): Promise<readonly Permission[]> {
+async function listPermissions(client: InProcessClient, name: string): Promise<readonly Permission[]> {
   const { roles } = await client.call(Auth.UserGet, { name });
   const permissions: Permission[] = [];
   for (const role of roles) permissions.push(...(await client.call(Auth.RoleGet, { role })).perm);
   return permissions;
 }
 
-async function formOf(c: UiContext): Promise<URLSearchParams> {
+async function readForm(c: UiContext): Promise<URLSearchParams> {
   const length = Number(c.req.header("content-length") ?? Number.POSITIVE_INFINITY);
   if (length > FORM_BYTES_MAX)
-    throw new KeysRefusal(
+    throw new KeyAccessError(
       "failed",
       `The form is larger than ${FORM_BYTES_MAX} bytes. Use quorate ctl for large values.`,
     );
   const form = parseForm(await c.req.text());
-  if (form === undefined) throw new KeysRefusal("failed", "The form has too many fields. Reload the page.");
+  if (form === undefined)
+    throw new KeyAccessError("failed", "The form has too many fields. Reload the page.");
   return form;
 }
 
-function onlyRefusals(error: unknown): readonly [] {
+function ignoreRpcError(error: unknown): readonly [] {
   if (error instanceof RpcError) return [];
   throw error;
 }

@@ -3,14 +3,20 @@
 import { formatGoDuration } from "#lib/go/duration.ts";
 import type { Event, NodeView } from "#node/state/v2store/event.ts";
 import { V2_ERRORS, V2Error } from "#node/state/v2store/v2-error.ts";
-import { muxPath } from "../http/go-path.ts";
+import { cleanMuxPath } from "../http/go-path.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Authorizer } from "../v2/auth/authorizer.ts";
-import { KEYS_PREFIX, type KeysHandler, USERS_ROOT } from "../v2/keys.ts";
+import { CLIENT_KEYS_ROOT, KEYS_PREFIX, type KeysHandler } from "../v2/keys.ts";
 import type { NodePort } from "../v2/node-port.ts";
 import { nowNanoseconds } from "../v2/wall-clock.ts";
-import { type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
-import { previewOf } from "./value-text.ts";
+import {
+  type FolderListing,
+  type KeyAccess,
+  KeyAccessError,
+  type KeyView,
+  PAGE_ENTRIES_MAX,
+} from "./key-access.ts";
+import { formatValuePreview } from "./value-text.ts";
 
 export interface V2Access {
   readonly authorizer: Authorizer;
@@ -21,7 +27,7 @@ export interface V2Access {
  * Like the v2 API, this class cleans each key before authorizing it. A key with `..` could otherwise bypass the user's
  * permissions, or reach the store's internal keys.
  */
-export class V2Keys implements Keys {
+export class V2Keys implements KeyAccess {
   readonly #node: NodePort;
   readonly #v2: V2Access;
   readonly #request: ApiRequest;
@@ -32,24 +38,25 @@ export class V2Keys implements Keys {
     this.#request = request;
   }
 
-  async level(folder: string, from: string): Promise<Level> {
+  async listFolder(folder: string, from: string): Promise<FolderListing> {
     const { nodes = [] } = (await this.#read(folder))?.node ?? {};
-    const keyOf = ({ key, dir }: NodeView): string => key.slice(USERS_ROOT.length) + (dir ? "/" : "");
-    const start = USERS_ROOT + from;
+    const toDisplayKey = ({ key, dir }: NodeView): string =>
+      key.slice(CLIENT_KEYS_ROOT.length) + (dir ? "/" : "");
+    const start = CLIENT_KEYS_ROOT + from;
     const rest = nodes
-      .filter((node) => (node.dir ? keyOf(node) >= from : node.key >= start))
-      .slice(0, LEVEL_MAX + 1)
-      .map((node) => ({ node, key: keyOf(node) }));
+      .filter((node) => (node.dir ? toDisplayKey(node) >= from : node.key >= start))
+      .slice(0, PAGE_ENTRIES_MAX + 1)
+      .map((node) => ({ node, key: toDisplayKey(node) }));
     // Counting the keys of a v2 directory would mean walking it.
     const entries = rest
-      .slice(0, LEVEL_MAX)
-      .map(({ key, node: { dir, value = "", ttl } }): Level["entries"][number] => {
+      .slice(0, PAGE_ENTRIES_MAX)
+      .map(({ key, node: { dir, value = "", ttl } }): FolderListing["entries"][number] => {
         if (dir) return { type: "folder", key, count: undefined };
         const bytes = Buffer.from(value);
         const expiry = ttl === 0 ? undefined : `${formatGoDuration(ttl * 1000)} left`;
-        return { type: "key", key, preview: previewOf(bytes), bytes: bytes.length, expiry };
+        return { type: "key", key, preview: formatValuePreview(bytes), bytes: bytes.length, expiry };
       });
-    return { entries, count: undefined, next: rest[LEVEL_MAX]?.key };
+    return { entries, count: undefined, next: rest[PAGE_ENTRIES_MAX]?.key };
   }
 
   async find(key: string): Promise<KeyView | undefined> {
@@ -76,29 +83,29 @@ export class V2Keys implements Keys {
       ...(ttl === 0 || value === undefined ? {} : { ttl: String(ttl) }),
     });
     const method = value === undefined ? "DELETE" : "PUT";
-    const path = KEYS_PREFIX + muxPath(key);
+    const path = KEYS_PREFIX + cleanMuxPath(key);
     const { status, body } = await callHandler(
       this.#v2.keys,
       withCredentials(this.#request, method, path, String(query)),
     );
-    if (status === 401) throw unauthorized(this.#request);
+    if (status === 401) throw unauthorizedError(this.#request);
     // The comparison failed, the key already exists, or the key was deleted.
     if (status === 412 || status === 404) return false;
-    if (status >= 400) throw new KeysRefusal("failed", body);
+    if (status >= 400) throw new KeyAccessError("failed", body);
     return true;
   }
 
   async #read(path: string): Promise<Event | undefined> {
-    const key = muxPath(path);
+    const key = cleanMuxPath(path);
     if (!(await this.#v2.authorizer.mayAccessKey(withCredentials(this.#request, "GET"), key, false)))
-      throw unauthorized(this.#request);
-    const found = this.#node.store.open(USERS_ROOT + key, false, true, nowNanoseconds());
+      throw unauthorizedError(this.#request);
+    const found = this.#node.store.open(CLIENT_KEYS_ROOT + key, false, true, nowNanoseconds());
     if (!(found instanceof V2Error)) {
-      if (found.listing !== undefined) await this.#request.lane.inSlices(found.listing.rest);
+      if (found.listing !== undefined) await this.#request.lane.runInSlices(found.listing.rest);
       return found;
     }
     if (found.name === "keyNotFound") return undefined;
-    throw new KeysRefusal("failed", V2_ERRORS[found.name].message);
+    throw new KeyAccessError("failed", V2_ERRORS[found.name].message);
   }
 }
 
@@ -111,7 +118,7 @@ function withCredentials(request: ApiRequest, method: string, path = "", query =
     lane: request.lane,
     header: (name) => (name === "content-type" ? "" : request.header(name)),
     readBody: (_bytesMax, done) => done(Buffer.alloc(0)),
-    certificateNames: () => request.certificateNames(),
+    getCertificateNames: () => request.getCertificateNames(),
   };
 }
 
@@ -126,10 +133,10 @@ function callHandler(keys: KeysHandler, request: ApiRequest): Promise<{ status: 
   });
 }
 
-function unauthorized(request: ApiRequest): KeysRefusal {
+function unauthorizedError(request: ApiRequest): KeyAccessError {
   return request.header("authorization") === ""
-    ? new KeysRefusal("signIn", "The v2 API has its own users. Reload this page and sign in as a v2 user.")
-    : new KeysRefusal(
+    ? new KeyAccessError("signIn", "The v2 API has its own users. Reload this page and sign in as a v2 user.")
+    : new KeyAccessError(
         "denied",
         "The password is wrong, or this user lacks permission. Reload this page to try again.",
       );

@@ -1,22 +1,29 @@
 /** The key browser's access to v3 keys. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
-import { decodedKeyValue } from "../v3/concurrency/lock-queue.ts";
+import { toDecodedKeyValue } from "../v3/concurrency/lock-queue.ts";
 import type { InProcessClient } from "../v3/in-process-client.ts";
-import { keyOfText, textOfKey } from "./key-text.ts";
-import { KEY_LENGTH_MAX, type Keys, KeysRefusal, type KeyView, LEVEL_MAX, type Level } from "./keys.ts";
-import { countKeys, listLevel } from "./listing.ts";
-import { previewOf } from "./value-text.ts";
+import {
+  type FolderListing,
+  KEY_LENGTH_MAX,
+  type KeyAccess,
+  KeyAccessError,
+  type KeyView,
+  PAGE_ENTRIES_MAX,
+} from "./key-access.ts";
+import { formatKeyText, parseKeyText } from "./key-text.ts";
+import { countKeys, listV3Folder } from "./listing.ts";
+import { formatValuePreview } from "./value-text.ts";
 
 /** How long one page waits for the remaining times of all its leases. Only the leader knows them. */
 const LEASES_WAIT_MS = 2000;
 
-export class V3Keys implements Keys {
+export class V3Keys implements KeyAccess {
   readonly #client: InProcessClient;
   readonly #hasLeader: boolean;
 
@@ -25,13 +32,15 @@ export class V3Keys implements Keys {
     this.#hasLeader = hasLeader;
   }
 
-  async level(folder: string, from: string): Promise<Level> {
-    const prefix = latin1Of(keyOfText(folder));
-    const start = latin1Of(keyOfText(from));
+  async listFolder(folder: string, from: string): Promise<FolderListing> {
+    const prefix = decodeLatin1(parseKeyText(folder));
+    const start = decodeLatin1(parseKeyText(from));
     const range = this.#range.bind(this);
-    const { entries, next } = await listLevel(range, prefix, start, LEVEL_MAX);
-    const times = await this.#timesLeft(entries.map((entry) => (entry.isFolder ? 0n : entry.found.lease)));
-    const text = (key: string): string => textOfKey(bytesOfLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
+    const { entries, next } = await listV3Folder(range, prefix, start, PAGE_ENTRIES_MAX);
+    const times = await this.#fetchTimesLeft(
+      entries.map((entry) => (entry.isFolder ? 0n : entry.found.lease)),
+    );
+    const text = (key: string): string => formatKeyText(encodeLatin1(key.slice(0, KEY_LENGTH_MAX + 1)));
     return {
       entries: entries.map((entry) => {
         const key = text(entry.key);
@@ -41,8 +50,8 @@ export class V3Keys implements Keys {
         const expiry =
           lease === 0n
             ? undefined
-            : `lease ${leaseId(lease)}, ${time ? `${time} left` : "time left unknown"}`;
-        return { type: "key", key, preview: previewOf(value), bytes: value.length, expiry };
+            : `lease ${formatLeaseId(lease)}, ${time ? `${time} left` : "time left unknown"}`;
+        return { type: "key", key, preview: formatValuePreview(value), bytes: value.length, expiry };
       }),
       count: await countKeys(range, prefix),
       next: next === undefined ? undefined : text(next),
@@ -50,10 +59,10 @@ export class V3Keys implements Keys {
   }
 
   async find(key: string): Promise<KeyView | undefined> {
-    const [found] = (await this.#range({ key: keyOfText(key) })).kvs;
+    const [found] = (await this.#range({ key: parseKeyText(key) })).kvs;
     if (found === undefined) return undefined;
-    const { value, version, createRevision, modRevision, lease } = decodedKeyValue(found);
-    const time = (await this.#timesLeft([lease])).get(lease) ?? "Unknown";
+    const { value, version, createRevision, modRevision, lease } = toDecodedKeyValue(found);
+    const time = (await this.#fetchTimesLeft([lease])).get(lease) ?? "Unknown";
     return {
       key,
       value,
@@ -65,7 +74,7 @@ export class V3Keys implements Keys {
         ...(lease === 0n
           ? []
           : ([
-              ["Lease", leaseId(lease)],
+              ["Lease", formatLeaseId(lease)],
               ["Expires in", time],
             ] as const)),
       ],
@@ -76,31 +85,37 @@ export class V3Keys implements Keys {
    * Returns the remaining time of each lease, as far as the leader responds in time. It queries one lease at a time,
    * because all pages share a limit on concurrent calls and a stalled leader must not use it up.
    */
-  async #timesLeft(leases: readonly bigint[]): Promise<ReadonlyMap<bigint, string>> {
+  async #fetchTimesLeft(leases: readonly bigint[]): Promise<ReadonlyMap<bigint, string>> {
     const times = new Map<bigint, string>();
     const ids = new Set(leases.filter((id) => id !== 0n));
     if (!this.#hasLeader || ids.size === 0) return times;
-    const late = sleep(LEASES_WAIT_MS, undefined, { ref: false });
+    const timeout = sleep(LEASES_WAIT_MS, undefined, { ref: false });
     for (const id of ids) {
-      const asked = this.#call(rpc.Lease.LeaseTimeToLive, { id, keys: false }).catch((error: unknown) => {
-        if (!(error instanceof KeysRefusal)) throw error;
+      const pending = this.#call(rpc.Lease.LeaseTimeToLive, { id, keys: false }).catch((error: unknown) => {
+        if (!(error instanceof KeyAccessError)) throw error;
       });
-      const answer = await Promise.race([asked, late]);
-      if (answer === undefined) break;
-      times.set(id, formatGoDuration(Math.max(0, answer.ttl) * 1000));
+      const response = await Promise.race([pending, timeout]);
+      if (response === undefined) break;
+      times.set(id, formatGoDuration(Math.max(0, response.ttl) * 1000));
     }
     return times;
   }
 
   /** Writes or deletes a key in a transaction. An existing key keeps its lease. */
   async change(text: string, modRevision: number, value: string | undefined): Promise<boolean> {
-    const key = keyOfText(text);
+    const key = parseKeyText(text);
     const result = rpc.CompareResult.equal;
     const compare = rpc.newCompare({ result, target: rpc.CompareTarget.mod, key, modRevision });
     const change =
       value === undefined
         ? { requestDeleteRange: rpc.newDeleteRangeRequest({ key }) }
-        : { requestPut: rpc.newPutRequest({ key, value: rawOfText(value), ignoreLease: modRevision !== 0 }) };
+        : {
+            requestPut: rpc.newPutRequest({
+              key,
+              value: encodeRawText(value),
+              ignoreLease: modRevision !== 0,
+            }),
+          };
     const request = rpc.newTxnRequest({ compare: [compare], success: [rpc.newRequestOp(change)] });
     return (await this.#call(rpc.KV.Txn, request)).succeeded;
   }
@@ -119,14 +134,14 @@ export class V3Keys implements Keys {
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       const isAnonymous = error.code === Code.unauthenticated || error === RPC_ERRORS.userEmpty;
-      if (isAnonymous) throw new KeysRefusal("signIn", error.message, { cause: error });
+      if (isAnonymous) throw new KeyAccessError("signIn", error.message, { cause: error });
       const reason = error.code === Code.permissionDenied ? "denied" : "failed";
-      throw new KeysRefusal(reason, error.message, { cause: error });
+      throw new KeyAccessError(reason, error.message, { cause: error });
     }
   }
 }
 
 /** Formats an ID as etcdctl prints it. */
-function leaseId(id: bigint): string {
+function formatLeaseId(id: bigint): string {
   return id.toString(16).padStart(id < 0n ? 0 : 16, "0");
 }

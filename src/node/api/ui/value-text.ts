@@ -1,8 +1,8 @@
 /** Shows values as a preview, as indented JSON or as a hex dump. The work is bounded for a value of any size. Pure. */
-import { latin1Of } from "#lib/bytes/latin1.ts";
-import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { truncate } from "#lib/truncate.ts";
-import { textOfKey, textOfValue } from "./key-text.ts";
+import { formatKeyText, toPrintableText } from "./key-text.ts";
 
 /** The maximum length of a preview, in characters. */
 const PREVIEW_MAX = 80;
@@ -13,11 +13,11 @@ const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:]|[^\s[\]{},:]
 const DUMP_ROW_BYTES = 16;
 
 /** Returns the start of a value on one line. Binary data is escaped in the same way as a key. */
-export function previewOf(value: Uint8Array): string {
+export function formatValuePreview(value: Uint8Array): string {
   // A character has up to four bytes, so this cut never splits a character that the preview shows.
-  const start = textOfRaw(value.subarray(0, 4 * (PREVIEW_MAX + 1)));
-  const shown = rawOfText(Array.from(start).slice(0, PREVIEW_MAX).join(""));
-  const text = textOfValue(shown)?.replaceAll(/\s+/g, " ") ?? textOfKey(shown);
+  const start = decodeRawText(value.subarray(0, 4 * (PREVIEW_MAX + 1)));
+  const shown = encodeRawText(Array.from(start).slice(0, PREVIEW_MAX).join(""));
+  const text = toPrintableText(shown)?.replaceAll(/\s+/g, " ") ?? formatKeyText(shown);
   return truncate(shown.length < value.length ? `${text}…` : text, PREVIEW_MAX);
 }
 
@@ -27,7 +27,7 @@ export function previewOf(value: Uint8Array): string {
  * @param lengthMax The result ends with the token that exceeds this number of characters.
  * @returns undefined for any other text.
  */
-export function indentedJson(text: string, lengthMax: number): string | undefined {
+export function indentJson(text: string, lengthMax: number): string | undefined {
   if (text.length > JSON_LENGTH_MAX || !/^\s*[[{]/.test(text)) return undefined;
   try {
     JSON.parse(text);
@@ -52,12 +52,12 @@ export function indentedJson(text: string, lengthMax: number): string | undefine
 }
 
 /** Returns rows of an offset, 16 bytes in hex, and those bytes as ASCII. */
-export function hexDump(bytes: Uint8Array): string {
+export function formatHexDump(bytes: Uint8Array): string {
   const rows: string[] = [];
   for (let at = 0; at < bytes.length; at += DUMP_ROW_BYTES) {
     const row = bytes.subarray(at, at + DUMP_ROW_BYTES);
     const hex = Array.from(row, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    const ascii = latin1Of(row).replaceAll(/[^ -~]/g, ".");
+    const ascii = decodeLatin1(row).replaceAll(/[^ -~]/g, ".");
     rows.push(`${at.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * DUMP_ROW_BYTES)} ${ascii}`);
   }
   return rows.join("\n");

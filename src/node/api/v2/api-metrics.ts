@@ -5,7 +5,7 @@
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { Registry } from "@prometheus-io/client";
-import { Metrics, type Sample } from "#lib/metrics.ts";
+import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { OperationCount } from "#node/state/v2store/statistics.ts";
@@ -13,11 +13,11 @@ import { isLearner, type NodePort } from "./node-port.ts";
 
 export interface ApiMetrics {
   /** Counts a valid and authorized request for keys. @param method The HTTP method, or `QGET`. */
-  received(method: string): void;
-  completed(method: string, seconds: number): void;
-  failed(method: string, status: number): void;
-  healthChecked(isHealthy: boolean): void;
-  healthCheckDone(type: string, name: string, succeeded: boolean): void;
+  countReceived(method: string): void;
+  recordDuration(method: string, seconds: number): void;
+  countFailure(method: string, status: number): void;
+  countHealthProbe(isHealthy: boolean): void;
+  recordHealthCheck(type: string, name: string, succeeded: boolean): void;
 }
 
 export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
@@ -25,7 +25,7 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   registerProcessMetrics(registry);
   registerNodeGauges(metrics, node);
   registerStoreMetrics(registry, node);
-  registerFiles(metrics);
+  registerFileMetrics(metrics);
 
   // These two metrics change with every request, so they use plain maps instead of the library's label lookup.
   const received = new Map<string, number>();
@@ -65,14 +65,14 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   );
 
   return {
-    received: (method) => void received.set(method, (received.get(method) ?? 0) + 1),
-    completed(method, seconds) {
+    countReceived: (method) => void received.set(method, (received.get(method) ?? 0) + 1),
+    recordDuration(method, seconds) {
       if (!durations.has(method)) durations.set(method, new PlainHistogram(exponentialBounds(0.0005, 2, 13)));
       durations.get(method)?.add(seconds);
     },
-    failed: (method, status) => failed.labels(String(status), method).inc(),
-    healthChecked: (isHealthy) => (isHealthy ? healthy : unhealthy).inc(),
-    healthCheckDone(type, name, succeeded) {
+    countFailure: (method, status) => failed.labels(String(status), method).inc(),
+    countHealthProbe: (isHealthy) => (isHealthy ? healthy : unhealthy).inc(),
+    recordHealthCheck(type, name, succeeded) {
       check.labels(name, type).set(succeeded ? 1 : 0);
       checks.labels(name, succeeded ? "success" : "error", type).inc();
     },
@@ -84,7 +84,7 @@ function registerNodeGauges(metrics: Metrics, node: NodePort): void {
   const gauge = metrics.computedGauge.bind(metrics);
   /** Registers a gauge that is always 1 and carries its information in a label. */
   const label = (name: string, help: string, labelName: string, text: () => string | undefined): void => {
-    const read = (): Sample[] => {
+    const read = (): MetricSample[] => {
       const value = text();
       return value === undefined ? [] : [[value, 1]];
     };
@@ -131,20 +131,20 @@ function registerNodeGauges(metrics: Metrics, node: NodePort): void {
 
 function registerStoreMetrics(registry: Registry, node: NodePort): void {
   const metrics = new Metrics(registry, "etcd_debugging_store_");
-  const byAction = (kind: "reads" | "writes", help: string, failedHelp: string): void => {
-    const read = (value: (count: OperationCount) => number) => (): Sample[] =>
+  const registerByAction = (kind: "reads" | "writes", help: string, failedHelp: string): void => {
+    const read = (value: (count: OperationCount) => number) => (): MetricSample[] =>
       Object.entries(node.store.metrics[kind]).map(([action, count]) => [action, value(count)]);
     const all = read(({ succeeded, failed }) => succeeded + failed);
     const failures = read(({ failed }) => failed);
     metrics.computedCounter(`${kind}_total`, help, all, ["action"]);
     metrics.computedCounter(`${kind}_failed_total`, failedHelp, failures, ["action"]);
   };
-  byAction(
+  registerByAction(
     "reads",
     "Total number of reads action by (get/getRecursive), local to this member.",
     "Failed read actions by (get/getRecursive), local to this member.",
   );
-  byAction(
+  registerByAction(
     "writes",
     "Total number of writes (e.g. set/compareAndDelete) seen by this member.",
     "Failed write actions (e.g. set/compareAndDelete), seen by this member.",
@@ -159,7 +159,7 @@ function registerStoreMetrics(registry: Registry, node: NodePort): void {
 }
 
 /** Registers file descriptor metrics on systems with /proc. Source: etcd `pkg/runtime/fds_linux.go`. */
-function registerFiles(metrics: Metrics): void {
+function registerFileMetrics(metrics: Metrics): void {
   if (!existsSync("/proc/self/fd")) return;
   const gauge = metrics.computedGauge.bind(metrics);
   gauge("os_fd_used", "The number of used file descriptors.", () => readdirSync("/proc/self/fd").length);

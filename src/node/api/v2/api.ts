@@ -7,12 +7,12 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import type { Logger, LogLevel } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
-import { storageVersion } from "#node/membership/presented-version.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { getStorageVersion } from "#node/membership/presented-version.ts";
 import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import { wantedBy } from "#wire/web/accept.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {
@@ -37,14 +37,14 @@ import {
   textResponse,
 } from "../http/response.ts";
 import {
-  metricsResponse,
+  buildMetricsResponse,
+  onResponseClosed,
   redirectIfUnclean,
+  runWhenClientHasRoom,
   sendBadRequest,
   sendLong,
   sendResponse,
   sendStream,
-  whenClosed,
-  whenRoom,
 } from "../http/send.ts";
 import { Passwords } from "../passwords.ts";
 import type { LazyUi } from "../ui/lazy-ui.ts";
@@ -54,9 +54,9 @@ import { createApiMetrics } from "./api-metrics.ts";
 import { V2AuthStore } from "./auth/auth-store.ts";
 import { Authorizer } from "./auth/authorizer.ts";
 import { AuthRoutes } from "./auth/routes.ts";
-import { createHealth, createHealthChecks, rangeProbe, v2Probe } from "./health.ts";
+import { createHealth, createHealthChecks, createRangeProbe, createV2Probe } from "./health.ts";
 import { KEYS_PREFIX, KeysHandler } from "./keys.ts";
-import { createLogLevel } from "./log-level.ts";
+import { createLogLevelHandler } from "./log-level.ts";
 import { MembersHandler } from "./members.ts";
 import type { NodePort } from "./node-port.ts";
 
@@ -91,7 +91,7 @@ export class V2Api {
   readonly #ui: LazyUi | undefined;
   readonly #logger: Logger;
   readonly #access: HostAndOriginPolicy;
-  readonly #warnOfHost = throttledLog((msg, fields) => this.#logger.warn(msg, fields));
+  readonly #warnAboutHost = createThrottledLog((msg, fields) => this.#logger.warn(msg, fields));
   readonly #passwords = new Passwords(DEFAULT_COST);
   readonly #authorizer: Authorizer;
   readonly #keys: KeysHandler | undefined;
@@ -115,41 +115,46 @@ export class V2Api {
 
     const health = { node, metrics, logger };
     const v3Health: Routes = [
-      ["/health", createHealth(rangeProbe(node), health)],
+      ["/health", createHealth(createRangeProbe(node), health)],
       ...createHealthChecks(health),
     ];
     const apiRoutes: Routes = enableV2
-      ? [["/health", createHealth(v2Probe(node), health)], ...v2Routes(node, store, authorizer, logger)]
+      ? [
+          ["/health", createHealth(createV2Probe(node), health)],
+          ...createV2Routes(node, store, authorizer, logger),
+        ]
       : [...v3Health, ["/v2/*", createV2Disabled(logger)]];
-    this.#metricsRouter = routerOf([["/metrics", () => metricsResponse(registry)], ...v3Health]);
-    this.#clientRouter = routerOf([
+    this.#metricsRouter = createRouter([["/metrics", () => buildMetricsResponse(registry)], ...v3Health]);
+    this.#clientRouter = createRouter([
       ["/version", createVersion(node)],
-      ["/metrics", () => metricsResponse(registry)],
-      ["/config/local/log", createLogLevel(options.setLogLevel, logger)],
+      ["/metrics", () => buildMetricsResponse(registry)],
+      ["/config/local/log", createLogLevelHandler(options.setLogLevel, logger)],
       ...apiRoutes,
     ]);
   }
 
   /** Serves the client URLs. */
-  readonly listener = this.#guarded((incoming, outgoing) => {
+  readonly listener = this.#guard((incoming, outgoing) => {
     const url = incoming.url ?? "";
-    const target = url === "*" ? WHOLE_SERVER : withoutBeta(parseTarget(url));
+    const target = url === "*" ? WHOLE_SERVER : replaceBetaPrefix(parseTarget(url));
     if (target === undefined) {
       sendBadRequest(outgoing);
       return;
     }
     if (!isEncrypted(incoming.socket)) {
       const host = target.host ?? incoming.headers.host ?? "";
-      const refusal = this.#access.refuseHost(host);
-      if (refusal !== undefined) {
-        this.#warnOfHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
-        sendResponse(outgoing, refusal, []);
+      const rejection = this.#access.checkHost(host);
+      if (rejection !== undefined) {
+        this.#warnAboutHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
+        sendResponse(outgoing, rejection, []);
         return;
       }
     } else if (this.#gateway !== undefined && target.path.startsWith(GATEWAY_PREFIX)) {
-      const refusal = this.#gateway.refuseNames(new IncomingRequest(incoming).certificateNames());
-      if (refusal !== undefined) {
-        sendResponse(outgoing, refusal, []);
+      const rejection = this.#gateway.checkCertificateNames(
+        new IncomingRequest(incoming).getCertificateNames(),
+      );
+      if (rejection !== undefined) {
+        sendResponse(outgoing, rejection, []);
         return;
       }
     }
@@ -162,7 +167,7 @@ export class V2Api {
   });
 
   /** Serves `--listen-metrics-urls`, which has only `/metrics` and the health checks. */
-  readonly metricsListener = this.#guarded((incoming, outgoing) => {
+  readonly metricsListener = this.#guard((incoming, outgoing) => {
     const target = parseTarget(incoming.url ?? "");
     if (target === undefined) sendBadRequest(outgoing);
     else if (!redirectIfUnclean(outgoing, target, []))
@@ -200,7 +205,7 @@ export class V2Api {
       keys.handle(request, {
         send: (response) => this.#send(outgoing, response, extra),
         fail: (error) => this.#fail(outgoing, error),
-        whenRoom: (bytes, work) => whenRoom(outgoing, bytes, extra, work),
+        whenRoom: (bytes, work) => runWhenClientHasRoom(outgoing, bytes, extra, work),
       });
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
       const v2 = keys && { authorizer: this.#authorizer, keys };
@@ -237,11 +242,11 @@ export class V2Api {
   ): void {
     if ("start" in response) {
       this.#streams.add(outgoing);
-      whenClosed(outgoing, () => this.#streams.delete(outgoing));
+      onResponseClosed(outgoing, () => this.#streams.delete(outgoing));
       sendStream(outgoing, response, extra);
       if (this.#isClosed) outgoing.destroy();
     } else if ("pieces" in response)
-      sendLong(outgoing, { ...response, pieces: this.#guardedPieces(outgoing, response) }, extra);
+      sendLong(outgoing, { ...response, pieces: this.#guardPieces(outgoing, response) }, extra);
     else sendResponse(outgoing, response, extra);
   }
 
@@ -254,7 +259,7 @@ export class V2Api {
    * Wraps a listener so that an exception fails only its own request. Each listener needs its own guard, because it is
    * also called for HTTP/2 requests and for requests queued during start-up.
    */
-  #guarded(listener: RequestListener): RequestListener {
+  #guard(listener: RequestListener): RequestListener {
     return (incoming, outgoing) => {
       try {
         listener(incoming, outgoing);
@@ -268,7 +273,7 @@ export class V2Api {
    * Catches exceptions in a long response. `#guard` cannot, because the pieces are generated in later turns of the
    * event loop.
    */
-  *#guardedPieces(outgoing: ServerResponse, { pieces }: LongResponse): Generator<string, void, void> {
+  *#guardPieces(outgoing: ServerResponse, { pieces }: LongResponse): Generator<string, void, void> {
     try {
       yield* { [Symbol.iterator]: () => pieces };
     } catch (error) {
@@ -281,7 +286,7 @@ export class V2Api {
  * Uses hono's router without the rest of hono, whose Request and Response cannot reproduce Go's headers, lengths and
  * HEAD responses.
  */
-function routerOf(routes: Routes): RegExpRouter<Handler> {
+function createRouter(routes: Routes): RegExpRouter<Handler> {
   const router = new RegExpRouter<Handler>();
   // Handlers check the method themselves, because each path has its own response to a wrong method.
   for (const [path, handler] of routes) router.add("ALL", path, handler);
@@ -289,7 +294,7 @@ function routerOf(routes: Routes): RegExpRouter<Handler> {
 }
 
 /** Source: etcd `server/etcdserver/api/v2http/client.go`. */
-function v2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, logger: Logger): Routes {
+function createV2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, logger: Logger): Routes {
   const members = new MembersHandler(node, authorizer, logger);
   const auth = new AuthRoutes(store, authorizer, node.clusterId, logger);
   return [
@@ -298,9 +303,9 @@ function v2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, lo
     ["/v2/stats/self", createStats(() => node.stats.self())],
     ["/v2/stats/leader", createStats(() => node.stats.leader())],
     ["/v2/stats/store", createStats(() => node.stats.store())],
-    ["/v2/auth/users/*", (request) => auth.records("users", request)],
-    ["/v2/auth/roles/*", (request) => auth.records("roles", request)],
-    ["/v2/auth/enable", (request) => auth.enable(request)],
+    ["/v2/auth/users/*", (request) => auth.handleRecords("users", request)],
+    ["/v2/auth/roles/*", (request) => auth.handleRecords("roles", request)],
+    ["/v2/auth/enable", (request) => auth.handleEnable(request)],
   ];
 }
 
@@ -309,11 +314,11 @@ function createVersion(node: NodePort): Handler {
   return ({ method }) => {
     if (method !== "GET") return methodNotAllowed("GET");
     const { serverVersion: etcdserver, clusterVersion } = node;
-    const storage = clusterVersion === undefined ? "unknown" : storageVersion(clusterVersion);
+    const storage = clusterVersion === undefined ? "unknown" : getStorageVersion(clusterVersion);
     const versions = { etcdserver, etcdcluster: clusterVersion ?? "not_decided" };
     return jsonResponse(
       200,
-      JSON.stringify(isAtLeast(etcdserver, "3.6") ? { ...versions, storage } : versions),
+      JSON.stringify(isVersionAtLeast(etcdserver, "3.6") ? { ...versions, storage } : versions),
     );
   };
 }
@@ -352,14 +357,14 @@ function createV2Disabled(logger: Logger): Handler {
 }
 
 function isFromBrowser(request: ApiRequest): boolean {
-  return request.method === "GET" && wantedBy(request.header("accept")) === "page";
+  return request.method === "GET" && negotiateResponseKind(request.header("accept")) === "page";
 }
 
 const GATEWAY_PREFIX = "/v3/";
 /** The prefix of etcd 3.3, which every later release still accepts (`server/embed/serve.go`). */
 const BETA_PREFIX = "/v3beta/";
 
-function withoutBeta(target: RequestTarget | undefined): RequestTarget | undefined {
+function replaceBetaPrefix(target: RequestTarget | undefined): RequestTarget | undefined {
   if (target?.path.startsWith(BETA_PREFIX) !== true) return target;
   return { ...target, path: target.path.replace(BETA_PREFIX, GATEWAY_PREFIX) };
 }

@@ -2,11 +2,11 @@
  * `/health`, `/livez` and `/readyz` in the format of etcd 3.5. Like etcd, a node serves the last two on its client port
  * only if the v2 API is disabled. Source: etcd `server/etcdserver/api/etcdhttp/health.go`.
  */
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
-import { parameterValues } from "../http/go-query.ts";
+import { getParameterValues } from "../http/go-query.ts";
 import type { Handler } from "../http/request.ts";
 import { type ApiResponse, methodNotAllowed, plainError, textResponse } from "../http/response.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
@@ -27,10 +27,10 @@ export interface HttpHealthOptions {
 /** Serves `/health`, with the parameters `exclude=ALARM` and `serializable=true`. */
 export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealthOptions): Handler {
   const check = async (query: string): Promise<string | undefined> => {
-    const excluded = parameterValues(query, "exclude");
+    const excluded = getParameterValues(query, "exclude");
     const alarm = node.alarms.find((name) => !excluded.includes(name));
     if (alarm !== undefined) return `ALARM ${alarm}`;
-    const serializable = parameterValues(query, "serializable")[0] === "true";
+    const serializable = getParameterValues(query, "serializable")[0] === "true";
     if (!serializable && node.leader === 0n) return "RAFT NO LEADER";
     return probe(serializable);
   };
@@ -40,9 +40,9 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealth
       return methodNotAllowed("GET");
     }
     const reason = await check(query);
-    metrics.healthChecked(reason === undefined);
+    metrics.countHealthProbe(reason === undefined);
     if (reason === undefined) return textResponse('{"health":"true","reason":""}');
-    const output = `{"health":"false","reason":${goString(reason)}}`;
+    const output = `{"health":"false","reason":${toGoJsonString(reason)}}`;
     logger.warn("/health error", { output, "status-code": 503 });
     return plainError(503, output);
   };
@@ -52,7 +52,7 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealth
  * Returns a probe that reads through the log. If the cluster cannot accept v2 entries, it does a linearizable read
  * instead.
  */
-export function v2Probe(node: NodePort): Probe {
+export function createV2Probe(node: NodePort): Probe {
   const read = async (): Promise<unknown> => {
     try {
       return await node.propose({ ...EMPTY_REQUEST, method: "QGET", path: "" }, PROBE_MS);
@@ -61,15 +61,16 @@ export function v2Probe(node: NodePort): Probe {
       return node.linearize(PROBE_MS);
     }
   };
-  return () => reasonOf("QGET ERROR:", read());
+  return () => describeFailure("QGET ERROR:", read());
 }
 
 /** Returns a probe that does a linearizable read. With `serializable`, the probe always succeeds. */
-export function rangeProbe(node: NodePort): Probe {
-  return async (serializable) => (serializable ? undefined : reasonOf("RANGE ERROR:", node.linearize()));
+export function createRangeProbe(node: NodePort): Probe {
+  return async (serializable) =>
+    serializable ? undefined : describeFailure("RANGE ERROR:", node.linearize());
 }
 
-async function reasonOf(prefix: string, reading: Promise<unknown>): Promise<string | undefined> {
+async function describeFailure(prefix: string, reading: Promise<unknown>): Promise<string | undefined> {
   try {
     await reading;
     return undefined;
@@ -99,7 +100,7 @@ export function createHealthChecks({
   const checks: Readonly<Record<CheckName, Check>> = {
     data_corruption: () => (node.alarms.includes("CORRUPT") ? "alarm activated: CORRUPT" : undefined),
     serializable_read: () => undefined,
-    linearizable_read: () => reasonOf("", node.linearize()),
+    linearizable_read: () => describeFailure("", node.linearize()),
     non_learner: () => (isLearner(node) ? "not supported for learner" : undefined),
   };
 
@@ -107,12 +108,12 @@ export function createHealthChecks({
     (path: string, type: string, names: readonly CheckName[], isRoot: boolean): Handler =>
     async ({ method, query }): Promise<ApiResponse> => {
       if (method !== "GET") return methodNotAllowed("GET");
-      const excluded = isRoot ? parameterValues(query, "exclude") : [];
+      const excluded = isRoot ? getParameterValues(query, "exclude") : [];
       let reason = "";
       let isFailed = false;
       for (const name of names.filter((each) => !excluded.includes(each))) {
         const failure = await checks[name]();
-        metrics.healthCheckDone(type, name, failure === undefined);
+        metrics.recordHealthCheck(type, name, failure === undefined);
         reason += failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`;
         isFailed ||= failure !== undefined;
       }
@@ -120,7 +121,7 @@ export function createHealthChecks({
         logger.error("Health check error", { path, reason, "status-code": 503 });
         return plainError(503, reason);
       }
-      const details = parameterValues(query, "verbose").length > 0 ? reason : "";
+      const details = getParameterValues(query, "verbose").length > 0 ? reason : "";
       return { ...plainError(200, ""), body: `${details}ok\n` };
     };
 

@@ -3,7 +3,7 @@ import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { type Json, JsonError, JsonSplitter, parseJson } from "../http/json-splitter.ts";
 
 /** Parses the first value and ignores the rest, like Go's `json.Decoder`. Returns undefined for invalid JSON. */
-export function firstJsonValue(text: string): Json | undefined {
+export function parseFirstJsonValue(text: string): Json | undefined {
   const bytes = utf8Encode(text);
   try {
     const end = new JsonSplitter().scan(bytes);
@@ -15,7 +15,7 @@ export function firstJsonValue(text: string): Json | undefined {
 }
 
 /** Parses text that must be exactly one value, like Go's `json.Unmarshal`. */
-export function onlyJsonValue(text: string): Json | JsonError {
+export function parseSingleJsonValue(text: string): Json | JsonError {
   try {
     new JsonSplitter().scan(utf8Encode(text));
     return parseJson(text);
@@ -26,7 +26,7 @@ export function onlyJsonValue(text: string): Json | JsonError {
 }
 
 /** Returns the last field of an object that has this name, ignoring case. */
-export function fieldOf(value: Json, name: string): Json | undefined {
+export function findJsonField(value: Json, name: string): Json | undefined {
   if (!isObject(value)) return undefined;
   let found: Json | undefined;
   for (const [key, field] of Object.entries(value)) {
@@ -40,7 +40,7 @@ export function isObject(value: Json | undefined): value is { readonly [name: st
 }
 
 /** Go's name for the kind of a value. */
-export function kindOf(value: Json): string {
+export function getGoKindName(value: Json): string {
   if (Array.isArray(value)) return "array";
   return typeof value === "boolean" ? "bool" : typeof value;
 }

@@ -39,14 +39,17 @@ export function parseKeyRequest(
   parameters: Parameters,
   now: () => bigint,
 ): KeyRequest | V2Error {
-  if (parameters.error !== undefined) return refuse("invalidForm", parameters.error);
+  if (parameters.error !== undefined) return parameterError("invalidForm", parameters.error);
   if ((method === "PUT" || method === "POST") && isTooDeep(path))
-    return refuse(
+    return parameterError(
       "invalidField",
       `the key is nested too deeply: the paths of its directories exceed ${PARENT_PATHS_LENGTH_MAX} characters in total`,
     );
   if (parameters.values.size === 0)
-    return { request: { ...EMPTY_REQUEST, method: methodOf(method, false), path }, noValueOnSuccess: false };
+    return {
+      request: { ...EMPTY_REQUEST, method: toRequestMethod(method, false), path },
+      noValueOnSuccess: false,
+    };
   const reader = new ParameterReader(parameters.values);
 
   const prevIndex = reader.index("prevIndex");
@@ -57,22 +60,22 @@ export function parseKeyRequest(
   const dir = reader.flag("dir");
   const quorum = reader.flag("quorum");
   const stream = reader.flag("stream");
-  if (wait && method !== "GET") reader.refuse("invalidField", '"wait" can only be used with GET requests');
+  if (wait && method !== "GET") reader.reject("invalidField", '"wait" can only be used with GET requests');
   const prevValue = reader.text("prevValue");
   if (reader.has("prevValue") && prevValue === "")
-    reader.refuse("prevValueRequired", '"prevValue" cannot be empty');
+    reader.reject("prevValueRequired", '"prevValue" cannot be empty');
   const noValueOnSuccess = reader.flag("noValueOnSuccess");
   const expiration = reader.expiration(now);
   const prevExist = reader.optionalFlag("prevExist");
   const refresh = reader.optionalFlag("refresh");
   const val = reader.text("value");
   if (refresh === true) {
-    if (val !== "") reader.refuse("refreshValue", "A value was provided on a refresh");
-    if (expiration === undefined) reader.refuse("refreshTtlRequired", "No TTL value set");
+    if (val !== "") reader.reject("refreshValue", "A value was provided on a refresh");
+    if (expiration === undefined) reader.reject("refreshTtlRequired", "No TTL value set");
   }
-  if (reader.refused !== undefined) return reader.refused;
+  if (reader.error !== undefined) return reader.error;
   const request: Omit<Request, "id"> = {
-    method: methodOf(method, quorum),
+    method: toRequestMethod(method, quorum),
     path,
     val,
     dir,
@@ -99,18 +102,18 @@ function isTooDeep(path: string): boolean {
   return total > PARENT_PATHS_LENGTH_MAX;
 }
 
-function methodOf(method: KeyMethod, quorum: boolean): RequestMethod {
+function toRequestMethod(method: KeyMethod, quorum: boolean): RequestMethod {
   if (method === "HEAD") return "GET";
   return method === "GET" && quorum ? "QGET" : method;
 }
 
-function refuse(name: V2ErrorName, cause: string): V2Error {
+function parameterError(name: V2ErrorName, cause: string): V2Error {
   return new V2Error(name, cause, 0);
 }
 
 /** Reads parameters and remembers the first error. */
 class ParameterReader {
-  refused: V2Error | undefined;
+  error: V2Error | undefined;
   readonly #values: ReadonlyMap<string, string>;
 
   constructor(values: ReadonlyMap<string, string>) {
@@ -125,8 +128,8 @@ class ParameterReader {
     return this.#values.get(name) ?? "";
   }
 
-  refuse(name: V2ErrorName, cause: string): void {
-    this.refused ??= refuse(name, cause);
+  reject(name: V2ErrorName, cause: string): void {
+    this.error ??= parameterError(name, cause);
   }
 
   /** Reads an index, and clamps it to the largest safe integer, which no real index exceeds. */
@@ -134,7 +137,7 @@ class ParameterReader {
     const text = this.#values.get(name);
     if (text === undefined) return 0;
     const value = parseUint(text);
-    if (value === undefined) this.refuse("indexNotANumber", `invalid value for "${name}"`);
+    if (value === undefined) this.reject("indexNotANumber", `invalid value for "${name}"`);
     return value === undefined ? 0 : Number(value > MAX_SAFE ? MAX_SAFE : value);
   }
 
@@ -142,7 +145,7 @@ class ParameterReader {
     const text = this.#values.get(name);
     if (text === undefined) return false;
     const value = parseGoBool(text);
-    if (value === undefined) this.refuse("invalidField", `invalid value for "${name}"`);
+    if (value === undefined) this.reject("invalidField", `invalid value for "${name}"`);
     return value ?? false;
   }
 
@@ -151,7 +154,7 @@ class ParameterReader {
     const text = this.#values.get(name);
     if (text === undefined) return undefined;
     const value = parseGoBool(text);
-    if (value === undefined) this.refuse("invalidField", `invalid value for ${name}`);
+    if (value === undefined) this.reject("invalidField", `invalid value for ${name}`);
     return value;
   }
 
@@ -164,7 +167,7 @@ class ParameterReader {
     if (text === "") return undefined;
     const seconds = parseUint(text);
     if (seconds === undefined) {
-      this.refuse("ttlNotANumber", 'invalid value for "ttl"');
+      this.reject("ttlNotANumber", 'invalid value for "ttl"');
       return undefined;
     }
     return BigInt.asIntN(64, now() + BigInt.asIntN(64, seconds * NANOSECONDS));

@@ -4,7 +4,12 @@
  */
 
 import type { Event } from "#node/state/v2store/event.ts";
-import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "#node/state/v2store/render.ts";
+import {
+  getEventValueLength,
+  PIECE_CHARACTERS,
+  renderEvent,
+  renderPieces,
+} from "#node/state/v2store/render.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
 import type { V2Watch } from "#node/state/v2store/watcher-hub.ts";
 import type { Request } from "#wire/proto/request.ts";
@@ -17,7 +22,7 @@ const WAITING_MAX = 100;
 export function watchKey(
   { store }: NodePort,
   request: Omit<Request, "id">,
-  headersOf: (startIndex: number) => HeaderList,
+  buildHeaders: (startIndex: number) => HeaderList,
 ): StreamResponse | V2Error {
   const queue = new EventQueue(request.stream);
   const watch = store.watch({
@@ -31,7 +36,7 @@ export function watchKey(
   if (watch instanceof V2Error) return watch;
   queue.watch = watch;
   return {
-    headers: headersOf(watch.startIndex),
+    headers: buildHeaders(watch.startIndex),
     heldBytes: () => queue.waitingBytes,
     start: (sink) => {
       queue.start(sink);
@@ -66,7 +71,7 @@ class EventQueue {
 
   push(event: Event): void {
     if (this.#ended) return;
-    this.#waiting.push(lineOf(event));
+    this.#waiting.push(renderLine(event));
     if (!this.#isStream) this.#ended = true;
     else if (this.#waiting.length > WAITING_MAX) {
       this.watch?.cancel();
@@ -122,8 +127,8 @@ class EventQueue {
 /** The last event is cached, because hundreds of clients may watch the same key. */
 let last: { readonly event: Event; readonly line: string } | undefined;
 
-function lineOf(event: Event): string | LongLine {
-  const length = valueLengthOf(event);
+function renderLine(event: Event): string | LongLine {
+  const length = getEventValueLength(event);
   if (length >= PIECE_CHARACTERS) return { pieces: renderPieces(event), length };
   if (last?.event !== event) last = { event, line: `${renderEvent(event)}\n` };
   return last.line;

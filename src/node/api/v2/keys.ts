@@ -4,11 +4,16 @@
  */
 
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { type Event, isCreated, type OpenListing } from "#node/state/v2store/event.ts";
 import { cleanPath } from "#node/state/v2store/path.ts";
-import { PIECE_CHARACTERS, renderEvent, renderPieces, valueLengthOf } from "#node/state/v2store/render.ts";
+import {
+  getEventValueLength,
+  PIECE_CHARACTERS,
+  renderEvent,
+  renderPieces,
+} from "#node/state/v2store/render.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
 import type { ApiRequest } from "../http/request.ts";
@@ -29,7 +34,7 @@ import { nowNanoseconds, ttlStartNanoseconds } from "./wall-clock.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
 /** The directory of the v2 store that holds the clients' keys. */
-export const USERS_ROOT = "/1";
+export const CLIENT_KEYS_ROOT = "/1";
 /** Go's limit on a form (`net/http` maxFormSize). */
 const FORM_BYTES_MAX = 10 * 1024 * 1024;
 const FORM_TYPE = "application/x-www-form-urlencoded";
@@ -57,16 +62,16 @@ export class KeysHandler {
   readonly #authorizer: Authorizer;
   readonly #metrics: ApiMetrics;
   readonly #clusterHeaders: HeaderList;
-  readonly #warnExpected: ReturnType<typeof throttledLog>;
-  readonly #warnUnexpected: ReturnType<typeof throttledLog>;
+  readonly #warnExpected: ReturnType<typeof createThrottledLog>;
+  readonly #warnUnexpected: ReturnType<typeof createThrottledLog>;
 
   constructor({ node, authorizer, metrics, logger }: KeysOptions) {
     this.#node = node;
     this.#authorizer = authorizer;
     this.#metrics = metrics;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
-    this.#warnExpected = throttledLog((msg, fields) => logger.warn(msg, fields));
-    this.#warnUnexpected = throttledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warnExpected = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warnUnexpected = createThrottledLog((msg, fields) => logger.warn(msg, fields));
   }
 
   /** Serves a request, and calls either `send` or `fail` once. */
@@ -78,12 +83,12 @@ export class KeysHandler {
       return;
     }
     if (method !== "PUT" && method !== "POST") {
-      this.#proceed(request, method, undefined, reply);
+      this.#parseAndAuthorize(request, method, undefined, reply);
       return;
     }
-    const { type, error } = mediaTypeOf(request.header("content-type"));
+    const { type, error } = parseContentType(request.header("content-type"));
     if (type !== FORM_TYPE) {
-      this.#proceed(request, method, { values: new Map(), error }, reply);
+      this.#parseAndAuthorize(request, method, { values: new Map(), error }, reply);
       return;
     }
     const take = (body: Buffer | undefined): void => {
@@ -91,24 +96,29 @@ export class KeysHandler {
         send(v2ErrorResponse(TOO_LARGE, [...this.#clusterHeaders, "Connection", "close"]));
       } else {
         const form = parseParameters(body.toString());
-        this.#proceed(request, method, error === undefined ? form : { ...form, error }, reply);
+        this.#parseAndAuthorize(request, method, error === undefined ? form : { ...form, error }, reply);
       }
     };
-    request.readBody(FORM_BYTES_MAX, catching(take, fail), fail);
+    request.readBody(FORM_BYTES_MAX, withCatch(take, fail), fail);
   }
 
-  #proceed(request: ApiRequest, method: KeyMethod, form: Parameters | undefined, reply: KeysReply): void {
+  #parseAndAuthorize(
+    request: ApiRequest,
+    method: KeyMethod,
+    form: Parameters | undefined,
+    reply: KeysReply,
+  ): void {
     const { send, fail, whenRoom } = reply;
     const query = parseParameters(request.query);
     const key = request.path.slice(KEYS_PREFIX.length);
     const parsed = parseKeyRequest(
       method,
-      cleanPath(USERS_ROOT + key),
+      cleanPath(CLIENT_KEYS_ROOT + key),
       form === undefined ? query : joinParameters(form, query),
       ttlStartNanoseconds,
     );
     if (parsed instanceof V2Error) {
-      send(this.#refuse(parsed));
+      send(this.#toErrorResponse(parsed));
       return;
     }
     const label = parsed.request.method === "QGET" ? "QGET" : method;
@@ -117,12 +127,12 @@ export class KeysHandler {
       if (isAllowed)
         whenRoom(
           this.#estimate(parsed),
-          catching<void>(() => this.#perform(parsed, label, reply), fail),
+          withCatch<void>(() => this.#perform(parsed, label, reply), fail),
         );
-      else send(this.#refuse(UNAUTHORIZED));
+      else send(this.#toErrorResponse(UNAUTHORIZED));
     };
     if (typeof allowed === "boolean") decide(allowed);
-    else allowed.then(decide, (error: unknown) => send(this.#internal(error))).catch(fail);
+    else allowed.then(decide, (error: unknown) => send(this.#toInternalError(error))).catch(fail);
   }
 
   /**
@@ -132,7 +142,7 @@ export class KeysHandler {
   #estimate({ request: { method, path, recursive, wait } }: KeyRequest): number {
     if (wait) return 0;
     const isRead = method === "GET" || method === "QGET";
-    const { characters, nodes } = this.#node.store.sizeOf(path, isRead && recursive);
+    const { characters, nodes } = this.#node.store.measure(path, isRead && recursive);
     return characters + (isRead ? nodes * LISTED_NODE_BYTES : 0);
   }
 
@@ -140,25 +150,25 @@ export class KeysHandler {
     const { request } = parsed;
     if (request.method !== "GET") {
       const startedAt = performance.now();
-      this.#metrics.received(label);
+      this.#metrics.countReceived(label);
       this.#node
         .propose(request)
         .then(
           (result) => send(this.#finish(parsed, label, startedAt, result)),
           (error: unknown) => {
-            this.#metrics.failed(label, 500);
-            send(this.#internal(error));
+            this.#metrics.countFailure(label, 500);
+            send(this.#toInternalError(error));
           },
         )
         .catch(fail);
       return;
     }
     if (request.wait) {
-      const response = watchKey(this.#node, request, this.#eventHeaders);
-      send(response instanceof V2Error ? this.#failed(label, response) : response);
+      const response = watchKey(this.#node, request, this.#buildEventHeaders);
+      send(response instanceof V2Error ? this.#toCountedErrorResponse(label, response) : response);
       return;
     }
-    this.#metrics.received(label);
+    this.#metrics.countReceived(label);
     const startedAt = performance.now();
     const result = this.#node.store.open(request.path, request.recursive, request.sorted, nowNanoseconds());
     send(this.#finish(parsed, label, startedAt, result));
@@ -170,9 +180,9 @@ export class KeysHandler {
     startedAt: number,
     result: Event | V2Error,
   ): ApiResponse | LongResponse {
-    if (result instanceof V2Error) return this.#failed(label, result);
-    this.#metrics.completed(label, (performance.now() - startedAt) / 1000);
-    const headers = this.#eventHeaders(result.etcdIndex);
+    if (result instanceof V2Error) return this.#toCountedErrorResponse(label, result);
+    this.#metrics.recordDuration(label, (performance.now() - startedAt) / 1000);
+    const headers = this.#buildEventHeaders(result.etcdIndex);
     const status = isCreated(result) ? 201 : 200;
     const isShort = noValueOnSuccess && WITHOUT_VALUE.has(result.action);
     const { listing } = result;
@@ -180,11 +190,11 @@ export class KeysHandler {
       return {
         status,
         headers,
-        pieces: afterListing(listing, result),
+        pieces: listThenRender(listing, result),
         heldBytes: () => listing.count * LISTED_NODE_BYTES,
       };
-    const mayBeLong = (result.node.nodes?.length ?? 0) > 0 || valueLengthOf(result) >= PIECE_CHARACTERS;
-    if (mayBeLong && !isShort) return inPieces(result, status, headers);
+    const mayBeLong = (result.node.nodes?.length ?? 0) > 0 || getEventValueLength(result) >= PIECE_CHARACTERS;
+    if (mayBeLong && !isShort) return buildPiecewiseResponse(result, status, headers);
     return {
       status,
       headers,
@@ -192,23 +202,23 @@ export class KeysHandler {
     };
   }
 
-  #failed(label: string, error: V2Error): ApiResponse {
-    const response = this.#refuse(error);
-    this.#metrics.failed(label, response.status);
+  #toCountedErrorResponse(label: string, error: V2Error): ApiResponse {
+    const response = this.#toErrorResponse(error);
+    this.#metrics.countFailure(label, response.status);
     return response;
   }
 
   /** Converts an ApiError to a response. Any other error is a bug and is rethrown. */
-  #internal(error: unknown): ApiResponse {
+  #toInternalError(error: unknown): ApiResponse {
     if (!(error instanceof ApiError)) throw error;
     const isExpected = error.reason === "timeout" && error.message.includes("possibly due to");
     const fields = { "internal-server-error": error.message };
     if (isExpected) this.#warnExpected("v2 response error", fields);
     else this.#warnUnexpected("unexpected v2 response error", fields);
-    return this.#refuse(new V2Error("raftInternal", error.message, 0));
+    return this.#toErrorResponse(new V2Error("raftInternal", error.message, 0));
   }
 
-  readonly #eventHeaders = (index: number): HeaderList => [
+  readonly #buildEventHeaders = (index: number): HeaderList => [
     "Content-Type",
     "application/json",
     ...this.#clusterHeaders,
@@ -220,13 +230,13 @@ export class KeysHandler {
     String(this.#node.term),
   ];
 
-  #refuse(error: V2Error): ApiResponse {
+  #toErrorResponse(error: V2Error): ApiResponse {
     return v2ErrorResponse(error, this.#clusterHeaders);
   }
 }
 
 /** Wraps a callback that runs in a later turn, where no caller would catch its exception. */
-function catching<T>(callback: (value: T) => void, fail: KeysReply["fail"]): (value: T) => void {
+function withCatch<T>(callback: (value: T) => void, fail: KeysReply["fail"]): (value: T) => void {
   return (value) => {
     try {
       callback(value);
@@ -237,12 +247,16 @@ function catching<T>(callback: (value: T) => void, fail: KeysReply["fail"]): (va
 }
 
 /** Renders a listing or a long value as fast as the client reads it. A short listing is sent at once. */
-function inPieces(found: Event, status: number, headers: HeaderList): ApiResponse | LongResponse {
+function buildPiecewiseResponse(
+  found: Event,
+  status: number,
+  headers: HeaderList,
+): ApiResponse | LongResponse {
   const pieces = renderPieces(found);
   const first = pieces.next().value ?? "";
   if (first.length < PIECE_CHARACTERS) return { status, headers, body: `${first}\n` };
-  const bytes = countNodes(found) * LISTED_NODE_BYTES + valueLengthOf(found);
-  return { status, headers, pieces: rest(first, pieces), heldBytes: () => bytes };
+  const bytes = countNodes(found) * LISTED_NODE_BYTES + getEventValueLength(found);
+  return { status, headers, pieces: joinPieces(first, pieces), heldBytes: () => bytes };
 }
 
 /**
@@ -261,12 +275,12 @@ function countNodes({ node }: Event): number {
   return count;
 }
 
-function* afterListing(listing: OpenListing, found: Event): Generator<string, void, void> {
+function* listThenRender(listing: OpenListing, found: Event): Generator<string, void, void> {
   while (listing.rest.next().done !== true) yield "";
-  yield* rest("", renderPieces(found));
+  yield* joinPieces("", renderPieces(found));
 }
 
-function* rest(first: string, pieces: Iterable<string>): Generator<string, void, void> {
+function* joinPieces(first: string, pieces: Iterable<string>): Generator<string, void, void> {
   yield first;
   yield* pieces;
   yield "\n";
@@ -283,7 +297,7 @@ function isKeyMethod(method: string): method is KeyMethod {
 const FORM: ReturnType<typeof parseMediaType> = { type: FORM_TYPE, error: undefined };
 
 /** Go treats a body without a content type as binary data. */
-function mediaTypeOf(header: string): ReturnType<typeof parseMediaType> {
+function parseContentType(header: string): ReturnType<typeof parseMediaType> {
   if (header === FORM_TYPE) return FORM;
   return parseMediaType(header === "" ? "application/octet-stream" : header);
 }

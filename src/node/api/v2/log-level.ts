@@ -2,7 +2,7 @@
 import { LOG_LEVELS, type Logger, type LogLevel } from "#lib/log/logger.ts";
 import { type Handler, readJsonBody } from "../http/request.ts";
 import { emptyResponse, messageError, methodNotAllowed } from "../http/response.ts";
-import { fieldOf, firstJsonValue, isObject } from "./json-value.ts";
+import { findJsonField, isObject, parseFirstJsonValue } from "./json-value.ts";
 
 /** For each of our log levels, the names, letters and numbers of the capnslog levels that map to it. */
 const NAMES: Readonly<Record<LogLevel, readonly string[]>> = {
@@ -12,13 +12,13 @@ const NAMES: Readonly<Record<LogLevel, readonly string[]>> = {
   debug: ["DEBUG", "D", "4", "TRACE", "T", "5"],
 };
 
-export function createLogLevel(setLogLevel: (level: LogLevel) => void, logger: Logger): Handler {
+export function createLogLevelHandler(setLogLevel: (level: LogLevel) => void, logger: Logger): Handler {
   return async (request) => {
     if (request.method !== "PUT") return methodNotAllowed("PUT");
     const body = await readJsonBody(request);
-    const json = body instanceof Buffer ? firstJsonValue(body.toString()) : undefined;
+    const json = body instanceof Buffer ? parseFirstJsonValue(body.toString()) : undefined;
     if (json !== null && !isObject(json)) return messageError(400, "Invalid json body");
-    const given = fieldOf(json, "Level") ?? "";
+    const given = findJsonField(json, "Level") ?? "";
     if (typeof given !== "string") return messageError(400, "Invalid json body");
     const level = LOG_LEVELS.find((each) => NAMES[each].includes(given.toUpperCase()));
     if (level === undefined) return messageError(400, `Invalid log level ${given}`);

@@ -8,7 +8,7 @@ import type { Event } from "#node/state/v2store/event.ts";
 import type { TreeStore } from "#node/state/v2store/tree-store.ts";
 import type { V2Error } from "#node/state/v2store/v2-error.ts";
 import type { Request } from "#wire/proto/request.ts";
-import type { MemberStatus } from "../member-status.ts";
+import type { ApiMemberStatus } from "../api-member-status.ts";
 
 export interface RaftStatus {
   readonly term: number;
@@ -18,7 +18,7 @@ export interface RaftStatus {
   readonly progress: ReadonlyMap<bigint, { readonly match: number }>;
 }
 
-export interface NodePort extends MemberStatus {
+export interface NodePort extends ApiMemberStatus {
   /** The applied tree, for local reads and watches only. */
   readonly store: TreeStore;
   /** The names of the active alarms (`NOSPACE`, `CORRUPT`). */

@@ -30,7 +30,7 @@ import { WatchStream } from "./watch/watch-stream.ts";
 
 export interface V3Api {
   readonly methods: Methods;
-  readonly ofMethod: GrpcMetrics["ofMethod"];
+  readonly getMethodMetrics: GrpcMetrics["getMethodMetrics"];
   /** Ends all streams and pending password checks. Other calls continue. */
   close(): void;
 }
@@ -73,7 +73,7 @@ export function createV3Api({ ports, ...options }: V3ApiOptions): V3Api {
   addHealthService(table, context);
   return {
     methods: table.methods,
-    ofMethod: metrics.ofMethod,
+    getMethodMetrics: metrics.getMethodMetrics,
     close() {
       context.streams.close();
       context.passwords.close();

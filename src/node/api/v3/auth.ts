@@ -4,18 +4,18 @@
  * `server/etcdserver/v3_server.go`.
  */
 
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
-import { canBeProposed, passwordFields } from "#node/state/old-members.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { buildPasswordFields, canBeProposed } from "#node/state/old-members.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { newPermission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
-import { asRpc } from "./as-rpc.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable, ServerMethod } from "./method-table.ts";
+import { withRpcErrors } from "./with-rpc-errors.ts";
 
 /** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
@@ -32,7 +32,7 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
       const revision = await checkPassword(context, name, password, lane);
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
       const request = { name, password: "", simpleToken: newTokenPrefix() };
-      const response = await timers.request("authenticate", () => node.propose("authenticate", request));
+      const response = await timers.timeRequest("authenticate", () => node.propose("authenticate", request));
       // The auth data changed after the password check, so the password may no longer be valid. Check it again.
       if (node.machine.auth.revision !== revision) continue;
       return tokens.jwt === undefined
@@ -42,51 +42,52 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
   });
 
   table.unary(table.withHeader(Auth.AuthStatus), async (_request, call) => {
-    const isPublic = isAtLeast(node.serverVersion, "3.7");
+    const isPublic = isVersionAtLeast(node.serverVersion, "3.7");
     if (!isPublic && canBeProposed("authStatus", node.clusterVersion))
       return proposer.propose("authStatus", {}, call);
     // Read locally instead of proposing, because an AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
     // Since etcd 3.7 the status needs no credentials, but invalid credentials are still rejected.
-    await (isPublic ? authenticator.callerOf(call) : authenticator.requireRoot(call));
+    await (isPublic ? authenticator.identifyCaller(call) : authenticator.requireRoot(call));
     const { isEnabled, revision } = node.machine.auth;
     return { header: undefined, enabled: isEnabled, authRevision: revision };
   });
 
   table.unary(table.withHeader(Auth.UserAdd), async (request, call) => {
-    const fields = request.options?.noPassword === true ? {} : await hashedFields(context, request.password);
+    const fields =
+      request.options?.noPassword === true ? {} : await hashPasswordFields(context, request.password);
     return proposer.propose("authUserAdd", { ...request, ...fields }, call);
   });
 
   table.unary(table.withHeader(Auth.UserChangePassword), async (request, call) => {
-    const fields = request.password === "" ? {} : await hashedFields(context, request.password);
+    const fields = request.password === "" ? {} : await hashPasswordFields(context, request.password);
     return proposer.propose("authUserChangePassword", { ...request, ...fields }, call);
   });
 
   table.unary(table.withHeader(Auth.RoleGet), async (request, call) => {
     const response = await proposer.propose("authRoleGet", request, call);
     // Since etcd 3.6, the root role is shown with access to all keys, whatever permissions were granted to it.
-    const showsAll = request.role === "root" && isAtLeast(node.serverVersion, "3.6");
+    const showsAll = request.role === "root" && isVersionAtLeast(node.serverVersion, "3.6");
     return showsAll ? { ...response, perm: [ALL_KEYS] } : response;
   });
 
   /** Adds a method whose request is proposed unchanged. */
-  const proposed = <K extends Extract<V3Kind, `auth${string}`>>(
+  const addProposedMethod = <K extends Extract<V3Kind, `auth${string}`>>(
     method: ServerMethod<V3Requests[K], V3Responses[K]>,
     kind: K,
   ): void => table.unary(table.withHeader(method), (request, call) => proposer.propose(kind, request, call));
-  proposed(Auth.AuthEnable, "authEnable");
-  proposed(Auth.AuthDisable, "authDisable");
-  proposed(Auth.UserGet, "authUserGet");
-  proposed(Auth.UserList, "authUserList");
-  proposed(Auth.UserDelete, "authUserDelete");
-  proposed(Auth.UserGrantRole, "authUserGrantRole");
-  proposed(Auth.UserRevokeRole, "authUserRevokeRole");
-  proposed(Auth.RoleAdd, "authRoleAdd");
-  proposed(Auth.RoleList, "authRoleList");
-  proposed(Auth.RoleDelete, "authRoleDelete");
-  proposed(Auth.RoleGrantPermission, "authRoleGrantPermission");
-  proposed(Auth.RoleRevokePermission, "authRoleRevokePermission");
+  addProposedMethod(Auth.AuthEnable, "authEnable");
+  addProposedMethod(Auth.AuthDisable, "authDisable");
+  addProposedMethod(Auth.UserGet, "authUserGet");
+  addProposedMethod(Auth.UserList, "authUserList");
+  addProposedMethod(Auth.UserDelete, "authUserDelete");
+  addProposedMethod(Auth.UserGrantRole, "authUserGrantRole");
+  addProposedMethod(Auth.UserRevokeRole, "authUserRevokeRole");
+  addProposedMethod(Auth.RoleAdd, "authRoleAdd");
+  addProposedMethod(Auth.RoleList, "authRoleList");
+  addProposedMethod(Auth.RoleDelete, "authRoleDelete");
+  addProposedMethod(Auth.RoleGrantPermission, "authRoleGrantPermission");
+  addProposedMethod(Auth.RoleRevokePermission, "authRoleRevokePermission");
 }
 
 /**
@@ -101,8 +102,9 @@ async function checkPassword(
   lane: Lane,
 ): Promise<number> {
   try {
-    const { hash, revision } = node.machine.auth.passwordHash(name);
-    if (!(await asRpc(Promise.resolve(passwords.matches(password, hash, lane))))) throw RPC_ERRORS.authFailed;
+    const { hash, revision } = node.machine.auth.getPasswordHash(name);
+    if (!(await withRpcErrors(Promise.resolve(passwords.matches(password, hash, lane)))))
+      throw RPC_ERRORS.authFailed;
     return revision;
   } catch (error) {
     if (error instanceof RpcError && error !== RPC_ERRORS.authNotEnabled)
@@ -111,11 +113,11 @@ async function checkPassword(
   }
 }
 
-async function hashedFields(
+async function hashPasswordFields(
   { node, passwords }: V3Context,
   password: string,
-): Promise<ReturnType<typeof passwordFields>> {
-  if (rawOfText(password).length > PASSWORD_BYTES_MAX) throw PASSWORD_TOO_LONG;
-  const hash = await asRpc(passwords.hash(password));
-  return passwordFields(password, Buffer.from(hash).toString("base64"), node.clusterVersion);
+): Promise<ReturnType<typeof buildPasswordFields>> {
+  if (encodeRawText(password).length > PASSWORD_BYTES_MAX) throw PASSWORD_TOO_LONG;
+  const hash = await withRpcErrors(passwords.hash(password));
+  return buildPasswordFields(password, Buffer.from(hash).toString("base64"), node.clusterVersion);
 }

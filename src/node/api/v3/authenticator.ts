@@ -6,17 +6,17 @@
 
 import type { Logger } from "#lib/log/logger.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
-import { indexOfToken } from "#node/state/auth/simple-tokens.ts";
-import type { Call } from "#wire/grpc/service.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
+import { parseTokenIndex } from "#node/state/auth/simple-tokens.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3NodePort } from "./node-port.ts";
 
 const BEARER = "Bearer ";
 
 /** Returns the auth token that the client sent, unchecked. */
-export function tokenOf(call: Call): string | undefined {
+export function getAuthToken(call: ServerCall): string | undefined {
   return call.metadata("token") ?? call.metadata("authorization");
 }
 
@@ -39,27 +39,27 @@ export class Authenticator {
    * Identifies the caller. Returns NOBODY if auth is disabled or the client has no credentials.
    * @throws RpcError invalidAuthToken, synchronously or as a rejected promise.
    */
-  callerOf(call: Call): Caller | Promise<Caller> {
+  identifyCaller(call: ServerCall): AuthCaller | Promise<AuthCaller> {
     const { node, clientCertAuth } = this.#options;
     const { auth } = node.machine;
     if (!auth.isEnabled) return NOBODY;
-    const token = tokenOf(call);
-    if (token !== undefined) return this.#callerOfToken(token);
+    const token = getAuthToken(call);
+    if (token !== undefined) return this.#identifyByToken(token);
     const name = call.commonName;
     // A gateway's certificate does not identify the gateway's client.
     if (!clientCertAuth || name === undefined || call.metadata("grpcgateway-accept") !== undefined)
       return NOBODY;
-    return auth.callerNamed(name);
+    return auth.createCaller(name);
   }
 
   /**
    * Checks that the caller has the root role, unless auth is disabled.
    * @throws RpcError userEmpty, userNotFound, permissionDenied, invalidAuthToken
    */
-  async requireRoot(call: Call): Promise<void> {
+  async requireRoot(call: ServerCall): Promise<void> {
     const { node } = this.#options;
     if (!node.machine.auth.isEnabled) return;
-    const caller = await this.callerOf(call);
+    const caller = await this.identifyCaller(call);
     node.machine.auth.checkAdmin(caller);
   }
 
@@ -67,40 +67,42 @@ export class Authenticator {
    * Checks that the caller is authenticated, unless auth is disabled.
    * @throws RpcError userEmpty, invalidAuthToken
    */
-  async requireUser(call: Call): Promise<Caller> {
-    const caller = await this.callerOf(call);
+  async requireUser(call: ServerCall): Promise<AuthCaller> {
+    const caller = await this.identifyCaller(call);
     this.#options.node.machine.auth.checkUser(caller);
     return caller;
   }
 
   /** Since etcd 3.6, only authenticated users may see the status, members and alarms. */
-  async requireUserSince36(call: Call): Promise<void> {
-    if (isAtLeast(this.#options.node.serverVersion, "3.6")) await this.requireUser(call);
+  async requireUserSince36(call: ServerCall): Promise<void> {
+    if (isVersionAtLeast(this.#options.node.serverVersion, "3.6")) await this.requireUser(call);
   }
 
-  #callerOfToken(given: string): Caller | Promise<Caller> {
+  #identifyByToken(given: string): AuthCaller | Promise<AuthCaller> {
     const { node, tokens } = this.#options;
     const token =
-      given.startsWith(BEARER) && isAtLeast(node.serverVersion, "3.6") ? given.slice(BEARER.length) : given;
-    if (tokens.jwt !== undefined) return tokens.jwt.callerOf(token);
-    const index = indexOfToken(token);
-    if (index === undefined) return this.#refuse(token);
-    if (node.applied > index || node.machine.auth.knowsToken(token, performance.now()))
-      return this.#callerOfSimple(token);
+      given.startsWith(BEARER) && isVersionAtLeast(node.serverVersion, "3.6")
+        ? given.slice(BEARER.length)
+        : given;
+    if (tokens.jwt !== undefined) return tokens.jwt.resolveToken(token);
+    const index = parseTokenIndex(token);
+    if (index === undefined) return this.#rejectToken(token);
+    if (node.applied > index || node.machine.auth.hasToken(token, performance.now()))
+      return this.#identifyBySimpleToken(token);
     // Another member may have just issued the token, in an entry that this member has not applied yet.
-    return node.linearize().then(() => this.#callerOfSimple(token));
+    return node.linearize().then(() => this.#identifyBySimpleToken(token));
   }
 
-  #callerOfSimple(token: string): Caller {
+  #identifyBySimpleToken(token: string): AuthCaller {
     try {
-      return this.#options.node.machine.auth.callerOfToken(token, performance.now());
+      return this.#options.node.machine.auth.resolveToken(token, performance.now());
     } catch (error) {
-      if (error instanceof RpcError) this.#refuse(token);
+      if (error instanceof RpcError) this.#rejectToken(token);
       throw error;
     }
   }
 
-  #refuse(token: string): never {
+  #rejectToken(token: string): never {
     // The token is not logged, because it may be valid on another member or become valid soon.
     this.#options.logger.warn("invalid auth token", { length: token.length });
     throw RPC_ERRORS.invalidAuthToken;

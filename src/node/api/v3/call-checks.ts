@@ -5,9 +5,9 @@
 
 import { isUtf8 } from "node:buffer";
 import { isBelowCluster } from "#node/membership/version.ts";
-import type { Call } from "#wire/grpc/service.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import { errorOfRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { adaptErrorToRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { GrpcMetrics } from "./grpc-metrics.ts";
 import type { V3NodePort } from "./node-port.ts";
 
@@ -15,7 +15,7 @@ export class CallChecks {
   readonly #node: V3NodePort;
   readonly #metrics: GrpcMetrics;
   /** The last cluster version that passed the check. */
-  #capable: string | undefined = undefined;
+  #checkedVersion: string | undefined = undefined;
 
   constructor(node: V3NodePort, metrics: GrpcMetrics) {
     this.#node = node;
@@ -27,13 +27,13 @@ export class CallChecks {
    * @param isForLearners Whether a learner may serve the call.
    * @throws RpcError notCapable, learnerUnsupported, invalidClientApiVersion, noLeader
    */
-  enter(call: Call, type: "unary" | "stream", isForLearners: boolean): void {
+  check(call: ServerCall, type: "unary" | "stream", isForLearners: boolean): void {
     const { clusterVersion, isLearner } = this.#node;
-    if (clusterVersion !== this.#capable) this.#checkVersion(clusterVersion);
+    if (clusterVersion !== this.#checkedVersion) this.#checkVersion(clusterVersion);
     if (isLearner && !isForLearners)
-      throw errorOfRelease(this.#node.serverVersion, RPC_ERRORS.learnerUnsupported);
+      throw adaptErrorToRelease(this.#node.serverVersion, RPC_ERRORS.learnerUnsupported);
     const apiVersion = call.metadata("client-api-version");
-    if (isMalformed(apiVersion) && isAtLeast(this.#node.serverVersion, "3.6"))
+    if (isMalformed(apiVersion) && isVersionAtLeast(this.#node.serverVersion, "3.6"))
       throw RPC_ERRORS.invalidClientApiVersion;
     this.#metrics.countRequest(type, apiVersion);
     if (needsLeader(call) && this.#node.leader === 0n) throw RPC_ERRORS.noLeader;
@@ -49,8 +49,8 @@ export class CallChecks {
       version !== undefined &&
       (!version.startsWith("3.") || isBelowCluster(this.#node.serverVersion, version))
     )
-      throw errorOfRelease(this.#node.serverVersion, RPC_ERRORS.notCapable);
-    this.#capable = version;
+      throw adaptErrorToRelease(this.#node.serverVersion, RPC_ERRORS.notCapable);
+    this.#checkedVersion = version;
   }
 }
 
@@ -60,6 +60,6 @@ function isMalformed(header = ""): boolean {
 }
 
 /** Whether the client wants an error from a member without a leader (etcd's `WithRequireLeader`). */
-export function needsLeader(call: Call): boolean {
+export function needsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
 }

@@ -1,60 +1,60 @@
 /** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
 
-import { rareWork } from "#lib/limits/one-at-a-time.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import { runRareWork } from "#lib/limits/one-at-a-time.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { parsePeerUrls } from "../peer-urls.ts";
-import { asRpc } from "./as-rpc.ts";
-import { tokenOf } from "./authenticator.ts";
+import { getAuthToken } from "./authenticator.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
+import { withRpcErrors } from "./with-rpc-errors.ts";
 
 /** The response headers of this service have no revision, as in etcd. */
 export function addClusterService(
   table: MethodTable,
   { node, cluster, authenticator, headers }: V3Context,
 ): void {
-  const memberList = (): MemberListResponse => ({
+  const buildMemberList = (): MemberListResponse => ({
     header: headers.at(0),
     members: node.members.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
   });
-  const asRoot = async <T>(call: Call, change: () => Promise<T>): Promise<T> => {
+  const runAsRoot = async <T>(call: ServerCall, change: () => Promise<T>): Promise<T> => {
     await authenticator.requireRoot(call);
-    return rareWork(call, () => asRpc(change()));
+    return runRareWork(call, () => withRpcErrors(change()));
   };
 
   table.unary(Cluster.MemberAdd, async ({ peerUrls, isLearner }, call) => {
-    const urls = checkedUrls(peerUrls);
-    const added = await asRoot(call, () => cluster.addMember(urls, isLearner));
+    const urls = parseMemberUrls(peerUrls);
+    const added = await runAsRoot(call, () => cluster.addMember(urls, isLearner));
     const member = { id: added.id, name: "", peerUrls: added.peerUrls, clientUrls: [], isLearner };
-    return { ...memberList(), member };
+    return { ...buildMemberList(), member };
   });
 
   table.unary(Cluster.MemberRemove, ({ id }, call) =>
-    asRoot(call, () => cluster.removeMember(id)).then(memberList),
+    runAsRoot(call, () => cluster.removeMember(id)).then(buildMemberList),
   );
 
   table.unary(Cluster.MemberUpdate, async ({ id, peerUrls }, call) => {
     // Validate the URLs, although etcd accepts any here: etcd members crash on a URL that they cannot parse.
-    const urls = checkedUrls(peerUrls);
-    await asRoot(call, () => cluster.updateMember(id, urls));
-    return memberList();
+    const urls = parseMemberUrls(peerUrls);
+    await runAsRoot(call, () => cluster.updateMember(id, urls));
+    return buildMemberList();
   });
 
   table.unary(Cluster.MemberList, async ({ linearizable }, call) => {
     if (linearizable) await node.linearize();
     await authenticator.requireUserSince36(call);
-    return memberList();
+    return buildMemberList();
   });
 
   table.unary(Cluster.MemberPromote, ({ id }, call) =>
-    asRoot(call, () => cluster.promoteMember(id, tokenOf(call))).then(memberList),
+    runAsRoot(call, () => cluster.promoteMember(id, getAuthToken(call))).then(buildMemberList),
   );
 }
 
 /** @throws RpcError memberBadUrls */
-function checkedUrls(texts: readonly string[]): readonly string[] {
+function parseMemberUrls(texts: readonly string[]): readonly string[] {
   try {
     return parsePeerUrls(texts);
   } catch {

@@ -6,10 +6,10 @@
 
 import type { Histogram, Registry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
-import { Metrics, type Sample } from "#lib/metrics.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
-import { goCodeName } from "#wire/proto/go-error-text.ts";
+import { getGoCodeName } from "#wire/proto/format-go-rpc-error.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";
 
@@ -24,7 +24,7 @@ export interface GrpcMetrics {
   /** Counts a request. @param version The API version that the client reports, if any. */
   readonly countRequest: (type: "unary" | "stream", version: string | undefined) => void;
   /** Returns the counters of one method, which all its callers share. */
-  readonly ofMethod: (path: string, type: RpcType) => MethodMetrics;
+  readonly getMethodMetrics: (path: string, type: RpcType) => MethodMetrics;
 }
 
 interface Counts {
@@ -52,11 +52,11 @@ export function createGrpcMetrics(
   const bytes = { received: 0, sent: 0 };
   registerCalls(metrics, methods);
   registerBytes(metrics, bytes);
-  const durations = isExtensive ? durationHistogram(metrics) : undefined;
+  const durations = isExtensive ? createDurationHistogram(metrics) : undefined;
   const byPath = new Map<string, MethodMetrics>();
   return {
-    countRequest: requestCounter(metrics),
-    ofMethod(path, type) {
+    countRequest: createRequestCounter(metrics),
+    getMethodMetrics(path, type) {
       const known = byPath.get(path);
       if (known !== undefined) return known;
       const [service = "", method = ""] = path.slice(1).split("/");
@@ -64,7 +64,7 @@ export function createGrpcMetrics(
       const counts: Counts = { labels, started: 0, received: 0, sent: 0, handled: CODES.map(() => 0) };
       methods.push(counts);
       const duration = durations?.labels(...labels);
-      const warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+      const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
       const created: MethodMetrics = {
         started() {
           counts.started += 1;
@@ -84,7 +84,7 @@ export function createGrpcMetrics(
             warn("request stats", {
               "time spent": `${seconds.toFixed(3)}s`,
               "response type": path,
-              code: goCodeName(code),
+              code: getGoCodeName(code),
             });
         },
       };
@@ -96,7 +96,7 @@ export function createGrpcMetrics(
 
 function registerCalls(metrics: Metrics, methods: readonly Counts[]): void {
   const counter = (name: string, help: string, count: (counts: Counts) => number): void => {
-    const read = (): Sample[] => methods.map((counts) => [...counts.labels, count(counts)]);
+    const read = (): MetricSample[] => methods.map((counts) => [...counts.labels, count(counts)]);
     metrics.computedCounter(`grpc_server_${name}`, help, read, LABELS);
   };
   counter("started_total", "Total number of RPCs started on the server.", ({ started }) => started);
@@ -111,7 +111,7 @@ function registerCalls(metrics: Metrics, methods: readonly Counts[]): void {
     "Total number of RPCs completed on the server, regardless of success or failure.",
     () =>
       methods.flatMap(({ labels, handled }) =>
-        CODES.map((code): Sample => [goCodeName(code), ...labels, handled[code] ?? 0]),
+        CODES.map((code): MetricSample => [getGoCodeName(code), ...labels, handled[code] ?? 0]),
       ),
     ["grpc_code", ...LABELS],
   );
@@ -130,7 +130,7 @@ function registerBytes(metrics: Metrics, bytes: Readonly<Record<"received" | "se
   );
 }
 
-function durationHistogram(metrics: Metrics): Histogram {
+function createDurationHistogram(metrics: Metrics): Histogram {
   return metrics.histogram(
     "grpc_server_handling_seconds",
     "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
@@ -138,14 +138,14 @@ function durationHistogram(metrics: Metrics): Histogram {
   );
 }
 
-function requestCounter(metrics: Metrics): GrpcMetrics["countRequest"] {
+function createRequestCounter(metrics: Metrics): GrpcMetrics["countRequest"] {
   const counts = { unary: new Map<string, number>(), stream: new Map<string, number>() };
   metrics.computedCounter(
     "etcd_server_client_requests_total",
     "The total number of client requests per client version.",
     () =>
       Object.entries(counts).flatMap(([type, versions]) =>
-        [...versions].map(([version, count]): Sample => [version, type, count]),
+        [...versions].map(([version, count]): MetricSample => [version, type, count]),
       ),
     ["client_api_version", "type"],
   );

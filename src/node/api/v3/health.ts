@@ -22,10 +22,10 @@ export function addHealthService(
   const watches = new Set<ServerStream<never, HealthCheckResponse>>();
   let timer: NodeJS.Timeout | undefined;
   let lastStatus: ServingStatus = ServingStatus.serving;
-  const statusNow = (): ServingStatus =>
+  const getStatus = (): ServingStatus =>
     stopGrpcOnDefrag && database.isDefragmenting ? ServingStatus.notServing : ServingStatus.serving;
   const poll = (): void => {
-    const status = statusNow();
+    const status = getStatus();
     if (watches.size === 0) {
       clearInterval(timer);
       timer = undefined;
@@ -36,7 +36,7 @@ export function addHealthService(
 
   table.unary(Health.Check, ({ service }) => {
     if (service !== "") throw UNKNOWN_SERVICE;
-    return { status: statusNow() };
+    return { status: getStatus() };
   });
 
   table.serverStream(Health.Watch, ({ service }, stream) => {

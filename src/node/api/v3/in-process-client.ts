@@ -7,7 +7,7 @@ import { must } from "#lib/assert.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { Methods } from "#wire/grpc/service.ts";
-import { wholeMessage } from "#wire/grpc/service.ts";
+import { awaitWholeMessage } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
@@ -53,7 +53,7 @@ export class InProcessClient {
     await lane.nextTurn();
     metrics.received(message.length);
     try {
-      const response = await wholeMessage(method.answer(message, call), call);
+      const response = await awaitWholeMessage(method.handle(message, call), call);
       metrics.sent(response.length);
       call.finish(Code.ok);
       return decodeResponse(response);

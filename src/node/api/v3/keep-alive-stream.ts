@@ -4,7 +4,7 @@
  */
 
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
@@ -65,7 +65,7 @@ export class KeepAliveStream implements OpenStream {
   #renew(id: bigint): void {
     const { headers, logger } = this.#context;
     // Take the revision now, because the lease may be revoked at a later revision before the response is sent.
-    const header = headers.filled();
+    const header = headers.fill();
     const renewal: PendingRenewal = { outcome: undefined };
     const settle = (outcome: Outcome): void => {
       renewal.outcome = outcome;
@@ -78,7 +78,7 @@ export class KeepAliveStream implements OpenStream {
         settle(
           error === RPC_ERRORS.leaseNotFound
             ? { header, id, ttl: 0 }
-            : statusOfError(logger, this.#stream.call.path, error),
+            : toRpcStatus(logger, this.#stream.call.path, error),
         );
       },
     );

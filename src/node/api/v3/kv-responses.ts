@@ -30,60 +30,60 @@ const READ_STEPS_MAX = 10_000;
  * Encodes a range response, and empties `range.kvs` in doing so.
  * @throws RpcError resourceExhausted if the response is too large.
  */
-export function* rangePieces(range: OpenRange, header = range.header): Steps<Pieces> {
+export function* encodeRangeInSteps(range: OpenRange, header = range.header): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.raw(rpc.encodeRangeResponse(rpc.newRangeResponse({ header })));
+  pieces.appendRaw(rpc.encodeRangeResponse(rpc.newRangeResponse({ header })));
   yield* addValues(pieces, FIELD.kvs, range);
-  pieces.raw(rpc.encodeRangeResponse(rpc.newRangeResponse({ more: range.more, count: range.count })));
+  pieces.appendRaw(rpc.encodeRangeResponse(rpc.newRangeResponse({ more: range.more, count: range.count })));
   return pieces;
 }
 
 /** Encodes a put response with its previous value. @throws RpcError resourceExhausted */
-export function* putPieces(put: OpenWrite<rpc.PutResponse>, header = put.header): Steps<Pieces> {
+export function* encodePutInSteps(put: OpenWrite<rpc.PutResponse>, header = put.header): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.raw(rpc.encodePutResponse({ ...put, header }));
+  pieces.appendRaw(rpc.encodePutResponse({ ...put, header }));
   if (put.previous !== undefined) yield* addValues(pieces, FIELD.prevKv, put.previous);
   return pieces;
 }
 
 /** Encodes a delete response with its previous values. @throws RpcError resourceExhausted */
-export function* deletionPieces(
+export function* encodeDeletionInSteps(
   deletion: OpenWrite<rpc.DeleteRangeResponse>,
   header = deletion.header,
 ): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.raw(rpc.encodeDeleteRangeResponse({ ...deletion, header }));
+  pieces.appendRaw(rpc.encodeDeleteRangeResponse({ ...deletion, header }));
   if (deletion.previous !== undefined) yield* addValues(pieces, FIELD.prevKvs, deletion.previous);
   return pieces;
 }
 
 /** Encodes a transaction's response, including nested transactions. @throws RpcError resourceExhausted */
-export function* txnPieces(
+export function* encodeTxnInSteps(
   txn: rpc.TxnResponse,
   header = txn.header,
   used = { bytes: 0, steps: 0, meter: new StepMeter() },
 ): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.raw(rpc.encodeTxnResponse({ header, succeeded: txn.succeeded, responses: [] }));
+  pieces.appendRaw(rpc.encodeTxnResponse({ header, succeeded: txn.succeeded, responses: [] }));
   for (const op of txn.responses) {
     const { responseRange, responsePut, responseDeleteRange, responseTxn } = op;
     const body = new Pieces();
     if (responseRange !== undefined) {
       if (used.steps > READ_STEPS_MAX) throw RESPONSE_TOO_LARGE;
-      const steps = rangePieces(responseRange as OpenRange);
+      const steps = encodeRangeInSteps(responseRange as OpenRange);
       let step = steps.next();
       for (; step.done !== true; step = steps.next(), used.steps += 1) yield;
-      body.field(FIELD.range, step.value);
-    } else if (responsePut !== undefined) body.field(FIELD.put, yield* putPieces(responsePut));
+      body.appendField(FIELD.range, step.value);
+    } else if (responsePut !== undefined) body.appendField(FIELD.put, yield* encodePutInSteps(responsePut));
     else if (responseDeleteRange !== undefined)
-      body.field(FIELD.deleteRange, yield* deletionPieces(responseDeleteRange));
+      body.appendField(FIELD.deleteRange, yield* encodeDeletionInSteps(responseDeleteRange));
     else if (responseTxn !== undefined)
-      body.field(FIELD.txn, yield* txnPieces(responseTxn, responseTxn.header, used));
-    else body.raw(rpc.encodeResponseOp(op));
+      body.appendField(FIELD.txn, yield* encodeTxnInSteps(responseTxn, responseTxn.header, used));
+    else body.appendRaw(rpc.encodeResponseOp(op));
     if (responseTxn === undefined) used.bytes += body.length;
     if (used.bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
-    pieces.field(FIELD.responses, body);
-    if (used.meter.ends(OP_BYTES + body.length)) yield;
+    pieces.appendField(FIELD.responses, body);
+    if (used.meter.shouldYield(OP_BYTES + body.length)) yield;
   }
   return pieces;
 }
@@ -99,20 +99,20 @@ export function isShortTxn({ responses }: rpc.TxnResponse, left = { ops: SHORT_O
   return (
     left.ops >= 0 &&
     responses.every((op) =>
-      op.responseTxn === undefined ? openRangeOf(op)?.rest === undefined : isShortTxn(op.responseTxn, left),
+      op.responseTxn === undefined ? findOpenRange(op)?.rest === undefined : isShortTxn(op.responseTxn, left),
     )
   );
 }
 
 /** Adds to `size` the parts of a response that have not been read yet. */
 export function addUnread(size: ResponseSize, op: Partial<rpc.ResponseOp>): ResponseSize {
-  const source = openRangeOf(op)?.source;
+  const source = findOpenRange(op)?.source;
   if (source !== undefined) size.addRange(...source);
   for (const nested of op.responseTxn?.responses ?? []) addUnread(size, nested);
   return size;
 }
 
-function openRangeOf({
+function findOpenRange({
   responseRange,
   responsePut,
   responseDeleteRange,
@@ -124,7 +124,7 @@ function openRangeOf({
 function* addValues(pieces: Pieces, field: number, { kvs, rest }: OpenRange): Steps<void> {
   for (;;) {
     const isDone = rest?.next().done ?? true;
-    for (const kv of kvs.splice(0)) pieces.field(field, kv.encoded);
+    for (const kv of kvs.splice(0)) pieces.appendField(field, kv.encoded);
     if (pieces.length > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
     if (isDone) return;
     yield;

@@ -1,10 +1,10 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
-import { oneAtATime } from "#lib/limits/one-at-a-time.ts";
+import { runOneAtATime } from "#lib/limits/one-at-a-time.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
+import type { AuthCaller } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import { COMPARES_TOO_MANY_KEYS, compareMs, putMs } from "#node/state/mvcc/compare-limit.ts";
+import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#node/state/mvcc/compare-limit.ts";
 import {
   KEY_BYTES,
   RESPONSE_BYTES_MAX,
@@ -20,9 +20,9 @@ import {
 } from "#node/state/mvcc/txn-check.ts";
 import type { OpenWrite } from "#node/state/mvcc/write.ts";
 import { checkProposal } from "#node/state/permissions.ts";
-import type { Call } from "#wire/grpc/service.ts";
-import { whenRoom } from "#wire/grpc/when-room.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { runWithReservation } from "#wire/grpc/run-with-reservation.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
@@ -40,18 +40,24 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "#wire/proto/key-range.ts";
-import type { Message, Pieces } from "#wire/proto/pieces.ts";
+import { decodeKeyRange } from "#wire/proto/key-range.ts";
+import type { EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { decodeBoundedTxn } from "./bounded-txn.ts";
+import { CompactionHold, KEYSPACE_REPLACED } from "./compaction-hold.ts";
 import type { V3Context } from "./context.ts";
-import { Hold, REPLACED } from "./hold.ts";
-import { addUnread, deletionPieces, isShortTxn, putPieces, txnPieces } from "./kv-responses.ts";
-import { longRange } from "./long-range.ts";
+import {
+  addUnread,
+  encodeDeletionInSteps,
+  encodePutInSteps,
+  encodeTxnInSteps,
+  isShortTxn,
+} from "./kv-responses.ts";
+import { sendLongRange } from "./long-range.ts";
 import type { MethodTable } from "./method-table.ts";
 import type { V3NodePort } from "./node-port.ts";
 
-type Answer = Message | Promise<Message>;
+type EncodedResponse = EncodedMessage | Promise<EncodedMessage>;
 
 /**
  * The KV service, which locks and elections also call. A method whose response may be long returns it already encoded.
@@ -59,7 +65,7 @@ type Answer = Message | Promise<Message>;
 export class Kv {
   readonly #context: V3Context;
   readonly #node: V3NodePort;
-  readonly #isStrict = (): boolean => isAtLeast(this.#node.serverVersion, "3.6");
+  readonly #isStrict = (): boolean => isVersionAtLeast(this.#node.serverVersion, "3.6");
 
   constructor(context: V3Context) {
     this.#context = context;
@@ -92,85 +98,90 @@ export class Kv {
     });
   }
 
-  range(request: RangeRequest, call: Call): Answer {
+  range(request: RangeRequest, call: ServerCall): EncodedResponse {
     checkRangeRequest(request, this.#isStrict);
-    const read = (): Answer => this.#context.timers.range(() => this.#readRange(request, call));
-    return this.#context.timers.request("range", () =>
+    const read = (): EncodedResponse => this.#context.timers.timeRange(() => this.#readRange(request, call));
+    return this.#context.timers.timeRequest("range", () =>
       request.serializable ? read() : this.#node.linearize().then(read),
     );
   }
 
   /** Returns the bytes to reserve before a request runs, or 0 if the request will be rejected as too large. */
   #estimate(op: Partial<RequestOp>): number {
-    const bytes = this.#bytesOf(op);
+    const bytes = this.#computeResponseBytes(op);
     return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
   }
 
   /** Proposes a put. With `prevKv`, the response is returned already encoded. */
-  #put(request: PutRequest, call: Call): Promise<PutResponse | Message> {
+  #put(request: PutRequest, call: ServerCall): Promise<PutResponse | EncodedMessage> {
     checkPutRequest(request);
     const propose = (): Promise<PutResponse> =>
-      oneAtATime(call.lane, putMs(this.#node.machine.kv, request), () =>
+      runOneAtATime(call.lane, estimatePutMs(this.#node.machine.kv, request), () =>
         call.isCanceled
           ? Promise.reject(call.signal.reason as Error)
           : this.#context.proposer.propose("put", request, call),
       );
     if (!request.prevKv) return propose();
-    const respond = (done: OpenWrite<PutResponse>, hold: Hold): Answer => {
-      const header = this.#context.headers.filled(done.header);
+    const respond = (done: OpenWrite<PutResponse>, hold: CompactionHold): EncodedResponse => {
+      const header = this.#context.headers.fill(done.header);
       if (done.previous === undefined) return encodePutResponse({ ...done, header });
-      return this.#whenRoom(call, hold, { responsePut: done }, putPieces(done, header));
+      return this.#buildWhenRoom(call, hold, { responsePut: done }, encodePutInSteps(done, header));
     };
     return this.#write(propose, respond);
   }
 
-  deleteRange(request: DeleteRangeRequest, call: Call): Answer {
+  deleteRange(request: DeleteRangeRequest, call: ServerCall): EncodedResponse {
     checkDeleteRequest(request);
-    if (this.#bytesOf({ requestDeleteRange: request }) > RESPONSE_BYTES_MAX)
-      return this.#refuse(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
-    const respond = (done: OpenWrite<DeleteRangeResponse>, hold: Hold): Answer => {
-      const header = this.#context.headers.filled(done.header);
+    if (this.#computeResponseBytes({ requestDeleteRange: request }) > RESPONSE_BYTES_MAX)
+      return this.#reject(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
+    const respond = (done: OpenWrite<DeleteRangeResponse>, hold: CompactionHold): EncodedResponse => {
+      const header = this.#context.headers.fill(done.header);
       if (done.previous === undefined) return encodeDeleteRangeResponse({ ...done, header });
-      return this.#whenRoom(call, hold, { responseDeleteRange: done }, deletionPieces(done, header));
+      return this.#buildWhenRoom(
+        call,
+        hold,
+        { responseDeleteRange: done },
+        encodeDeletionInSteps(done, header),
+      );
     };
     return this.#write(() => this.#context.proposer.propose("deleteRange", request, call), respond);
   }
 
-  txn(request: TxnRequest, call: Call): Answer {
+  txn(request: TxnRequest, call: ServerCall): EncodedResponse {
     checkTxn(request, this.#context.maxTxnOps, this.#isStrict);
     const isReadOnly = isReadOnlyTxn(request);
-    const estimateMs = (): number => compareMs(this.#node.machine.kv, request, isReadOnly);
+    const estimateMs = (): number => estimateTxnMs(this.#node.machine.kv, request, isReadOnly);
     const ms = estimateMs();
     if (ms === Number.POSITIVE_INFINITY)
-      return this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS);
-    if (this.#bytesOf({ requestTxn: request }) > RESPONSE_BYTES_MAX)
-      return this.#refuse(call, { kind: "txn", request }, RESPONSE_TOO_LARGE);
+      return this.#reject(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS);
+    if (this.#computeResponseBytes({ requestTxn: request }) > RESPONSE_BYTES_MAX)
+      return this.#reject(call, { kind: "txn", request }, RESPONSE_TOO_LARGE);
     if (!isReadOnly)
       return this.#write(
         () =>
-          oneAtATime(call.lane, ms, (hasWaited) => {
+          runOneAtATime(call.lane, ms, (hasWaited) => {
             // Drop a cancelled call only if it had to wait: a cancelled campaign still removes its key with a quick
             // transaction.
             if (hasWaited && call.isCanceled) return Promise.reject(call.signal.reason as Error);
             return hasWaited && estimateMs() === Number.POSITIVE_INFINITY
-              ? this.#refuse(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS)
+              ? this.#reject(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS)
               : this.#context.proposer.propose("txn", request, call);
           }),
-        (done, hold) => this.#txnAnswer(done, call, hold),
+        (done, hold) => this.#encodeAppliedTxn(done, call, hold),
       );
-    const read = (): Answer => this.#readTxn(request, call);
-    return this.#context.timers.request("readonlyTxn", () =>
+    const read = (): EncodedResponse => this.#readTxn(request, call);
+    return this.#context.timers.timeRequest("readonlyTxn", () =>
       isSerializable(request) ? read() : this.#node.linearize().then(read),
     );
   }
 
-  #bytesOf(op: Partial<RequestOp>): number {
-    return this.#node.machine.kv.responseSize().addOp(op).bytes;
+  #computeResponseBytes(op: Partial<RequestOp>): number {
+    return this.#node.machine.kv.startSizeEstimate().addOp(op).bytes;
   }
 
   /** Throws `error`, but checks permissions first, because the error reveals how large a range is. */
-  async #refuse(call: Call, command: V3Command, error: RpcError): Promise<never> {
-    const caller = await this.#context.authenticator.callerOf(call);
+  async #reject(call: ServerCall, command: V3Command, error: RpcError): Promise<never> {
+    const caller = await this.#context.authenticator.identifyCaller(call);
     checkProposal(this.#node.machine, caller, command);
     throw error;
   }
@@ -179,23 +190,23 @@ export class Kv {
    * Reads the first step of a range before reserving memory, because that is cheaper than an estimate. If the client
    * has no room for the response, the range is read again later.
    */
-  #readRange(request: RangeRequest, call: Call): Answer {
-    return andThen(this.#context.authenticator.callerOf(call), (caller) => {
+  #readRange(request: RangeRequest, call: ServerCall): EncodedResponse {
+    return andThen(this.#context.authenticator.identifyCaller(call), (caller) => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       const found = machine.kv.openRange(request);
-      const header = this.#context.headers.filled(found.header);
+      const header = this.#context.headers.fill(found.header);
       const whole = found.rest === undefined ? encodeRangeResponse({ ...found, header }) : undefined;
-      const bytes = whole?.length ?? this.#rangeBytes(request, call);
+      const bytes = whole?.length ?? this.#estimateRangeBytes(request, call);
       if (call.reservation?.take(bytes) === false) return this.#readRangeLater(request, call, bytes);
       if (whole !== undefined) return whole;
-      const answer = longRange(found, header, call, new Hold(this.#node));
-      return this.#checked(answer, caller, () => this.#readRange(request, call));
+      const response = sendLongRange(found, header, call, new CompactionHold(this.#node));
+      return this.#recheckAfterRead(response, caller, () => this.#readRange(request, call));
     });
   }
 
-  #readRangeLater(request: RangeRequest, call: Call, bytes: number): Answer {
-    return whenRoom(
+  #readRangeLater(request: RangeRequest, call: ServerCall, bytes: number): EncodedResponse {
+    return runWithReservation(
       call,
       () => bytes,
       () => this.#readRange(request, call),
@@ -207,36 +218,45 @@ export class Kv {
    * Estimates the memory for a range. A range that is sent in parts needs less, because it holds only its keys'
    * revisions.
    */
-  #rangeBytes(request: RangeRequest, call: Call): number {
+  #estimateRangeBytes(request: RangeRequest, call: ServerCall): number {
     const { kv } = this.#node.machine;
-    let { bytes } = kv.responseSize().addRange(request);
+    let { bytes } = kv.startSizeEstimate().addRange(request);
     if (bytes > WHOLE_RANGE_BYTES && call.startParts !== undefined && request.sortTarget !== SortTarget.value)
-      bytes = WHOLE_RANGE_BYTES + kv.count(keyRangeOf(request.key, request.rangeEnd)) * KEY_BYTES;
+      bytes = WHOLE_RANGE_BYTES + kv.count(decodeKeyRange(request.key, request.rangeEnd)) * KEY_BYTES;
     return Math.min(bytes, RESPONSE_BYTES_MAX);
   }
 
-  #readTxn(request: TxnRequest, call: Call): Answer {
-    const size = (): number => Math.min(this.#bytesOf({ requestTxn: request }), RESPONSE_BYTES_MAX);
-    const read = (caller: Caller): Answer => {
+  #readTxn(request: TxnRequest, call: ServerCall): EncodedResponse {
+    const size = (): number =>
+      Math.min(this.#computeResponseBytes({ requestTxn: request }), RESPONSE_BYTES_MAX);
+    const read = (caller: AuthCaller): EncodedResponse => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
-      const answer = new Hold(this.#node).build(call, this.#txnSteps(machine.kv.readTxn(request)));
-      return this.#checked(answer, caller, () => this.#readTxn(request, call));
+      const response = new CompactionHold(this.#node).build(
+        call,
+        this.#readAndEncodeTxn(machine.kv.readTxn(request)),
+      );
+      return this.#recheckAfterRead(response, caller, () => this.#readTxn(request, call));
     };
-    return whenRoom(call, size, () => andThen(this.#context.authenticator.callerOf(call), read), 0);
+    return runWithReservation(
+      call,
+      size,
+      () => andThen(this.#context.authenticator.identifyCaller(call), read),
+      0,
+    );
   }
 
-  *#txnSteps(steps: Steps<TxnResponse>): Steps<Message> {
+  *#readAndEncodeTxn(steps: Steps<TxnResponse>): Steps<EncodedMessage> {
     const done = yield* steps;
-    const header = this.#context.headers.filled(done.header);
-    return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* txnPieces(done, header);
+    const header = this.#context.headers.fill(done.header);
+    return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* encodeTxnInSteps(done, header);
   }
 
-  #txnAnswer(done: TxnResponse, call: Call, hold: Hold): Answer {
-    const header = this.#context.headers.filled(done.header);
+  #encodeAppliedTxn(done: TxnResponse, call: ServerCall, hold: CompactionHold): EncodedResponse {
+    const header = this.#context.headers.fill(done.header);
     return isShortTxn(done)
       ? encodeTxnResponse({ ...done, header })
-      : this.#whenRoom(call, hold, { responseTxn: done }, txnPieces(done, header));
+      : this.#buildWhenRoom(call, hold, { responseTxn: done }, encodeTxnInSteps(done, header));
   }
 
   /**
@@ -245,13 +265,16 @@ export class Kv {
    * @throws RpcError unknown if the write was applied but its response fails. With another code, clients might repeat
    * the write.
    */
-  async #write<R>(propose: () => Promise<R>, respond: (done: R, hold: Hold) => Answer): Promise<Message> {
-    const hold = new Hold(this.#node);
+  async #write<R>(
+    propose: () => Promise<R>,
+    respond: (done: R, hold: CompactionHold) => EncodedResponse,
+  ): Promise<EncodedMessage> {
+    const hold = new CompactionHold(this.#node);
     let done: R | undefined;
     try {
       done = await propose();
-      const answer = respond(done, hold);
-      return answer instanceof Promise ? await answer : answer;
+      const response = respond(done, hold);
+      return response instanceof Promise ? await response : response;
     } catch (error) {
       if (done === undefined || !(error instanceof RpcError)) throw error;
       throw new RpcError(
@@ -267,10 +290,15 @@ export class Kv {
    * Reads the rest of an applied write's response once the client has room. It estimates the size again, because the
    * values may have grown since the first estimate.
    */
-  #whenRoom(call: Call, hold: Hold, op: Partial<ResponseOp>, steps: Steps<Pieces>): Answer {
-    const { bytes } = addUnread(hold.kv.responseSize(), op);
+  #buildWhenRoom(
+    call: ServerCall,
+    hold: CompactionHold,
+    op: Partial<ResponseOp>,
+    steps: Steps<Pieces>,
+  ): EncodedResponse {
+    const { bytes } = addUnread(hold.kv.startSizeEstimate(), op);
     if (bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
-    return whenRoom(
+    return runWithReservation(
       call,
       () => bytes,
       () => hold.build(call, steps),
@@ -281,15 +309,19 @@ export class Kv {
    * Handles changes that happened between the slices of a read: reads again if a snapshot replaced the keyspace.
    * @throws RpcError authOldRevision if users or roles changed.
    */
-  #checked(answer: Answer, { authRevision }: Caller, readAgain: () => Answer): Answer {
-    if (!(answer instanceof Promise)) return answer;
-    return answer.then(
+  #recheckAfterRead(
+    response: EncodedResponse,
+    { authRevision }: AuthCaller,
+    readAgain: () => EncodedResponse,
+  ): EncodedResponse {
+    if (!(response instanceof Promise)) return response;
+    return response.then(
       (bytes) => {
         if (authRevision !== 0 && authRevision !== this.#node.machine.auth.revision)
           throw RPC_ERRORS.authOldRevision;
         return bytes;
       },
-      (error: unknown) => (error === REPLACED ? readAgain() : Promise.reject(error)),
+      (error: unknown) => (error === KEYSPACE_REPLACED ? readAgain() : Promise.reject(error)),
     );
   }
 }

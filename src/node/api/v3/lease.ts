@@ -1,9 +1,9 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
+import type { AuthCaller } from "#node/state/auth/caller.ts";
 import { checkRenewal } from "#node/state/permissions.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   Lease,
   type LeaseGrantRequest,
@@ -11,7 +11,7 @@ import {
   type LeaseTimeToLiveRequest,
   newLeaseTimeToLiveResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { type Message, withList } from "#wire/proto/pieces.ts";
+import { type EncodedMessage, encodeWithList } from "#wire/proto/pieces.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
@@ -26,15 +26,15 @@ export function addLeaseService(table: MethodTable, context: V3Context): void {
   table.unary(table.withHeader(Lease.LeaseRevoke), (request, call) =>
     proposer.propose("leaseRevoke", request, call),
   );
-  table.unary(Lease.LeaseTimeToLive, (request, call) => timeToLive(context, request, call), {
-    estimate: ({ id, keys }) => (keys ? keyBytes(context, id) : 0),
+  table.unary(Lease.LeaseTimeToLive, (request, call) => getTimeToLive(context, request, call), {
+    estimate: ({ id, keys }) => (keys ? estimateKeyBytes(context, id) : 0),
   });
   table.unary(Lease.LeaseLeases, (_request, call) => listLeases(context, call), {
     estimate: () => node.machine.lessor.size * ITEM_BYTES,
   });
   table.bidiStream(Lease.LeaseKeepAlive, (stream) => {
     const renewAsCaller = async (id: bigint): Promise<number> => {
-      checkRenewal(node.machine, await authenticator.callerOf(stream.call), id);
+      checkRenewal(node.machine, await authenticator.identifyCaller(stream.call), id);
       return leases.leaseKeepAlive(id);
     };
     const renew = (id: bigint): Promise<number> =>
@@ -50,56 +50,60 @@ export function addLeaseService(table: MethodTable, context: V3Context): void {
 export function grantLease(
   { node, proposer }: V3Context,
   { id: wanted, ttl }: LeaseGrantRequest,
-  call: Call,
+  call: ServerCall,
 ): Promise<LeaseGrantResponse> {
   let id = wanted;
   while (id === 0n) id = BigInt.asUintN(63, node.nextRequestId());
   return proposer.propose("leaseGrant", { ttl, id }, call);
 }
 
-async function timeToLive(context: V3Context, request: LeaseTimeToLiveRequest, call: Call): Promise<Message> {
+async function getTimeToLive(
+  context: V3Context,
+  request: LeaseTimeToLiveRequest,
+  call: ServerCall,
+): Promise<EncodedMessage> {
   const { node, leases, authenticator, headers } = context;
   const before = node.machine.auth.revision;
   const caller = await authenticator.requireUser(call);
   // Listing the keys of a lease requires read permission for each key.
-  if (request.keys) await call.lane.inSlices(checkKeys(context, caller, [request.id]));
+  if (request.keys) await call.lane.runInSlices(checkKeys(context, caller, [request.id]));
   const { ttl, grantedTtl, keys } = await leases.leaseTimeToLive(request.id, request.keys);
   const { auth } = node.machine;
   if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
   const { encodeResponse: encode } = Lease.LeaseTimeToLive;
-  const head = encode({ header: headers.filled(), id: request.id, ttl, grantedTtl, keys: [] });
+  const head = encode({ header: headers.fill(), id: request.id, ttl, grantedTtl, keys: [] });
   if (keys.length === 0) return head;
-  return call.lane.inSlices(
-    withList(head, keys, (some) => encode(newLeaseTimeToLiveResponse({ keys: some }))),
+  return call.lane.runInSlices(
+    encodeWithList(head, keys, (some) => encode(newLeaseTimeToLiveResponse({ keys: some }))),
   );
 }
 
 /** Lists the leases in order of expiry. */
-async function listLeases(context: V3Context, call: Call): Promise<Message> {
+async function listLeases(context: V3Context, call: ServerCall): Promise<EncodedMessage> {
   const caller = await context.authenticator.requireUser(call);
-  const ids = await call.lane.inSlices(context.node.machine.lessor.list());
-  await call.lane.inSlices(checkKeys(context, caller, ids));
+  const ids = await call.lane.runInSlices(context.node.machine.lessor.list());
+  await call.lane.runInSlices(checkKeys(context, caller, ids));
   const { encodeResponse: encode } = Lease.LeaseLeases;
-  const head = encode({ header: context.headers.filled(), leases: [] });
-  return call.lane.inSlices(
-    withList(head, ids, (some) => encode({ header: undefined, leases: some.map((id) => ({ id })) })),
+  const head = encode({ header: context.headers.fill(), leases: [] });
+  return call.lane.runInSlices(
+    encodeWithList(head, ids, (some) => encode({ header: undefined, leases: some.map((id) => ({ id })) })),
   );
 }
 
 /** Estimates the memory for the keys of a lease. */
-function keyBytes({ node }: V3Context, id: bigint): number {
+function estimateKeyBytes({ node }: V3Context, id: bigint): number {
   let bytes = 0;
-  for (const key of node.machine.lessor.keysOf(id) ?? []) bytes += ITEM_BYTES + key.length;
+  for (const key of node.machine.lessor.listKeys(id) ?? []) bytes += ITEM_BYTES + key.length;
   return bytes;
 }
 
-function* checkKeys({ node }: V3Context, caller: Caller, ids: readonly bigint[]): Steps<void> {
+function* checkKeys({ node }: V3Context, caller: AuthCaller, ids: readonly bigint[]): Steps<void> {
   const { auth, lessor } = node.machine;
   if (!auth.isEnabled) return;
   const meter = new StepMeter();
   for (const id of ids)
-    for (const key of lessor.keysOf(id) ?? []) {
+    for (const key of lessor.listKeys(id) ?? []) {
       auth.checkKey(caller, "read", key);
-      if (meter.ends(key.length)) yield;
+      if (meter.shouldYield(key.length)) yield;
     }
 }

@@ -1,11 +1,11 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
 import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
-import { rareWork } from "#lib/limits/one-at-a-time.ts";
+import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import { Metrics } from "#lib/metrics.ts";
-import { storageVersion } from "#node/membership/presented-version.ts";
-import type { Call, ServerStream } from "#wire/grpc/service.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { getStorageVersion } from "#node/membership/presented-version.ts";
+import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import {
   AlarmAction,
   type AlarmMember,
@@ -47,8 +47,8 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
     defragment: histogram("disk_backend_defrag", "backend defragmentation", 0.1, 13),
     snapshot: histogram("disk_backend_snapshot", "backend snapshots", 0.01, 17),
   };
-  const is36 = (): boolean => isAtLeast(node.serverVersion, "3.6");
-  const requireRoot = (call: Call): Promise<void> =>
+  const is36 = (): boolean => isVersionAtLeast(node.serverVersion, "3.6");
+  const requireRoot = (call: ServerCall): Promise<void> =>
     authenticator.requireRoot(call).catch((error: unknown) => {
       throw is36() ? error : (UNTRANSLATED.get(error) ?? error);
     });
@@ -59,12 +59,12 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
     return context.proposer.propose("alarm", request, call);
   });
 
-  const status = async (_request: unknown, call: Call): Promise<StatusResponse> => {
+  const status = async (_request: unknown, call: ServerCall): Promise<StatusResponse> => {
     await authenticator.requireUserSince36(call);
     const { leader, machine } = node;
     const targetVersion = downgrades.downgradeTarget;
     return newStatusResponse({
-      header: headers.filled(),
+      header: headers.fill(),
       version: node.serverVersion,
       dbSize: machine.backend.size,
       leader,
@@ -73,12 +73,12 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
       raftAppliedIndex: node.applied,
       errors: [
         ...(leader === 0n ? [RPC_ERRORS.noLeader.message] : []),
-        ...machine.alarms.get(AlarmType.none).map(goText),
+        ...machine.alarms.get(AlarmType.none).map(formatAlarm),
       ],
       dbSizeInUse: machine.backend.sizeInUse,
       isLearner: node.isLearner,
       ...(is36() && {
-        storageVersion: storageVersion(node.clusterVersion),
+        storageVersion: getStorageVersion(node.clusterVersion),
         dbSizeQuota: Number.isFinite(quotaBytes) ? quotaBytes : -1,
         downgradeInfo: { enabled: targetVersion !== "", targetVersion },
       }),
@@ -88,20 +88,22 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
 
   table.unary(Maintenance.Defragment, async (_request, call) => {
     await requireRoot(call);
-    await measured(durations.defragment, () => database.defragment());
+    await recordDuration(durations.defragment, () => database.defragment());
     return { header: undefined };
   });
 
   table.unary(Maintenance.Hash, async (_request, call) => {
     await requireRoot(call);
-    const hash = await rareWork(call, () => measured(durations.hash, () => database.hash(call.signal)));
-    return { header: headers.filled(), hash };
+    const hash = await runRareWork(call, () =>
+      recordDuration(durations.hash, () => database.hash(call.signal)),
+    );
+    return { header: headers.fill(), hash };
   });
 
   table.unary(Maintenance.HashKV, async (request, call) => {
     await requireRoot(call);
-    const { hash, compactRevision, revision, hashRevision } = await rareWork(call, () =>
-      measured(durations.hashKv, () => database.hashKv(request.revision, call.signal)),
+    const { hash, compactRevision, revision, hashRevision } = await runRareWork(call, () =>
+      recordDuration(durations.hashKv, () => database.hashKv(request.revision, call.signal)),
     );
     return { header: headers.at(revision), hash, compactRevision, hashRevision: is36() ? hashRevision : 0 };
   });
@@ -109,8 +111,8 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
   const snapshot = (_request: unknown, stream: ServerStream<never, SnapshotResponse>): void =>
     void servePaced(context, stream, async (writer) => {
       await requireRoot(stream.call);
-      const version = is36() ? storageVersion(node.clusterVersion) : "";
-      await measured(durations.snapshot, () => sendSnapshot(context, writer, version));
+      const version = is36() ? getStorageVersion(node.clusterVersion) : "";
+      await recordDuration(durations.snapshot, () => sendSnapshot(context, writer, version));
     });
   table.serverStream(Maintenance.Snapshot, snapshot, true);
 
@@ -124,12 +126,12 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
   table.unary(Maintenance.Downgrade, async ({ action, version }, call) => {
     await authenticator.requireRoot(call);
     const clusterVersion = await downgrades.downgrade(action, version);
-    return { header: headers.filled(), version: clusterVersion };
+    return { header: headers.fill(), version: clusterVersion };
   });
 }
 
 /** Records the duration of `run` if it succeeds. */
-async function measured<T>(histogram: Histogram, run: () => Promise<T>): Promise<T> {
+async function recordDuration<T>(histogram: Histogram, run: () => Promise<T>): Promise<T> {
   const end = histogram.startTimer();
   const result = await run();
   end();
@@ -148,7 +150,7 @@ function checkAlarmRequest({ action, alarm }: AlarmRequest): void {
 }
 
 /** Formats an alarm like gogo/protobuf, which omits unset fields and ends each field with a space. */
-function goText({ memberId, alarm }: AlarmMember): string {
+function formatAlarm({ memberId, alarm }: AlarmMember): string {
   const id = memberId === 0n ? "" : `memberID:${memberId} `;
   const name =
     alarm === AlarmType.nospace ? "NOSPACE" : alarm === AlarmType.corrupt ? "CORRUPT" : String(alarm);

@@ -2,14 +2,14 @@
 
 import {
   bidiStream,
-  type Call,
   type Method,
+  type ServerCall,
   type ServerStream,
   serverStream,
   unary,
 } from "#wire/grpc/service.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
-import { type Message, Pieces } from "#wire/proto/pieces.ts";
+import { type EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import type { CallChecks } from "./call-checks.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
@@ -20,7 +20,7 @@ export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pi
   "path" | "type" | "decodeRequest" | "encodeResponse"
 >;
 
-type Answer<Response> = Response | Message | Promise<Response | Message>;
+type HandlerResult<Response> = Response | EncodedMessage | Promise<Response | EncodedMessage>;
 
 interface UnaryOptions<Request> {
   /** Selects the requests that a learner may serve. */
@@ -49,23 +49,23 @@ export class MethodTable {
     return {
       ...method,
       encodeResponse: (response) =>
-        method.encodeResponse({ ...response, header: this.#headers.filled(response.header) }),
+        method.encodeResponse({ ...response, header: this.#headers.fill(response.header) }),
     };
   }
 
   /** Adds a unary method. @param handler Should encode the response itself if it may be long. */
   unary<Request, Response>(
     { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
-    handler: (request: Request, call: Call) => Answer<NoInfer<Response>>,
+    handler: (request: Request, call: ServerCall) => HandlerResult<NoInfer<Response>>,
     { isForLearners, estimate }: UnaryOptions<Request> = {},
   ): void {
-    const encode = (response: Response | Message): Message =>
+    const encode = (response: Response | EncodedMessage): EncodedMessage =>
       response instanceof Uint8Array || response instanceof Pieces ? response : encodeResponse(response);
-    const checked = (request: Request, call: Call): Answer<Response> => {
-      this.#checks.enter(call, "unary", isForLearners?.(request) ?? false);
+    const checkAndHandle = (request: Request, call: ServerCall): HandlerResult<Response> => {
+      this.#checks.check(call, "unary", isForLearners?.(request) ?? false);
       return handler(request, call);
     };
-    this.methods.set(path, unary(decodeRequest, encode, checked, estimate));
+    this.methods.set(path, unary(decodeRequest, encode, checkAndHandle, estimate));
   }
 
   serverStream<Request, Response>(
@@ -74,7 +74,7 @@ export class MethodTable {
     isForLearners = false,
   ): void {
     const method = serverStream(decodeRequest, encodeResponse, (request, stream) => {
-      this.#checks.enter(stream.call, "stream", isForLearners);
+      this.#checks.check(stream.call, "stream", isForLearners);
       handler(request, stream);
     });
     this.methods.set(path, method);
@@ -85,7 +85,7 @@ export class MethodTable {
     handler: (stream: ServerStream<Request, Response>) => void,
   ): void {
     const method = bidiStream(decodeRequest, encodeResponse, (stream) => {
-      this.#checks.enter(stream.call, "stream", false);
+      this.#checks.check(stream.call, "stream", false);
       handler(stream);
     });
     this.methods.set(path, method);

@@ -4,11 +4,11 @@
  */
 
 import type { Member } from "#etcd/members/member.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
+import type { AuthCaller } from "#node/state/auth/caller.ts";
 import type { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
-import type { MemberStatus } from "../member-status.ts";
+import type { ApiMemberStatus } from "../api-member-status.ts";
 
 export interface V3Ports {
   readonly node: V3NodePort;
@@ -20,7 +20,7 @@ export interface V3Ports {
 }
 
 /** The replicated state, which every service uses: read it, watch it, or propose a change. */
-export interface V3NodePort extends MemberStatus {
+export interface V3NodePort extends ApiMemberStatus {
   /** The index of the last applied entry. */
   readonly applied: number;
   readonly isLeader: boolean;
@@ -41,7 +41,7 @@ export interface V3NodePort extends MemberStatus {
    * @param caller The authenticated user, if any.
    * @throws RpcError from the state machines, or requestTooLarge, tooManyRequests, a timeout, stopped.
    */
-  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): Promise<V3Responses[K]>;
+  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): Promise<V3Responses[K]>;
 
   /**
    * Resolves when `machine` holds everything committed before the call (ReadIndex, thesis §6.4). All calls in one turn

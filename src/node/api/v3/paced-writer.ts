@@ -1,6 +1,6 @@
 /** Writes to a stream only as fast as the client reads. */
-import type { Call, ServerStream } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
+import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
@@ -18,14 +18,14 @@ export async function servePaced<Response>(
     await send(writer);
     if (!writer.isClosed) stream.end();
   } catch (error) {
-    stream.fail(statusOfError(logger, stream.call.path, error));
+    stream.fail(toRpcStatus(logger, stream.call.path, error));
   } finally {
     streams.delete(writer);
   }
 }
 
 export class PacedWriter<Response> implements OpenStream {
-  readonly call: Call;
+  readonly call: ServerCall;
   /** True after a cancellation, or after `OpenStreams` has ended the stream. */
   isClosed = false;
   /** Called when `OpenStreams` ends the stream, which does not cancel the call. */
@@ -47,12 +47,12 @@ export class PacedWriter<Response> implements OpenStream {
 
   /** Writes a response, and resolves when the next one may follow. @returns False if the stream has ended. */
   async send(response: Response): Promise<boolean> {
-    if (!this.isClosed && !this.#stream.write(response)) await this.drained();
+    if (!this.isClosed && !this.#stream.write(response)) await this.waitForDrain();
     return !this.isClosed;
   }
 
   /** Resolves when the client has room again, or the stream has ended. */
-  drained(): Promise<void> {
+  waitForDrain(): Promise<void> {
     return new Promise((resolve) => {
       if (this.isClosed) resolve();
       else this.#wake = resolve;

@@ -4,11 +4,11 @@
  * (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
  */
 
-import { rareWork } from "#lib/limits/one-at-a-time.ts";
-import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import { runRareWork } from "#lib/limits/one-at-a-time.ts";
+import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
 import type { V3Command } from "#node/state/command.ts";
-import { checkProposal, isBeyondApplied } from "#node/state/permissions.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import { checkProposal, needsCurrentAuthState } from "#node/state/permissions.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import { AlarmAction, AlarmType, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
@@ -34,16 +34,16 @@ export class Proposer {
   }
 
   /** Checks and proposes a request. @throws RpcError, synchronously or as a rejected promise. */
-  propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
+  propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: ServerCall): Promise<V3Responses[K]> {
     const propose = (): Promise<V3Responses[K]> => this.#propose(kind, request, call);
-    return this.#timers.request(kind, FREQUENT.has(kind) ? propose : () => rareWork(call, propose));
+    return this.#timers.timeRequest(kind, FREQUENT.has(kind) ? propose : () => runRareWork(call, propose));
   }
 
-  #propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: Call): Promise<V3Responses[K]> {
+  #propose<K extends V3Kind>(kind: K, request: V3Requests[K], call: ServerCall): Promise<V3Responses[K]> {
     const { machine } = this.#node;
     // The compiler cannot infer that a generic kind and its request form a member of the union.
     const command = { kind, request } as unknown as V3Command;
-    if (!machine.isWithinQuota(command)) return this.#refuseForSpace();
+    if (!machine.isWithinQuota(command)) return this.#rejectForSpace();
     if (machine.auth.isEnabled) return this.#proposeAs(command, kind, request, call);
     if (command.kind === "txn" && readsRevisions(command.request))
       return this.#proposeChecked(command, kind, request);
@@ -54,14 +54,14 @@ export class Proposer {
     command: V3Command,
     kind: K,
     request: V3Requests[K],
-    call: Call,
+    call: ServerCall,
   ): Promise<V3Responses[K]> {
-    let caller = await this.#authenticator.callerOf(call);
-    const isChecked = !isBeyondApplied(command) && passes(() => this.#check(command, caller));
+    let caller = await this.#authenticator.identifyCaller(call);
+    const isChecked = !needsCurrentAuthState(command) && passes(() => this.#check(command, caller));
     if (!isChecked) {
       // This member may be behind. Catch up and check again, to see permissions that were just granted or revoked.
       await this.#catchUp();
-      caller = await this.#authenticator.callerOf(call);
+      caller = await this.#authenticator.identifyCaller(call);
       this.#check(command, caller);
     }
     return this.#node.propose(kind, request, caller === NOBODY ? undefined : caller);
@@ -91,7 +91,7 @@ export class Proposer {
   }
 
   /** @throws RpcError if applying the command to the current state would fail. */
-  #check(command: V3Command, caller: Caller): void {
+  #check(command: V3Command, caller: AuthCaller): void {
     const { machine } = this.#node;
     checkProposal(machine, caller, command);
     if (command.kind !== "txn" || !readsRevisions(command.request)) return;
@@ -99,7 +99,7 @@ export class Proposer {
   }
 
   /** Raises the NOSPACE alarm in the cluster, and then rejects the request. */
-  async #refuseForSpace(): Promise<never> {
+  async #rejectForSpace(): Promise<never> {
     try {
       await this.#node.propose("alarm", {
         action: AlarmAction.activate,

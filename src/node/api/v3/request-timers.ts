@@ -6,8 +6,8 @@
 import type { Registry } from "@prometheus-io/client";
 import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
-import type { MemberStatus } from "../member-status.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import type { ApiMemberStatus } from "../api-member-status.ts";
 
 const BOUNDS = exponentialBounds(0.001, 2, 14);
 const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
@@ -16,7 +16,7 @@ export type WatchWork = "events" | "control" | "progress";
 type ObserveOutcome = (type: string, success: boolean, seconds: number) => void;
 
 export class RequestTimers {
-  readonly #node: MemberStatus;
+  readonly #node: ApiMemberStatus;
   readonly #ranges: ObserveOutcome;
   readonly #requests: ObserveOutcome;
   readonly #watches: Readonly<Record<WatchWork | "perEvent", PlainHistogram>>;
@@ -24,7 +24,7 @@ export class RequestTimers {
     | { readonly clusterVersion: string | undefined; readonly is36: boolean; readonly is37: boolean }
     | undefined;
 
-  constructor(registry: Registry, node: MemberStatus) {
+  constructor(registry: Registry, node: ApiMemberStatus) {
     const metrics = new Metrics(registry);
     const watch = (name: string, work: string): PlainHistogram => {
       const histogram = new PlainHistogram(BOUNDS);
@@ -51,21 +51,21 @@ export class RequestTimers {
     };
   }
 
-  range<T>(read: () => T): T {
-    return this.#presented.is36 ? timed(this.#ranges, "", read) : read();
+  timeRange<T>(read: () => T): T {
+    return this.#presented.is36 ? runTimed(this.#ranges, "", read) : read();
   }
 
   /** Times a request. @param kind The value of the `type` label, but with a lower-case first letter. */
-  request<T>(kind: string, serve: () => T): T {
+  timeRequest<T>(kind: string, serve: () => T): T {
     if (!this.#presented.is37) return serve();
-    return timed(this.#requests, kind.charAt(0).toUpperCase() + kind.slice(1), serve);
+    return runTimed(this.#requests, kind.charAt(0).toUpperCase() + kind.slice(1), serve);
   }
 
   /**
    * Times a watch stream's work.
    * @param events The number of events that `run` sends. Unless it is 0, the time per event is also recorded.
    */
-  watch(work: WatchWork, run: () => void, events = 0): void {
+  timeWatch(work: WatchWork, run: () => void, events = 0): void {
     const start = this.#presented.is37 ? performance.now() : undefined;
     run();
     if (start === undefined) return;
@@ -84,8 +84,8 @@ export class RequestTimers {
       const { serverVersion } = this.#node;
       this.#cached = {
         clusterVersion,
-        is36: isAtLeast(serverVersion, "3.6"),
-        is37: isAtLeast(serverVersion, "3.7"),
+        is36: isVersionAtLeast(serverVersion, "3.6"),
+        is37: isVersionAtLeast(serverVersion, "3.7"),
       };
     }
     return this.#cached;
@@ -111,7 +111,7 @@ function registerOutcomes(
 }
 
 /** Times `run` until it returns or throws, or until the promise that it returns has settled. */
-function timed<T>(observe: ObserveOutcome, type: string, run: () => T): T {
+function runTimed<T>(observe: ObserveOutcome, type: string, run: () => T): T {
   const start = performance.now();
   const end = (success: boolean): void => observe(type, success, (performance.now() - start) / 1000);
   try {

@@ -10,7 +10,7 @@ export class ResponseHeaders {
   }
 
   /** Returns a header with the revision of `partial` if it has one, and with the current revision otherwise. */
-  filled(partial?: ResponseHeader): ResponseHeader {
+  fill(partial?: ResponseHeader): ResponseHeader {
     const revision = partial?.revision ?? 0;
     return this.at(revision === 0 ? this.#node.machine.kv.revision : revision);
   }

@@ -5,8 +5,8 @@
 
 import { createHash } from "node:crypto";
 import { concatBytes } from "#lib/bytes/bytes.ts";
-import { messageOf } from "#lib/errors.ts";
-import { rareWork } from "#lib/limits/one-at-a-time.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import type { SnapshotResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
@@ -27,11 +27,11 @@ export async function sendSnapshot(
 ): Promise<void> {
   const { call } = writer;
   try {
-    const { size, chunks } = await rareWork(call, () => database.snapshot(call.signal));
+    const { size, chunks } = await runRareWork(call, () => database.snapshot(call.signal));
     logger.info("sending database snapshot to client", { "total-bytes": size });
     const hash = createHash("sha256");
     let sent = 0;
-    for await (const blob of blobsOf(chunks)) {
+    for await (const blob of splitIntoBlobs(chunks)) {
       if (!call.lane.takeTurn()) await call.lane.nextTurn();
       sent += blob.length;
       hash.update(blob);
@@ -46,12 +46,14 @@ export async function sendSnapshot(
     logger.info("successfully sent database snapshot to client", { "total-bytes": size });
   } catch (error) {
     logger.warn("failed to send database snapshot to client", { error });
-    throw error instanceof RpcError ? error : new RpcError(Code.unknown, messageOf(error), { cause: error });
+    throw error instanceof RpcError
+      ? error
+      : new RpcError(Code.unknown, getErrorMessage(error), { cause: error });
   }
 }
 
 /** Regroups chunks into blobs of `BLOB_BYTES`. */
-async function* blobsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+async function* splitIntoBlobs(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   let rest: Uint8Array = new Uint8Array(0);
   for await (const chunk of chunks) {
     rest = rest.length === 0 ? chunk : concatBytes([rest, chunk]);

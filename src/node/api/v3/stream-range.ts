@@ -3,7 +3,7 @@
  * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
  */
 
-import { deferred } from "#lib/deferred.ts";
+import { runScheduled } from "#lib/run-scheduled.ts";
 import { isFiltered } from "#node/state/mvcc/range.ts";
 import { PART_BYTES, RangeCursor } from "#node/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
@@ -27,20 +27,20 @@ export function streamRange(
   return servePaced(context, stream, async (writer) => {
     checkStreamRequest(request);
     if (!request.serializable) await node.linearize();
-    const caller = await authenticator.callerOf(stream.call);
+    const caller = await authenticator.identifyCaller(stream.call);
     const cursor = new RangeCursor(request);
     /** Checks for room and writes in one step, so that many streams cannot all claim the same room. */
     const sendPart = (): Promise<unknown> | undefined => {
-      if (!writer.hasRoom(PART_BYTES)) return writer.drained();
+      if (!writer.hasRoom(PART_BYTES)) return writer.waitForDrain();
       // Check again for each part, because permissions may change while the client reads.
       checkProposal(node.machine, caller, { kind: "range", request });
-      const part = node.machine.kv.nextPart(cursor);
+      const part = node.machine.kv.readNextPart(cursor);
       if (part.header !== undefined)
-        writer.end({ rangeResponse: { ...part, header: headers.filled(part.header) } });
+        writer.end({ rangeResponse: { ...part, header: headers.fill(part.header) } });
       else if (part.kvs.length > 0) return writer.send({ rangeResponse: part });
       return undefined;
     };
-    while (!writer.isClosed) await deferred((run) => stream.call.lane.later(run), sendPart);
+    while (!writer.isClosed) await runScheduled((run) => stream.call.lane.runLater(run), sendPart);
   });
 }
 

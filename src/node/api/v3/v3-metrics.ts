@@ -5,7 +5,7 @@
  */
 
 import { Metrics } from "#lib/metrics.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { V3Context } from "./context.ts";
 import type { V3NodePort } from "./node-port.ts";
@@ -23,7 +23,7 @@ export function registerV3Metrics(context: V3Context): void {
 /** Source: etcd `server/etcdserver/api/membership/metrics.go`, `server/etcdserver/apply/metrics.go`. */
 function registerSince36(metrics: Metrics, node: V3NodePort): void {
   const since36 = <T>(items: readonly T[]): readonly T[] =>
-    isAtLeast(node.serverVersion, "3.6") ? items : [];
+    isVersionAtLeast(node.serverVersion, "3.6") ? items : [];
   metrics.computedGauge(
     "network_known_peers",
     "The current number of known peers.",

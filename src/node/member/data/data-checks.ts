@@ -3,11 +3,11 @@ import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
 import { walExists } from "#etcd/wal/wal.ts";
-import { EnvironmentError, orRefusal, RefusedError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { isBelowCluster } from "#node/membership/version.ts";
-import { clusterIn } from "#node/replica/replicated-state.ts";
+import { parseSnapshotMembership } from "#node/replica/replicated-state.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 
@@ -21,7 +21,7 @@ const RESTORED_PREFIX = "0000000000000001-";
  * Checks that the data directory and `--wal-dir` do not each hold a different log.
  * @throws EnvironmentError two_logs
  */
-export function refuseTwoLogs({ member, wal }: DataPaths): void {
+export function checkSingleLog({ member, wal }: DataPaths): void {
   const inner = join(member, "wal");
   if (!walExists(inner) || !walExists(wal)) return;
   const a = statSync(inner, { bigint: true });
@@ -48,7 +48,7 @@ export function checkEtcdData(
   newestVersion: string,
 ): void {
   if (!existsSync(join(snapshots, "db"))) return;
-  const isRestored = filesEnding(".snap", snapshots).some((path) =>
+  const isRestored = listFilesWithSuffix(".snap", snapshots).some((path) =>
     basename(path).startsWith(RESTORED_PREFIX),
   );
   if (isRestored && snapshot === undefined) {
@@ -58,7 +58,7 @@ export function checkEtcdData(
         "--wal-dir that 'snapshot restore' was given",
     );
   }
-  const versions = [snapshot && versionOfSnapshot(snapshots, snapshot), ...entries.map(versionSetBy)];
+  const versions = [snapshot && readSnapshotVersion(snapshots, snapshot), ...entries.map(findVersionUpdate)];
   const newer = versions.findLast(
     (version) => version !== undefined && isBelowCluster(newestVersion, version),
   );
@@ -71,16 +71,16 @@ export function checkEtcdData(
   );
 }
 
-function versionOfSnapshot(folder: string, { data }: Snapshot): string | undefined {
-  const cluster = clusterIn(data);
+function readSnapshotVersion(folder: string, { data }: Snapshot): string | undefined {
+  const cluster = parseSnapshotMembership(data);
   if (!(cluster instanceof RefusedError)) return cluster.version;
   const problem = `cannot use the newest snapshot in ${folder}: ${cluster.problem}`;
   throw new EnvironmentError("snap_open", problem, { advice: cluster.advice, cause: cluster });
 }
 
-function versionSetBy({ type, data }: Entry): string | undefined {
+function findVersionUpdate({ type, data }: Entry): string | undefined {
   if (type !== EntryType.normal) return undefined;
-  const payload = orRefusal(() => decodePayload(data));
+  const payload = catchRejection(() => decodePayload(data));
   // The applier skips unreadable entries as well.
   if (payload instanceof RefusedError) return undefined;
   if (payload.type === "v3") return payload.request.clusterVersionSet?.ver;

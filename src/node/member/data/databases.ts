@@ -5,9 +5,9 @@
 import { setImmediate } from "node:timers/promises";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { must } from "#lib/assert.ts";
-import { requestTimeoutMs } from "#node/replica/requests.ts";
+import { getRequestTimeoutMs } from "#node/replica/requests.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { DEFAULT_COST, hashPassword, isCost } from "#node/state/auth/bcrypt.ts";
+import { DEFAULT_COST, hashPassword, isValidBcryptCost } from "#node/state/auth/bcrypt.ts";
 import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import {
@@ -49,7 +49,7 @@ export class Databases {
    */
   async open(log: LogState, defragmentMb: number): Promise<V3Machine> {
     this.#current = await openBackend(this.#files, log);
-    if (defragmentMb > 0) await this.#defragmentFrom(defragmentMb * MEGABYTE, this.#current);
+    if (defragmentMb > 0) await this.#defragmentIfWorthwhile(defragmentMb * MEGABYTE, this.#current);
     return openMachine(this.#current, this.#options);
   }
 
@@ -58,7 +58,7 @@ export class Databases {
    * sender would time out. In that case `install` waits for the import.
    * @throws RefusedError, EnvironmentError, which the caller reports to the sender.
    */
-  async received(index: number): Promise<void> {
+  async importReceived(index: number): Promise<void> {
     const work = this.#preparing.get(index) ?? prepareReceived(this.#files, index);
     this.#preparing.set(index, work);
     const forget = (): void => void this.#preparing.delete(index);
@@ -72,7 +72,7 @@ export class Databases {
     }
   }
 
-  async #defragmentFrom(thresholdBytes: number, backend: Backend): Promise<void> {
+  async #defragmentIfWorthwhile(thresholdBytes: number, backend: Backend): Promise<void> {
     const { size, sizeInUse } = backend;
     if (size - sizeInUse >= thresholdBytes) {
       await backend.defragment();
@@ -103,7 +103,7 @@ export class Databases {
 
 /** Loads the state in slices, so that a follower keeps responding to its leader. */
 async function openMachine(backend: Backend, options: V3Options): Promise<V3Machine> {
-  const opening = V3Machine.opening(backend, options);
+  const opening = V3Machine.openInSteps(backend, options);
   let step = opening.next();
   while (step.done !== true) {
     await setImmediate();
@@ -112,13 +112,13 @@ async function openMachine(backend: Backend, options: V3Options): Promise<V3Mach
   return step.value;
 }
 
-export function v3Options(config: NodeConfig, tokens: AuthTokens): V3Options {
+export function buildV3Options(config: NodeConfig, tokens: AuthTokens): V3Options {
   const { v3, electionMs } = config;
-  const cost = isCost(v3.bcryptCost) ? v3.bcryptCost : DEFAULT_COST;
+  const cost = isValidBcryptCost(v3.bcryptCost) ? v3.bcryptCost : DEFAULT_COST;
   return {
     leases: {
       minTtl: Math.ceil((3 * electionMs) / 2 / 1_000),
-      retryMs: requestTimeoutMs(electionMs),
+      retryMs: getRequestTimeoutMs(electionMs),
       checkpointMs: v3.leaseCheckpoint ? CHECKPOINT_MS : undefined,
       isCheckpointKept: v3.leaseCheckpointPersist,
     },

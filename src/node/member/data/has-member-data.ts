@@ -1,8 +1,8 @@
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { filesEnding } from "#lib/files/files-ending.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { readDatabases } from "./read-databases.ts";
 
 /**
@@ -12,11 +12,11 @@ import { readDatabases } from "./read-databases.ts";
  * `readDatabases`.
  */
 export function hasMemberData(config: Pick<NodeConfig, "dataDir" | "walDir">): boolean {
-  const { wal, snapshots } = dataPaths(config);
+  const { wal, snapshots } = getDataPaths(config);
   if (walExists(wal)) return true;
   // An empty database does not count, because a first start creates it before the WAL.
   const isUsed =
-    filesEnding(".snap", snapshots).length > 0 ||
+    listFilesWithSuffix(".snap", snapshots).length > 0 ||
     readDatabases(snapshots).some(({ consistentIndex }) => consistentIndex > 0);
   if (!isUsed) return false;
   throw new EnvironmentError("log_gone", `${snapshots} contains a member's data, but ${wal} has no log`, {

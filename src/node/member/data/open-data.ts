@@ -2,26 +2,26 @@
 
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { type DataPaths, dataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
+import { type DataPaths, getDataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
 import { removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
-import { foundingEntries } from "#etcd/members/founding.ts";
+import { buildFoundingEntries } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { SnapshotFolder, type SnapshotMetrics } from "#etcd/snap/snapshot-folder.ts";
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
-import { createWal, openWal, validMarks, walExists } from "#etcd/wal/wal.ts";
+import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
-import { standaloneLog } from "#node/membership/force-new-cluster.ts";
-import { newestSupported } from "#node/membership/presented-version.ts";
+import { buildStandaloneLog } from "#node/membership/force-new-cluster.ts";
+import { getNewestSupportedVersion } from "#node/membership/presented-version.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
-import { refuseV2Content } from "#node/replica/v2-content.ts";
+import { checkNoV2Content } from "#node/replica/v2-content.ts";
 import type { V3Machine, V3Options } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { NodeMetrics } from "../node-metrics.ts";
-import { checkEtcdData, refuseTwoLogs } from "./data-checks.ts";
+import { checkEtcdData, checkSingleLog } from "./data-checks.ts";
 import { Databases } from "./databases.ts";
 
 export type MemberBootstrap = Extract<Bootstrap, { readonly type: "member" }>;
@@ -54,7 +54,7 @@ export interface OpenDataOptions {
 /** Locks the data directory, and reopens it or bootstraps a new member. @throws EnvironmentError, RefusedError */
 export async function openData(options: OpenDataOptions): Promise<MemberData> {
   const { config, logger, metrics } = options;
-  const paths = dataPaths(config);
+  const paths = getDataPaths(config);
   makeDataFolder(paths.member);
   const lock = lockDataDir(config.dataDir, paths.wal);
   const files = {
@@ -69,7 +69,7 @@ export async function openData(options: OpenDataOptions): Promise<MemberData> {
     lock.release();
   };
   try {
-    refuseTwoLogs(paths);
+    checkSingleLog(paths);
     const snapshots = await SnapshotFolder.open(paths.snapshots, logger, metrics);
     const walOptions: WalOptions = {
       directory: paths.wal,
@@ -106,12 +106,12 @@ async function reopen(
   openV3: OpenV3,
 ): Promise<Opened> {
   const log = options.logger.named("node/member/data/open-data");
-  const snapshot = await snapshots.loadNewest(validMarks(paths.wal));
+  const snapshot = await snapshots.loadNewest(readValidMarks(paths.wal));
   if (snapshot !== undefined && !["not-yet", "write-only-skip-check"].includes(config.v2Deprecation))
-    refuseV2Content(snapshot.data, config.v2Deprecation);
+    checkNoV2Content(snapshot.data, config.v2Deprecation);
   const start = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
   const { wal, contents } = await openWal(options, start, (found) =>
-    checkEtcdData(paths, snapshot, found.entries, newestSupported(config.pinnedVersion)),
+    checkEtcdData(paths, snapshot, found.entries, getNewestSupportedVersion(config.pinnedVersion)),
   );
   const { nodeId: memberId, clusterId } = contents.metadata;
   const { hardState, entries } = contents;
@@ -145,7 +145,7 @@ async function forceNewCluster(
   logger: Logger,
 ): Promise<StoredState> {
   const { snapshot, hardState, entries } = stored;
-  const { committed, commit, appended } = standaloneLog({
+  const { committed, commit, appended } = buildStandaloneLog({
     memberId,
     confState: snapshot?.confState,
     hardState,
@@ -175,7 +175,7 @@ async function create(bootstrap: MemberBootstrap, options: WalOptions, openV3: O
     "local-member-id": formatId(memberId),
     "cluster-id": formatId(clusterId),
   });
-  const entries = isNew ? foundingEntries(members) : [];
+  const entries = isNew ? buildFoundingEntries(members) : [];
   const last = entries.at(-1);
   const hardState = last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };
   // Open the database before creating the WAL. Otherwise a leftover database that is rejected now would be accepted on

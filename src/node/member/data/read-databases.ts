@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { hasBboltData, readBbolt } from "#etcd/bbolt/reader.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";
-import { EnvironmentError, hasCode, messageOf } from "#lib/errors.ts";
-import { consistentIndexOf } from "#node/storage/consistent-index.ts";
-import { generationPath, newestGeneration } from "#node/storage/generations.ts";
+import { EnvironmentError, getErrorMessage, hasCode } from "#lib/errors.ts";
+import { readFileConsistentIndex } from "#node/storage/consistent-index.ts";
+import { findNewestGeneration, getGenerationPath } from "#node/storage/generations.ts";
 import { type FileContents, readSqlite } from "#node/storage/sqlite-file.ts";
 
 export interface DatabaseSummary {
@@ -24,12 +24,12 @@ export interface DatabaseSummary {
 export function readDatabases(folder: string): readonly DatabaseSummary[] {
   const path = join(folder, "db");
   try {
-    const generation = existsSync(folder) ? newestGeneration(folder) : 0;
+    const generation = existsSync(folder) ? findNewestGeneration(folder) : 0;
     const found: DatabaseSummary[] = [];
     if (generation > 0)
       found.push(
-        readSqlite(generationPath(folder, generation), (file) =>
-          summary(
+        readSqlite(getGenerationPath(folder, generation), (file) =>
+          summarize(
             file,
             file.entries("members").map(([, value]) => value),
           ),
@@ -38,7 +38,7 @@ export function readDatabases(folder: string): readonly DatabaseSummary[] {
     if (hasBboltData(path))
       found.push(
         readBbolt(path, (file) =>
-          summary(
+          summarize(
             file,
             Array.from(file.items("members"), ({ value }) => value),
           ),
@@ -48,13 +48,15 @@ export function readDatabases(folder: string): readonly DatabaseSummary[] {
   } catch (cause) {
     if (cause instanceof EnvironmentError) throw cause;
     const code = hasCode(cause, "bbolt_damaged") ? "backend_damaged" : "data_dir";
-    throw new EnvironmentError(code, `cannot use the database in ${folder}: ${messageOf(cause)}`, { cause });
+    throw new EnvironmentError(code, `cannot use the database in ${folder}: ${getErrorMessage(cause)}`, {
+      cause,
+    });
   }
 }
 
-function summary(file: Pick<FileContents, "get">, members: readonly Uint8Array[]): DatabaseSummary {
+function summarize(file: Pick<FileContents, "get">, members: readonly Uint8Array[]): DatabaseSummary {
   return {
-    consistentIndex: consistentIndexOf(file),
+    consistentIndex: readFileConsistentIndex(file),
     members: members.flatMap((value) => decodeContext(value)?.member ?? []),
   };
 }

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { layOutFile } from "#etcd/bbolt/writer.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
-import { type FoundedCluster, foundingEntries } from "#etcd/members/founding.ts";
+import { buildFoundingEntries, type FoundedCluster } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
@@ -11,12 +11,16 @@ import { createWal } from "#etcd/wal/wal.ts";
 import { UsageError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { Cluster } from "#node/membership/cluster.ts";
-import { confStateJson } from "#node/replica/member-buckets.ts";
+import { RaftCluster } from "#node/membership/raft-cluster.ts";
+import { renderConfStateJson } from "#node/replica/member-buckets.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
-import { latestRevision, type RestoreOptions, restoredBuckets } from "#node/storage/restored-database.ts";
+import {
+  buildRestoredBuckets,
+  type RestoreOptions,
+  readLatestRevision,
+} from "#node/storage/restored-database.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
@@ -51,19 +55,19 @@ export async function restoreMember({
 }: NewMember): Promise<number> {
   const snapshots = join(dataDir, "member/snap");
   for (const folder of [snapshots, dirname(walDir)]) makeDataFolder(folder);
-  const entries = foundingEntries(founded.members);
+  const entries = buildFoundingEntries(founded.members);
   const [first] = founded.members;
   const own = founded.members.find((member) => member.name === name);
   const last = entries.at(-1);
   if (first === undefined || own === undefined || last === undefined) throw new UsageError("no members");
   const { index, term } = last;
   const confState = { ...EMPTY_CONF_STATE, voters: founded.members.map(({ id }) => id) };
-  const data = membersAsTree(founded);
+  const data = encodeV2Store(founded);
 
   const reader = BboltReader.open(path);
   let revision: number;
   try {
-    const latest = latestRevision(reader);
+    const latest = readLatestRevision(reader);
     const bumpTo = bump?.(latest);
     revision = bumpTo ?? latest;
     const members = founded.members.map((member) => ({
@@ -74,13 +78,13 @@ export async function restoreMember({
       index,
       term,
       members,
-      confState: confStateJson(confState),
+      confState: renderConfStateJson(confState),
       bumpTo,
       clearsAlarms,
       leaseTtlSeconds,
       omitsRevision,
     };
-    const { chunks } = layOutFile(restoredBuckets(reader, restoring));
+    const { chunks } = layOutFile(buildRestoredBuckets(reader, restoring));
     await writeFileDurably(join(snapshots, "db"), 0o600, chunks());
   } finally {
     reader.close();
@@ -97,11 +101,11 @@ export async function restoreMember({
 }
 
 /** The v2 store of the new cluster: its members, and no keys. */
-function membersAsTree(founded: FoundedCluster): Uint8Array {
+function encodeV2Store(founded: FoundedCluster): Uint8Array {
   const store = new TreeStore();
-  const cluster = new Cluster(founded.id, store);
-  for (const entry of foundingEntries(founded.members)) {
-    const change = confChangeIn(entry);
+  const cluster = new RaftCluster(founded.id, store);
+  for (const entry of buildFoundingEntries(founded.members)) {
+    const change = decodeConfChangeEntry(entry);
     if (change?.version === 1) cluster.apply(change, 0n);
   }
   return store.save();

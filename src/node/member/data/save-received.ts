@@ -20,5 +20,5 @@ export async function saveReceived(
     return;
   }
   await snapshots.saveDatabase(index, body);
-  await databases.received(index);
+  await databases.importReceived(index);
 }

@@ -2,8 +2,8 @@
 
 import type { V3Config } from "#etcd/config/v3-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { asRpc } from "#node/api/v3/as-rpc.ts";
 import type { DatabaseCopy, DatabasePort, KvHash } from "#node/api/v3/node-port.ts";
+import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
@@ -52,7 +52,7 @@ export class BackendMaintenance implements DatabasePort {
     this.#compaction = new CompactionRunner({
       slice: () => {
         const isMore = replica.v3.kv.compactSlice(config.compactionBatchLimit);
-        this.#commits.changed(replica.v3.backend);
+        this.#commits.onChange(replica.v3.backend);
         return isMore;
       },
       keySpace: () => replica.v3.kv,
@@ -71,27 +71,27 @@ export class BackendMaintenance implements DatabasePort {
   }
 
   /** Call after entries were applied. */
-  applied(): void {
+  onApplied(): void {
     this.watches.flush();
-    this.#commits.changed(this.#options.replica.v3.backend);
+    this.#commits.onChange(this.#options.replica.v3.backend);
   }
 
   /** Call when `revision` is compacted but not yet removed. `before` is the previous compact revision. */
-  compacted(revision: number, before: number): void {
-    this.#compaction.begin(this.hashes.compacted(revision, before));
+  onCompacted(revision: number, before: number): void {
+    this.#compaction.begin(this.hashes.onCompacted(revision, before));
   }
 
   /** Also waits for the compaction's hash, which etcd computes while it removes the revisions. */
   async waitCompacted(revision: number): Promise<void> {
-    await Promise.all([this.#compaction.done(revision), this.hashes.latest]);
+    await Promise.all([this.#compaction.waitUntilDone(revision), this.hashes.latest]);
   }
 
   hash(signal?: AbortSignal): Promise<number> {
-    return asRpc(this.#reads.read((view) => view.hash(), signal));
+    return withRpcErrors(this.#reads.read((view) => view.hash(), signal));
   }
 
   async hashKv(revision: number, signal?: AbortSignal): Promise<KvHash> {
-    const hash = await asRpc(this.hashes.at(revision, signal));
+    const hash = await withRpcErrors(this.hashes.at(revision, signal));
     if (hash.type !== "hash") throw RPC_ERRORS[hash.type];
     // After a compaction to revision 0, a request for revision 0 gets that compaction's hash, as in etcd.
     const isCurrent = revision === 0 && this.hashes.compactionHashes[0]?.revision !== 0;
@@ -99,7 +99,7 @@ export class BackendMaintenance implements DatabasePort {
   }
 
   snapshot(signal?: AbortSignal): Promise<DatabaseCopy> {
-    return asRpc(this.#reads.read((view) => view.bboltFile(), signal));
+    return withRpcErrors(this.#reads.read((view) => view.streamBboltFile(), signal));
   }
 
   async defragment(): Promise<void> {
@@ -109,7 +109,7 @@ export class BackendMaintenance implements DatabasePort {
     this.isDefragmenting = true;
     this.#log.info("starting defragment");
     try {
-      await asRpc(replica.v3.backend.defragment());
+      await withRpcErrors(replica.v3.backend.defragment());
     } finally {
       this.isDefragmenting = false;
     }
@@ -123,7 +123,7 @@ export class BackendMaintenance implements DatabasePort {
   }
 
   /** Call before a snapshot from the leader replaces the state. @returns A function to call afterwards. */
-  replacing(): () => void {
+  prepareReplacement(): () => void {
     const { replica } = this.#options;
     const before = replica.v3;
     this.#commits.stop();

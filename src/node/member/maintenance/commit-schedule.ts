@@ -17,7 +17,7 @@ export class CommitSchedule {
   }
 
   /** Call whenever the backend may have changed. */
-  changed(backend: Backend): void {
+  onChange(backend: Backend): void {
     const { changes } = backend;
     if (changes >= this.#limits.batchLimit) this.#commit(backend);
     else if (changes > 0)

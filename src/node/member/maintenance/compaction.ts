@@ -60,7 +60,7 @@ export class CompactionRunner {
   }
 
   /** Resolves when the revisions compacted up to `revision` are removed, or when removal stops. */
-  async done(revision: number): Promise<void> {
+  async waitUntilDone(revision: number): Promise<void> {
     if (this.#timer === undefined) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#waiting.push({ revision, resolve });
@@ -87,7 +87,7 @@ export class CompactionRunner {
       return;
     }
     if (keySpace().finishedCompactRevision > before) {
-      this.#finished();
+      this.#onFinished();
     } else if (isMore) {
       const phase = keySpace().compactedCount > compactedCount ? "database" : "index";
       metrics.compactionPaused(phase, performance.now() - startedAt);
@@ -110,7 +110,7 @@ export class CompactionRunner {
     if (this.#timer === timer) this.#schedule();
   }
 
-  #finished(): void {
+  #onFinished(): void {
     const { finishedCompactRevision, revision } = this.#options.keySpace();
     const now = performance.now();
     this.#log.info("finished scheduled compaction", {

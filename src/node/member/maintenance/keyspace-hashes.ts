@@ -57,13 +57,13 @@ export class KeyspaceHashes {
    */
   async at(revision: number, signal?: AbortSignal): Promise<KeyspaceHash> {
     return (
-      this.#known(revision) ??
+      this.#findKnown(revision) ??
       this.#reads.read((view, machine) => this.#read(revision, view, machine), signal)
     );
   }
 
   /** Returns the result if it needs no read: the hash is stored, or the revision does not exist. */
-  #known(revision: number): KeyspaceHash | undefined {
+  #findKnown(revision: number): KeyspaceHash | undefined {
     const { revision: current, compactRevision } = this.#machine().kv;
     const kept = this.#kept.find((each) => each.revision === revision);
     if (kept !== undefined) {
@@ -77,7 +77,7 @@ export class KeyspaceHashes {
   async #read(revision: number, view: BackendView, { kv }: V3Machine): Promise<KeyspaceHash> {
     const { revision: current, compactRevision } = kv;
     // A compaction may have happened while this read was queued.
-    const known = this.#known(revision);
+    const known = this.#findKnown(revision);
     if (known !== undefined) return known;
     const hash = await view.hashKv(revision === 0 ? current : revision, compactRevision);
     return { type: "hash", revision: current, hash, compactRevision };
@@ -87,13 +87,13 @@ export class KeyspaceHashes {
    * Stores a compaction's hash before its revisions are removed. `before` is the previous compact revision. Never
    * rejects.
    */
-  compacted(revision: number, before: number): Promise<void> {
+  onCompacted(revision: number, before: number): Promise<void> {
     this.#latest = this.#store(revision, before);
     return this.#latest;
   }
 
   /** Like `latest`, but waits no longer than `STORED_WAIT_MS_MAX`. */
-  stored(): Promise<void> {
+  waitUntilStored(): Promise<void> {
     return new Promise((resolve) => {
       setTimeout(resolve, STORED_WAIT_MS_MAX).unref();
       void this.#latest.then(resolve);

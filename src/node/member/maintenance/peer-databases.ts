@@ -75,9 +75,9 @@ export class PeerDatabases {
     held.readers += 1;
     try {
       const { chunks, isInPlace } =
-        held.prefersSqlite && view.sqliteFile !== undefined && (await offerSqlite())
-          ? await view.sqliteFile()
-          : { ...(await view.bboltFile()), isInPlace: false };
+        held.prefersSqlite && view.streamSqliteFile !== undefined && (await offerSqlite())
+          ? await view.streamSqliteFile()
+          : { ...(await view.streamBboltFile()), isInPlace: false };
       if (!isInPlace) release();
       yield* freeAfterUse(chunks);
     } finally {

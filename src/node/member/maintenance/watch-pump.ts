@@ -28,10 +28,10 @@ export class WatchPump {
   #schedule(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    ownLane.later(() => void ownLane.inSlices(this.#steps()));
+    ownLane.runLater(() => void ownLane.runInSlices(this.#deliverInSteps()));
   }
 
-  *#steps(): Steps<void> {
+  *#deliverInSteps(): Steps<void> {
     try {
       for (let steps = this.#hub.catchUp(); !this.#isStopped; yield) {
         const step = steps.next();

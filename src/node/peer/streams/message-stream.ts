@@ -11,7 +11,7 @@ import {
   decodeBounded,
   isLinkHeartbeat,
   LINK_HEARTBEAT,
-  malformed,
+  malformedStreamError,
   type StreamDecoder,
   type StreamEncoder,
   writeUint64,
@@ -52,7 +52,9 @@ export class MessageFrameReader {
       if (this.queue.length < LENGTH_BYTES) return undefined;
       this.#length = this.queue.takeUint64();
       if (this.#length > this.#bytesMax) {
-        throw malformed(`a message of ${this.#length} bytes exceeds the limit of ${this.#bytesMax}`);
+        throw malformedStreamError(
+          `a message of ${this.#length} bytes exceeds the limit of ${this.#bytesMax}`,
+        );
       }
     }
     if (this.queue.length < this.#length) return undefined;

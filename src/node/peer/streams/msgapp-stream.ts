@@ -11,7 +11,7 @@
  * Numbers have 8 bytes, big-endian.
  */
 
-import { type Entry, entrySize, type Message, MessageType, message, type NodeId } from "#raft/message.ts";
+import { type Entry, entrySize, type Message, MessageType, type NodeId, raftMessage } from "#raft/message.ts";
 import { decodeEntry, writeEntry } from "#raft/raftpb.ts";
 import type { Writer } from "#wire/proto/wire.ts";
 import { ByteQueue } from "./byte-queue.ts";
@@ -19,7 +19,7 @@ import { writeFrame } from "./message-stream.ts";
 import {
   decodeBounded,
   ENTRIES_MAX,
-  malformed,
+  malformedStreamError,
   type StreamDecoder,
   type StreamEncoder,
   writeUint64,
@@ -112,14 +112,14 @@ export class MsgAppDecoder implements StreamDecoder {
   }
 
   next(): Message | undefined {
-    while (this.#queue.length >= this.#bytesNeeded()) {
+    while (this.#queue.length >= this.#getBytesNeeded()) {
       const m = this.#readStage();
       if (m !== undefined) return m;
     }
     return undefined;
   }
 
-  #bytesNeeded(): number {
+  #getBytesNeeded(): number {
     const stage = this.#stage;
     if (stage.type === "kind") return 1;
     return stage.type === "entry" || stage.type === "message" ? stage.size : NUMBER_BYTES;
@@ -130,10 +130,10 @@ export class MsgAppDecoder implements StreamDecoder {
     const stage = this.#stage;
     switch (stage.type) {
       case "kind":
-        this.#stage = stageAfterKind(queue.takeByte());
+        this.#stage = getStageAfterKind(queue.takeByte());
         break;
       case "count":
-        this.#stage = this.#stageAfterCount(queue.takeUint64());
+        this.#stage = this.#beginEntries(queue.takeUint64());
         break;
       case "entrySize": {
         const size = queue.takeUint64();
@@ -150,7 +150,7 @@ export class MsgAppDecoder implements StreamDecoder {
       }
       case "commit":
         this.#stage = KIND;
-        return this.#append(queue.takeUint64());
+        return this.#buildAppend(queue.takeUint64());
       case "messageSize": {
         const size = queue.takeUint64();
         this.#checkSize(size);
@@ -159,7 +159,8 @@ export class MsgAppDecoder implements StreamDecoder {
       }
       case "message": {
         const m = decodeBounded(queue.take(stage.size));
-        if (m.type !== MessageType.app) throw malformed(`a message of type ${m.type} in an append stream`);
+        if (m.type !== MessageType.app)
+          throw malformedStreamError(`a message of type ${m.type} in an append stream`);
         advancePast(this.#position, m);
         this.#stage = KIND;
         return m;
@@ -168,21 +169,21 @@ export class MsgAppDecoder implements StreamDecoder {
     return undefined;
   }
 
-  #stageAfterCount(count: number): Stage {
-    if (count > ENTRIES_MAX) throw malformed(`${count} entries in one append`);
+  #beginEntries(count: number): Stage {
+    if (count > ENTRIES_MAX) throw malformedStreamError(`${count} entries in one append`);
     this.#entries = [];
     this.#bytes = 0;
     return count === 0 ? COMMIT : { type: "entrySize", left: count };
   }
 
-  #append(commit: number): Message {
-    if (commit > Number.MAX_SAFE_INTEGER) throw malformed(`commit index ${commit}`);
+  #buildAppend(commit: number): Message {
+    if (commit > Number.MAX_SAFE_INTEGER) throw malformedStreamError(`commit index ${commit}`);
     const position = this.#position;
     const { term, index } = position;
     const entries = this.#entries;
     position.index += entries.length;
     this.#entries = [];
-    return message(MessageType.app, this.#remote, this.#local, term, {
+    return raftMessage(MessageType.app, this.#remote, this.#local, term, {
       logTerm: term,
       index,
       entries,
@@ -192,12 +193,12 @@ export class MsgAppDecoder implements StreamDecoder {
 
   #checkSize(bytes: number): void {
     if (bytes > this.#bytesMax) {
-      throw malformed(`a message of ${bytes} bytes exceeds the limit of ${this.#bytesMax}`);
+      throw malformedStreamError(`a message of ${bytes} bytes exceeds the limit of ${this.#bytesMax}`);
     }
   }
 }
 
-function stageAfterKind(kind: number): Stage {
+function getStageAfterKind(kind: number): Stage {
   switch (kind) {
     case HEARTBEAT:
       return KIND;
@@ -206,6 +207,6 @@ function stageAfterKind(kind: number): Stage {
     case MESSAGE:
       return MESSAGE_SIZE;
     default:
-      throw malformed(`unknown frame kind ${kind}`);
+      throw malformedStreamError(`unknown frame kind ${kind}`);
   }
 }

@@ -1,6 +1,6 @@
 /** The shared parts of the two stream encodings (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
 import { RefusedError } from "#lib/errors.ts";
-import { type Message, MessageType, message, NONE } from "#raft/message.ts";
+import { type Message, MessageType, NONE, raftMessage } from "#raft/message.ts";
 import { decodeMessage } from "#raft/raftpb.ts";
 import { Reader, type Writer } from "#wire/proto/wire.ts";
 
@@ -24,7 +24,7 @@ export interface StreamDecoder {
 }
 
 /** The keep-alive frame. It is unambiguous, because every real message has a sender and a recipient. */
-export const LINK_HEARTBEAT = message(MessageType.heartbeat, NONE, NONE, 0);
+export const LINK_HEARTBEAT = raftMessage(MessageType.heartbeat, NONE, NONE, 0);
 
 /** A link heartbeat only keeps a stream open. It has no sender or recipient, and never reaches Raft. */
 export function isLinkHeartbeat(m: Message): boolean {
@@ -41,7 +41,7 @@ const CONF_STATE_BYTES_MAX = 65_536;
 /** A message up to this size cannot exceed either limit. */
 const SMALL_BYTES = CONF_STATE_BYTES_MAX;
 
-export function malformed(what: string): RefusedError {
+export function malformedStreamError(what: string): RefusedError {
   return new RefusedError("malformed_stream", `malformed stream: ${what}`);
 }
 
@@ -63,7 +63,8 @@ function checkShape(m: Reader): void {
     if (m.field === SNAPSHOT_FIELD) checkSnapshot(m.message("snapshot"));
     else {
       if (m.field === ENTRIES_FIELD) entries += 1;
-      if (entries > ENTRIES_MAX) throw malformed(`more than ${ENTRIES_MAX} entries in one message`);
+      if (entries > ENTRIES_MAX)
+        throw malformedStreamError(`more than ${ENTRIES_MAX} entries in one message`);
       m.skip();
     }
   }
@@ -79,17 +80,17 @@ function checkSnapshot(snapshot: Reader): void {
     while (metadata.next()) {
       if (metadata.field !== CONF_STATE_FIELD) metadata.skip();
       else if (metadata.bytes().length > CONF_STATE_BYTES_MAX)
-        throw malformed(`a configuration of more than ${CONF_STATE_BYTES_MAX} bytes`);
+        throw malformedStreamError(`a configuration of more than ${CONF_STATE_BYTES_MAX} bytes`);
     }
   }
 }
 
-const eight = new Uint8Array(8);
-const eightView = new DataView(eight.buffer);
+const uint64Bytes = new Uint8Array(8);
+const uint64View = new DataView(uint64Bytes.buffer);
 
 /** Writes a number as eight bytes, big-endian. */
 export function writeUint64(out: Writer, value: number): void {
-  eightView.setUint32(0, Math.floor(value / 2 ** 32));
-  eightView.setUint32(4, value % 2 ** 32);
-  out.raw(eight);
+  uint64View.setUint32(0, Math.floor(value / 2 ** 32));
+  uint64View.setUint32(4, value % 2 ** 32);
+  out.raw(uint64Bytes);
 }

@@ -8,10 +8,10 @@ import { RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
-import { failureText } from "#wire/client/failure-text.ts";
-import { plainBytes, responseOf } from "#wire/client/http-request.ts";
+import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
+import { toPlainBytes, waitForResponse } from "#wire/client/http-request.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
+import { createDebouncedLog, type DebouncedLog } from "../debounced-log.ts";
 import { type PeerLink } from "../peer-link.ts";
 import { hasStreams } from "../versions.ts";
 import { MessageDecoder } from "./message-stream.ts";
@@ -36,7 +36,7 @@ export class StreamReader {
     this.#deliver = deliver;
     this.#link = link;
     this.#type = type;
-    this.#log = debouncedLog(link.context.logger);
+    this.#log = createDebouncedLog(link.context.logger);
   }
 
   /** Resolves when the reader has been stopped. */
@@ -73,18 +73,18 @@ export class StreamReader {
     let action: "dial" | "read" = "dial";
     try {
       outgoing.end();
-      const response = await responseOf(outgoing);
+      const response = await waitForResponse(outgoing);
       await this.#checkResponse(response);
       this.#link.context.recordVersion(this.#link.id, response);
       action = "read";
       await this.#read(response);
     } catch (error) {
       if (this.#isStopped) return;
-      const reason = failureText(error);
-      if (action === "dial") this.#link.picker.unreachable(url);
+      const reason = describeNetworkFailure(error);
+      if (action === "dial") this.#link.picker.markUnreachable(url);
       else
         this.#log("warn", MSG.streamLost, {
-          ...this.#about,
+          ...this.#logFields,
           error: reason,
         });
       this.#link.deactivate(action, STREAM_NAMES[this.#type], reason);
@@ -101,7 +101,7 @@ export class StreamReader {
     if (!hasStreams(typeof version === "string" ? version : undefined))
       throw new Error("unsupported stream type");
     if (status === 410) {
-      this.#link.context.sink.removedSelf();
+      this.#link.context.sink.reportSelfRemoved();
       throw new Error("the member has been permanently removed from the cluster");
     }
     if (status === 404)
@@ -120,7 +120,7 @@ export class StreamReader {
         ? new MessageDecoder(messageBytesMax)
         : new MsgAppDecoder(id, this.#link.id, messageBytesMax);
     this.#link.activate();
-    this.#log("info", MSG.streamEstablished, this.#about);
+    this.#log("info", MSG.streamEstablished, this.#logFields);
     const counters = this.#link.counters;
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {
@@ -128,7 +128,7 @@ export class StreamReader {
         // Any data marks the peer as active again. In etcd, one failed request can leave a connected peer marked as
         // inactive, which blocks membership changes.
         this.#link.activate();
-        decoder.push(plainBytes(chunk));
+        decoder.push(toPlainBytes(chunk));
         try {
           for (let m = decoder.next(); m !== undefined; m = decoder.next())
             if (!this.#isStopped) this.#deliver(m);
@@ -146,7 +146,7 @@ export class StreamReader {
     throw new Error("EOF");
   }
 
-  get #about(): LogFields {
+  get #logFields(): LogFields {
     return { "stream-reader-type": STREAM_NAMES[this.#type], ...this.#link.about };
   }
 }

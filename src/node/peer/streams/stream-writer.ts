@@ -9,7 +9,7 @@ import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { Writer } from "#wire/proto/wire.ts";
-import { type DebouncedLog, debouncedLog } from "../debounced-log.ts";
+import { createDebouncedLog, type DebouncedLog } from "../debounced-log.ts";
 import { type PeerLink } from "../peer-link.ts";
 import { MessageEncoder } from "./message-stream.ts";
 import { MsgAppEncoder } from "./msgapp-stream.ts";
@@ -28,13 +28,13 @@ export const STREAM_NAMES: Readonly<Record<StreamType, string>> = {
   msgapp: "stream MsgApp v2",
 };
 
-interface Waiting {
+interface QueuedMessage {
   readonly message: Message;
   readonly bytes: number;
 }
 
 /** One response, from its attachment until it is closed or replaced. */
-interface Attached {
+interface AttachedStream {
   readonly response: ServerResponse;
   readonly encoder: StreamEncoder;
   /** The messages encoded since the last flush, and their count. */
@@ -53,14 +53,14 @@ export class StreamWriter {
   readonly #link: PeerLink;
   readonly #type: StreamType;
   readonly #log: DebouncedLog;
-  #attached: Attached | undefined = undefined;
-  #waiting: Waiting[] = [];
+  #attached: AttachedStream | undefined = undefined;
+  #waiting: QueuedMessage[] = [];
   #waitingBytes = 0;
 
   constructor(link: PeerLink, type: StreamType) {
     this.#link = link;
     this.#type = type;
-    this.#log = debouncedLog(link.context.logger);
+    this.#log = createDebouncedLog(link.context.logger);
   }
 
   get isAttached(): boolean {
@@ -74,10 +74,10 @@ export class StreamWriter {
       response.destroy();
       return;
     }
-    const hadOne = this.#attached !== undefined;
+    const wasAttached = this.#attached !== undefined;
     if (this.#detach()) this.#link.context.sink.reportUnreachable(this.#link.id);
     const encoder = this.#type === "message" ? new MessageEncoder() : new MsgAppEncoder();
-    const attached: Attached = {
+    const attached: AttachedStream = {
       response,
       encoder,
       out: new Writer(),
@@ -86,10 +86,10 @@ export class StreamWriter {
       stalledBeats: 0,
     };
     this.#attached = attached;
-    response.on("close", () => this.#lost(attached, "write", "the connection was closed"));
-    response.on("error", (error) => this.#lost(attached, "write", error.message));
-    if (hadOne) this.#log("warn", "closed TCP streaming connection with remote peer", this.#about);
-    this.#log("info", MSG.streamEstablished, this.#about);
+    response.on("close", () => this.#onConnectionLost(attached, "write", "the connection was closed"));
+    response.on("error", (error) => this.#onConnectionLost(attached, "write", error.message));
+    if (wasAttached) this.#log("warn", "closed TCP streaming connection with remote peer", this.#logFields);
+    this.#log("info", MSG.streamEstablished, this.#logFields);
     this.#link.activate();
   }
 
@@ -120,11 +120,11 @@ export class StreamWriter {
     this.#write(attached);
     if (this.#type === "message") return;
     const each = (performance.now() - startedAt) / count;
-    for (let i = 0; i < count; i += 1) this.#link.followerStats?.succeeded(each);
+    for (let i = 0; i < count; i += 1) this.#link.followerStats?.recordSuccess(each);
   }
 
   /** Sends a keep-alive frame or detects a stalled write. Call it every `intervalMs`. */
-  beat(intervalMs: number): void {
+  keepAlive(intervalMs: number): void {
     const attached = this.#attached;
     if (attached === undefined) return;
     if (attached.inFlight === 0) {
@@ -135,7 +135,11 @@ export class StreamWriter {
     const stalledMs = attached.stalledBeats * intervalMs;
     attached.stalledBeats += 1;
     if (stalledMs >= this.#link.context.writeTimeoutMs) {
-      this.#lost(attached, "heartbeat", `the peer read no data for ${this.#link.context.writeTimeoutMs} ms`);
+      this.#onConnectionLost(
+        attached,
+        "heartbeat",
+        `the peer read no data for ${this.#link.context.writeTimeoutMs} ms`,
+      );
     }
   }
 
@@ -143,10 +147,10 @@ export class StreamWriter {
     this.#detach();
   }
 
-  #write(attached: Attached): void {
+  #write(attached: AttachedStream): void {
     const { response, out } = attached;
     const { length } = out;
-    const bytes = response.chunkedEncoding ? chunkOf(out.view()) : out.finish();
+    const bytes = response.chunkedEncoding ? encodeHttpChunk(out.view()) : out.finish();
     attached.inFlight += length;
     // `response.write` would send each chunk in four pieces, and only in the next tick.
     response.socket?.write(bytes, (error) => {
@@ -159,7 +163,7 @@ export class StreamWriter {
     });
   }
 
-  #drain(attached: Attached): void {
+  #drain(attached: AttachedStream): void {
     if (this.#waiting.length === 0 || attached.inFlight >= WINDOW_BYTES) return;
     let bytes = 0;
     let count = 0;
@@ -175,12 +179,12 @@ export class StreamWriter {
     this.flush();
   }
 
-  #lost(attached: Attached, action: string, reason: string): void {
+  #onConnectionLost(attached: AttachedStream, action: string, reason: string): void {
     if (attached !== this.#attached) return;
     if (this.#detach()) this.#link.context.sink.reportUnreachable(this.#link.id);
     this.#link.deactivate(action, STREAM_NAMES[this.#type], reason);
     this.#link.counters.sentFailures += 1;
-    this.#log("warn", MSG.streamLost, this.#about);
+    this.#log("warn", MSG.streamLost, this.#logFields);
   }
 
   /** Closes the current response. Returns true if unsent messages were lost. */
@@ -195,13 +199,13 @@ export class StreamWriter {
     return hasLosses;
   }
 
-  get #about(): LogFields {
+  get #logFields(): LogFields {
     return { "stream-writer-type": STREAM_NAMES[this.#type], ...this.#link.about };
   }
 }
 
 /** Frames data as one chunk of an HTTP/1.1 body (RFC 9112 §7.1). */
-function chunkOf(data: Uint8Array): Buffer {
+function encodeHttpChunk(data: Uint8Array): Buffer {
   const head = `${data.length.toString(16)}\r\n`;
   const chunk = Buffer.allocUnsafe(head.length + data.length + 2);
   chunk.write(head, "latin1");

@@ -7,11 +7,11 @@
  */
 
 import { decodeBase64 } from "#lib/bytes/base64.ts";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
-import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import type { Backend } from "#node/storage/backend.ts";
-import { uint64Bytes, uint64Of } from "#node/storage/revision-key.ts";
+import { decodeUint64, encodeUint64 } from "#node/storage/revision-key.ts";
 import {
   decodeRole,
   decodeUser,
@@ -30,8 +30,8 @@ import type {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
-import { type Caller, ROOT } from "./caller.ts";
-import { goSortedWith } from "./go-sort.ts";
+import { type AuthCaller, ROOT_NAME } from "./caller.ts";
+import { appendAndSortLikeGo } from "./go-sort.ts";
 import { isKeyRange, KeyRanges } from "./key-ranges.ts";
 import type { SimpleTokens } from "./simple-tokens.ts";
 
@@ -48,7 +48,7 @@ export interface AuthStoreOptions {
 }
 
 /** The ranges that a user may read and write. */
-interface Permitted {
+interface PermittedRanges {
   readonly read: KeyRanges;
   readonly write: KeyRanges;
 }
@@ -59,7 +59,7 @@ export class AuthStore {
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
   /** A cache by user name, cleared at every revision. */
-  readonly #permitted = new Map<string, Permitted>();
+  readonly #permitted = new Map<string, PermittedRanges>();
   #isEnabled = false;
   #revision = 0;
 
@@ -67,11 +67,13 @@ export class AuthStore {
     this.#options = options;
     this.#backend = backend;
     const revision = backend.get("auth", REVISION_KEY);
-    if (revision !== undefined) this.#revision = uint64Of(revision);
+    if (revision !== undefined) this.#revision = decodeUint64(revision);
     else this.#incrementRevision();
     this.#isEnabled = backend.get("auth", ENABLED_KEY)?.[0] === 1;
-    for (const [key, value] of backend.entries("authUsers")) this.#users.set(nameOf(key), decodeUser(value));
-    for (const [key, value] of backend.entries("authRoles")) this.#roles.set(nameOf(key), decodeRole(value));
+    for (const [key, value] of backend.entries("authUsers"))
+      this.#users.set(fromBucketKey(key), decodeUser(value));
+    for (const [key, value] of backend.entries("authRoles"))
+      this.#roles.set(fromBucketKey(key), decodeRole(value));
     if (!this.#isEnabled) options.tokens?.forgetAll();
   }
 
@@ -89,9 +91,9 @@ export class AuthStore {
   /** @throws RpcError rootUserNotExist, rootRoleNotExist */
   enable(): void {
     if (this.#isEnabled) return;
-    const root = this.#users.get(ROOT);
+    const root = this.#users.get(ROOT_NAME);
     if (root === undefined) throw RPC_ERRORS.rootUserNotExist;
-    if (!root.roles.includes(ROOT)) throw RPC_ERRORS.rootRoleNotExist;
+    if (!root.roles.includes(ROOT_NAME)) throw RPC_ERRORS.rootRoleNotExist;
     this.#backend.put("auth", ENABLED_KEY, ON);
     this.#isEnabled = true;
   }
@@ -125,25 +127,25 @@ export class AuthStore {
     if (name === "") throw RPC_ERRORS.userEmpty;
     if (this.#users.has(name)) throw RPC_ERRORS.userAlreadyExist;
     const noPassword = options?.noPassword ?? false;
-    const hash = noPassword ? EMPTY_BYTES : this.#hashOf(password, hashedPassword);
-    this.#putUser(name, { name: rawOfText(name), password: hash, roles: [], options: { noPassword } });
+    const hash = noPassword ? EMPTY_BYTES : this.#resolvePasswordHash(password, hashedPassword);
+    this.#putUser(name, { name: encodeRawText(name), password: hash, roles: [], options: { noPassword } });
     this.#incrementRevision();
   }
 
   /** @throws RpcError invalidAuthManagement, userNotFound */
   deleteUser(name: string): void {
-    if (this.#isEnabled && name === ROOT) throw RPC_ERRORS.invalidAuthManagement;
-    this.#mustHaveUser(name);
+    if (this.#isEnabled && name === ROOT_NAME) throw RPC_ERRORS.invalidAuthManagement;
+    this.#requireUser(name);
     this.#users.delete(name);
-    this.#backend.delete("authUsers", keyOf(name));
+    this.#backend.delete("authUsers", toBucketKey(name));
     this.#incrementRevision();
     this.#options.tokens?.forgetUser(name);
   }
 
   /** A passwordless user stays passwordless. @throws RpcError userNotFound, noPasswordUser (invalid hash) */
   changePassword({ name, password, hashedPassword }: AuthUserChangePasswordRequest): void {
-    const user = this.#mustHaveUser(name);
-    const hash = hasNoPassword(user) ? EMPTY_BYTES : this.#hashOf(password, hashedPassword);
+    const user = this.#requireUser(name);
+    const hash = hasNoPassword(user) ? EMPTY_BYTES : this.#resolvePasswordHash(password, hashedPassword);
     this.#putUser(name, { ...user, password: hash });
     this.#incrementRevision();
     this.#options.tokens?.forgetUser(name);
@@ -151,17 +153,17 @@ export class AuthStore {
 
   /** Does nothing if the user already has the role. @throws RpcError userNotFound, roleNotFound */
   grantRole(name: string, role: string): void {
-    const user = this.#mustHaveUser(name);
-    if (role !== ROOT) this.#mustHaveRole(role);
+    const user = this.#requireUser(name);
+    if (role !== ROOT_NAME) this.#requireRole(role);
     if (user.roles.includes(role)) return;
-    this.#putUser(name, { ...user, roles: inOrder([...user.roles, role]) });
+    this.#putUser(name, { ...user, roles: sortNames([...user.roles, role]) });
     this.#incrementRevision();
   }
 
   /** @throws RpcError invalidAuthManagement, userNotFound, roleNotGranted */
   revokeRole(name: string, role: string): void {
-    if (this.#isEnabled && name === ROOT && role === ROOT) throw RPC_ERRORS.invalidAuthManagement;
-    const user = this.#mustHaveUser(name);
+    if (this.#isEnabled && name === ROOT_NAME && role === ROOT_NAME) throw RPC_ERRORS.invalidAuthManagement;
+    const user = this.#requireUser(name);
     if (!user.roles.includes(role)) throw RPC_ERRORS.roleNotGranted;
     this.#putUser(name, withoutRole(user, role));
     this.#incrementRevision();
@@ -171,16 +173,16 @@ export class AuthStore {
   addRole(name: string): void {
     if (name === "") throw RPC_ERRORS.roleEmpty;
     if (this.#roles.has(name)) throw RPC_ERRORS.roleAlreadyExist;
-    this.#putRole(name, { name: rawOfText(name), keyPermission: [] });
+    this.#putRole(name, { name: encodeRawText(name), keyPermission: [] });
     this.#incrementRevision();
   }
 
   /** Also revokes the role from all users. @throws RpcError invalidAuthManagement, roleNotFound */
   deleteRole(name: string): void {
-    if (this.#isEnabled && name === ROOT) throw RPC_ERRORS.invalidAuthManagement;
-    this.#mustHaveRole(name);
+    if (this.#isEnabled && name === ROOT_NAME) throw RPC_ERRORS.invalidAuthManagement;
+    this.#requireRole(name);
     this.#roles.delete(name);
-    this.#backend.delete("authRoles", keyOf(name));
+    this.#backend.delete("authRoles", toBucketKey(name));
     for (const [holder, user] of this.#users) {
       if (user.roles.includes(name)) this.#putUser(holder, withoutRole(user, name));
     }
@@ -190,31 +192,31 @@ export class AuthStore {
   /** @throws RpcError permissionNotGiven, invalidAuthManagement (invalid range), roleNotFound */
   grantPermission({ name, perm }: AuthRoleGrantPermissionRequest): void {
     if (perm === undefined) throw RPC_ERRORS.permissionNotGiven;
-    const key = latin1Of(perm.key);
-    const rangeEnd = latin1Of(perm.rangeEnd);
+    const key = decodeLatin1(perm.key);
+    const rangeEnd = decodeLatin1(perm.rangeEnd);
     if (!isKeyRange(key, rangeEnd)) throw RPC_ERRORS.invalidAuthManagement;
-    const role = this.#mustHaveRole(name);
+    const role = this.#requireRole(name);
     const kept = role.keyPermission;
     // Like etcd, only compare the first permission with this key. If a later one has the same range, it is left
     // unchanged.
-    const at = kept.findIndex((other) => latin1Of(other.key) >= key);
+    const at = kept.findIndex((other) => decodeLatin1(other.key) >= key);
     const first = kept[at];
     const exists =
-      first !== undefined && latin1Of(first.key) === key && latin1Of(first.rangeEnd) === rangeEnd;
+      first !== undefined && decodeLatin1(first.key) === key && decodeLatin1(first.rangeEnd) === rangeEnd;
     this.#putRole(name, {
       ...role,
-      keyPermission: exists ? kept.with(at, perm) : goSortedWith(kept, perm, hasLessKey),
+      keyPermission: exists ? kept.with(at, perm) : appendAndSortLikeGo(kept, perm, hasLessKey),
     });
     this.#incrementRevision();
   }
 
   /** @throws RpcError roleNotFound, permissionNotGranted */
   revokePermission({ role: name, key, rangeEnd }: AuthRoleRevokePermissionRequest): void {
-    const role = this.#mustHaveRole(name);
-    const from = latin1Of(key);
-    const to = latin1Of(rangeEnd);
+    const role = this.#requireRole(name);
+    const from = decodeLatin1(key);
+    const to = decodeLatin1(rangeEnd);
     const left = role.keyPermission.filter(
-      (perm) => latin1Of(perm.key) !== from || latin1Of(perm.rangeEnd) !== to,
+      (perm) => decodeLatin1(perm.key) !== from || decodeLatin1(perm.rangeEnd) !== to,
     );
     if (left.length === role.keyPermission.length) throw RPC_ERRORS.permissionNotGranted;
     this.#putRole(name, { ...role, keyPermission: left });
@@ -224,23 +226,23 @@ export class AuthStore {
   // --- Queries ---
 
   /** @throws RpcError userNotFound */
-  rolesOf(name: string): readonly string[] {
-    return this.#mustHaveUser(name).roles;
+  getUserRoles(name: string): readonly string[] {
+    return this.#requireUser(name).roles;
   }
 
   /** @throws RpcError roleNotFound */
-  permissionsOf(role: string): readonly Permission[] {
-    return this.#mustHaveRole(role).keyPermission;
+  getRolePermissions(role: string): readonly Permission[] {
+    return this.#requireRole(role).keyPermission;
   }
 
   /** Sorted in byte order. */
   get userNames(): readonly string[] {
-    return inOrder([...this.#users.keys()]);
+    return sortNames([...this.#users.keys()]);
   }
 
   /** Sorted in byte order. */
   get roleNames(): readonly string[] {
-    return inOrder([...this.#roles.keys()]);
+    return sortNames([...this.#roles.keys()]);
   }
 
   hasRole(name: string, role: string): boolean {
@@ -253,7 +255,7 @@ export class AuthStore {
    * Returns the hash to verify before `authenticate`. The caller must start over if the revision changes meanwhile.
    * @throws RpcError authNotEnabled, authFailed (no such user), noPasswordUser
    */
-  passwordHash(name: string): { readonly hash: string; readonly revision: number } {
+  getPasswordHash(name: string): { readonly hash: string; readonly revision: number } {
     if (!this.#isEnabled) throw RPC_ERRORS.authNotEnabled;
     const user = this.#users.get(name);
     if (user === undefined) throw RPC_ERRORS.authFailed;
@@ -261,8 +263,8 @@ export class AuthStore {
     return { hash: utf8Decode(user.password), revision: this.#revision };
   }
 
-  knowsToken(token: string, now: number): boolean {
-    return this.#options.tokens?.userOf(token, now) !== undefined;
+  hasToken(token: string, now: number): boolean {
+    return this.#options.tokens?.findUser(token, now) !== undefined;
   }
 
   /**
@@ -270,75 +272,81 @@ export class AuthStore {
    * `parseTokenIndex` returns.
    * @throws RpcError invalidAuthToken
    */
-  callerOfToken(token: string, now: number): Caller {
-    const username = this.#options.tokens?.userOf(token, now);
+  resolveToken(token: string, now: number): AuthCaller {
+    const username = this.#options.tokens?.findUser(token, now);
     if (username === undefined) throw RPC_ERRORS.invalidAuthToken;
     return { username, authRevision: this.#revision };
   }
 
   /** Returns the caller for a client certificate's name, or for this member acting as root. */
-  callerNamed(username: string): Caller {
+  createCaller(username: string): AuthCaller {
     return { username, authRevision: this.#revision };
   }
 
   // --- Authorization. Every check passes while auth is disabled. ---
 
   /** Requires any authenticated user. @throws RpcError userEmpty */
-  checkUser({ authRevision }: Caller): void {
+  checkUser({ authRevision }: AuthCaller): void {
     if (this.#isEnabled && authRevision === 0) throw RPC_ERRORS.userEmpty;
   }
 
   /** @throws RpcError userEmpty, userNotFound, permissionDenied */
-  checkAdmin({ username }: Caller): void {
+  checkAdmin({ username }: AuthCaller): void {
     if (!this.#isEnabled) return;
     if (username === "") throw RPC_ERRORS.userEmpty;
-    if (!this.#mustHaveUser(username).roles.includes(ROOT)) throw RPC_ERRORS.permissionDenied;
+    if (!this.#requireUser(username).roles.includes(ROOT_NAME)) throw RPC_ERRORS.permissionDenied;
   }
 
-  isAdmin({ username }: Caller): boolean {
-    return !this.#isEnabled || this.hasRole(username, ROOT);
+  isAdmin({ username }: AuthCaller): boolean {
+    return !this.#isEnabled || this.hasRole(username, ROOT_NAME);
   }
 
   /**
    * Requires read access to a range. `rangeEnd` is empty for a single key.
    * @throws RpcError userEmpty, authOldRevision, permissionDenied
    */
-  checkRead(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
-    if (this.#isEnabled) this.#check(caller, "read", latin1Of(key), latin1Of(rangeEnd));
+  checkRead(caller: AuthCaller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
+    if (this.#isEnabled) this.#check(caller, "read", decodeLatin1(key), decodeLatin1(rangeEnd));
   }
 
   /**
    * Requires write access to a range. `rangeEnd` is empty for a single key.
    * @throws RpcError userEmpty, authOldRevision, permissionDenied
    */
-  checkWrite(caller: Caller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
-    if (this.#isEnabled) this.#check(caller, "write", latin1Of(key), latin1Of(rangeEnd));
+  checkWrite(caller: AuthCaller, key: Uint8Array, rangeEnd: Uint8Array = EMPTY_BYTES): void {
+    if (this.#isEnabled) this.#check(caller, "write", decodeLatin1(key), decodeLatin1(rangeEnd));
   }
 
   /**
    * Requires access to one key, given as a latin1 string.
    * @throws RpcError userEmpty, authOldRevision, permissionDenied
    */
-  checkKey(caller: Caller, kind: "read" | "write", key: string): void {
+  checkKey(caller: AuthCaller, kind: "read" | "write", key: string): void {
     if (this.#isEnabled) this.#check(caller, kind, key, "");
   }
 
-  #check({ username, authRevision }: Caller, kind: keyof Permitted, key: string, rangeEnd: string): void {
+  #check(
+    { username, authRevision }: AuthCaller,
+    kind: keyof PermittedRanges,
+    key: string,
+    rangeEnd: string,
+  ): void {
     if (authRevision === 0) throw RPC_ERRORS.userEmpty;
     if (authRevision < this.#revision) throw RPC_ERRORS.authOldRevision;
     const user = this.#users.get(username);
     if (user === undefined) throw RPC_ERRORS.permissionDenied;
-    if (user.roles.includes(ROOT)) return;
-    if (!this.#permittedTo(username, user)[kind].covers(key, rangeEnd)) throw RPC_ERRORS.permissionDenied;
+    if (user.roles.includes(ROOT_NAME)) return;
+    if (!this.#getPermittedRanges(username, user)[kind].covers(key, rangeEnd))
+      throw RPC_ERRORS.permissionDenied;
   }
 
-  #permittedTo(name: string, user: User): Permitted {
+  #getPermittedRanges(name: string, user: User): PermittedRanges {
     const known = this.#permitted.get(name);
     if (known !== undefined) return known;
     const all = user.roles.flatMap((role) => this.#roles.get(role)?.keyPermission ?? []);
     const permitted = {
-      read: rangesOf(all, PermissionType.read),
-      write: rangesOf(all, PermissionType.write),
+      read: buildKeyRanges(all, PermissionType.read),
+      write: buildKeyRanges(all, PermissionType.write),
     };
     this.#permitted.set(name, permitted);
     return permitted;
@@ -348,7 +356,7 @@ export class AuthStore {
    * Returns the hash to store: the one in the request, or a new one if the request has a plain password.
    * @throws RpcError noPasswordUser, which is etcd's error for invalid base64.
    */
-  #hashOf(password: string, hashedPassword: string): Uint8Array {
+  #resolvePasswordHash(password: string, hashedPassword: string): Uint8Array {
     if (password !== "" && hashedPassword === "") return utf8Encode(this.#options.hashPassword(password));
     const hash = decodeBase64(hashedPassword);
     if (hash === undefined) throw RPC_ERRORS.noPasswordUser;
@@ -356,14 +364,14 @@ export class AuthStore {
   }
 
   /** @throws RpcError userNotFound */
-  #mustHaveUser(name: string): User {
+  #requireUser(name: string): User {
     const user = this.#users.get(name);
     if (user === undefined) throw RPC_ERRORS.userNotFound;
     return user;
   }
 
   /** @throws RpcError roleNotFound */
-  #mustHaveRole(name: string): Role {
+  #requireRole(name: string): Role {
     const role = this.#roles.get(name);
     if (role === undefined) throw RPC_ERRORS.roleNotFound;
     return role;
@@ -371,39 +379,39 @@ export class AuthStore {
 
   #putUser(name: string, user: User): void {
     this.#users.set(name, user);
-    this.#backend.put("authUsers", keyOf(name), encodeUser(user));
+    this.#backend.put("authUsers", toBucketKey(name), encodeUser(user));
   }
 
   #putRole(name: string, role: Role): void {
     const value = encodeRole(role);
     // Keep a copy, because the keys in `role` are views into a log entry.
     this.#roles.set(name, decodeRole(value));
-    this.#backend.put("authRoles", keyOf(name), value);
+    this.#backend.put("authRoles", toBucketKey(name), value);
   }
 
   #incrementRevision(): void {
     this.#revision += 1;
     this.#permitted.clear();
-    this.#backend.put("auth", REVISION_KEY, uint64Bytes(this.#revision));
+    this.#backend.put("auth", REVISION_KEY, encodeUint64(this.#revision));
   }
 }
 
 /** Names are stored as UTF-8. */
-const keyOf = (name: string): string => latin1Of(rawOfText(name));
-const nameOf = (key: string): string => textOfRaw(bytesOfLatin1(key));
+const toBucketKey = (name: string): string => decodeLatin1(encodeRawText(name));
+const fromBucketKey = (key: string): string => decodeRawText(encodeLatin1(key));
 
 /** Sorts by UTF-8 bytes, as Go does. */
-function inOrder(names: readonly string[]): readonly string[] {
-  return names.map(keyOf).toSorted().map(nameOf);
+function sortNames(names: readonly string[]): readonly string[] {
+  return names.map(toBucketKey).toSorted().map(fromBucketKey);
 }
 
-const hasLessKey = (a: Permission, b: Permission): boolean => latin1Of(a.key) < latin1Of(b.key);
+const hasLessKey = (a: Permission, b: Permission): boolean => decodeLatin1(a.key) < decodeLatin1(b.key);
 
-function rangesOf(permissions: readonly Permission[], type: PermissionType): KeyRanges {
+function buildKeyRanges(permissions: readonly Permission[], type: PermissionType): KeyRanges {
   return new KeyRanges(
     permissions
       .filter(({ permType }) => permType === type || permType === PermissionType.readwrite)
-      .map(({ key, rangeEnd }) => [latin1Of(key), latin1Of(rangeEnd)]),
+      .map(({ key, rangeEnd }) => [decodeLatin1(key), decodeLatin1(rangeEnd)]),
   );
 }
 

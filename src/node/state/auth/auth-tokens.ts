@@ -8,7 +8,7 @@ export interface AuthTokens {
   /** Set if simple tokens are in use. They survive when a snapshot replaces the state. */
   readonly simple: SimpleTokens | undefined;
   /** Set if JWTs are in use. Without either provider, every login fails with authFailed. */
-  readonly jwt: Pick<JwtTokens, "sign" | "callerOf"> | undefined;
+  readonly jwt: Pick<JwtTokens, "sign" | "resolveToken"> | undefined;
 }
 
 /**

@@ -3,7 +3,7 @@
  * of CPU time, so callers must limit how often clients can trigger one.
  */
 import { createRequire } from "node:module";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 
 type Bcrypt = typeof import("@node-rs/bcrypt");
@@ -14,14 +14,14 @@ type Bcrypt = typeof import("@node-rs/bcrypt");
  */
 const addon = loadAddon();
 
-/** Go's `bcrypt.DefaultCost`. */
+/** Go's `getBcrypt.DefaultCost`. */
 export const DEFAULT_COST = 10;
-/** Go's `bcrypt.MinCost` and `bcrypt.MaxCost`. */
+/** Go's `getBcrypt.MinCost` and `getBcrypt.MaxCost`. */
 const COST_MIN = 4;
 const COST_MAX = 31;
 
 /** Whether `--bcrypt-cost` is valid. If not, etcd warns and uses the default. */
-export function isCost(cost: number): boolean {
+export function isValidBcryptCost(cost: number): boolean {
   return Number.isInteger(cost) && cost >= COST_MIN && cost <= COST_MAX;
 }
 
@@ -31,17 +31,17 @@ export function isCost(cost: number): boolean {
  * @throws EnvironmentError no_bcrypt. The member must then stop: the others apply the proposal, so it cannot skip it.
  */
 export function hashPassword(password: string, cost: number): string {
-  return withGoPrefix(bcrypt().hashSync(rawOfText(password), cost));
+  return withGoPrefix(getBcrypt().hashSync(encodeRawText(password), cost));
 }
 
 /** Hashes a password in Node's thread pool. @throws EnvironmentError no_bcrypt */
 export async function hashPasswordAsync(password: string, cost: number): Promise<string> {
-  return withGoPrefix(await bcrypt().hash(rawOfText(password), cost));
+  return withGoPrefix(await getBcrypt().hash(encodeRawText(password), cost));
 }
 
 /** Checks a password in Node's thread pool. No password matches an invalid hash. @throws EnvironmentError no_bcrypt */
-export function isPassword(password: string, hash: string): Promise<boolean> {
-  return bcrypt().verify(rawOfText(password), hash);
+export function verifyPassword(password: string, hash: string): Promise<boolean> {
+  return getBcrypt().verify(encodeRawText(password), hash);
 }
 
 /** Go computes the same hash, but labels it as version 2a instead of 2b. */
@@ -49,7 +49,7 @@ function withGoPrefix(hash: string): string {
   return hash.replace(/^\$2b/, () => "$2a");
 }
 
-function bcrypt(): Bcrypt {
+function getBcrypt(): Bcrypt {
   if (addon instanceof EnvironmentError) throw addon;
   return addon;
 }

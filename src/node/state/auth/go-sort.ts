@@ -17,7 +17,7 @@ const INSERTION_MAX = 12;
 /** From this length on, Go shifts a single misplaced element into position, which is stable. */
 const SHIFTING_MIN = 50;
 
-export function goSortedWith<T>(sorted: readonly T[], added: T, isLess: IsLess<T>): readonly T[] {
+export function appendAndSortLikeGo<T>(sorted: readonly T[], added: T, isLess: IsLess<T>): readonly T[] {
   const list = [...sorted, added];
   if (list.length < SHIFTING_MIN) quicksort(list, 0, list.length, isLess);
   else insertionSort(list, 0, list.length, isLess);
@@ -92,14 +92,14 @@ function choosePivot<T>(
   let middle = from + quarter * 2;
   let high = from + quarter * 3;
   let isRising = true;
-  const isWrong = (first: number, second: number): boolean => {
+  const isOutOfOrder = (first: number, second: number): boolean => {
     if (!isLess(at(list, second), at(list, first))) return false;
     isRising = false;
     return true;
   };
-  if (isWrong(low, middle)) [low, middle] = [middle, low];
-  if (isWrong(middle, high)) [middle, high] = [high, middle];
-  if (isWrong(low, middle)) [low, middle] = [middle, low];
+  if (isOutOfOrder(low, middle)) [low, middle] = [middle, low];
+  if (isOutOfOrder(middle, high)) [middle, high] = [high, middle];
+  if (isOutOfOrder(low, middle)) [low, middle] = [middle, low];
   return { pivot: middle, isRising };
 }
 

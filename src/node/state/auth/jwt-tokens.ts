@@ -7,10 +7,10 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
-import { type AdviceOptions, EnvironmentError, messageOf, UsageError } from "#lib/errors.ts";
+import { type AdviceOptions, EnvironmentError, getErrorMessage, UsageError } from "#lib/errors.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { Caller } from "./caller.ts";
+import type { AuthCaller } from "./caller.ts";
 import type { JwtOptions } from "./token-flag.ts";
 
 /** Verified tokens are cached, because every request carries one and verification takes about 50 µs. */
@@ -25,7 +25,7 @@ const CURVES: Readonly<Record<string, string>> = {
 };
 
 interface VerifiedToken {
-  readonly caller: Caller;
+  readonly caller: AuthCaller;
   /** Milliseconds since 1970. */
   readonly expiry: number;
 }
@@ -46,7 +46,7 @@ export class JwtTokens {
   /** @throws UsageError, EnvironmentError key_file */
   constructor(options: JwtOptions) {
     this.#options = options;
-    this.#keys = keysOf(options);
+    this.#keys = loadKeys(options);
   }
 
   /** @throws RpcError verifyOnly if there is no private key. */
@@ -63,14 +63,14 @@ export class JwtTokens {
    * Verifies a token and returns its caller. The auth store checks the revision later.
    * @throws RpcError invalidAuthToken
    */
-  callerOf(token: string): Caller | Promise<Caller> {
+  resolveToken(token: string): AuthCaller | Promise<AuthCaller> {
     const known = this.#verified.get(token);
     return known !== undefined && known.expiry > wallClock.read().earliest
       ? known.caller
       : this.#verify(token);
   }
 
-  async #verify(token: string): Promise<Caller> {
+  async #verify(token: string): Promise<AuthCaller> {
     const { errors, jwtVerify } = this.#jose;
     const { payload } = await jwtVerify(token, this.#keys.verify, {
       algorithms: [this.#options.signMethod],
@@ -87,19 +87,19 @@ export class JwtTokens {
   }
 }
 
-function keysOf({ signMethod, publicKeyFile, privateKeyFile }: JwtOptions): Keys {
-  const privateBytes = privateKeyFile === "" ? undefined : read(privateKeyFile);
+function loadKeys({ signMethod, publicKeyFile, privateKeyFile }: JwtOptions): Keys {
+  const privateBytes = privateKeyFile === "" ? undefined : readKeyFile(privateKeyFile);
   if (signMethod.startsWith("HS")) {
     if (privateBytes === undefined || privateBytes.length === 0)
-      throw missing(`${signMethod} needs priv-key=FILE, the secret`);
+      throw missingKeyError(`${signMethod} needs priv-key=FILE, the secret`);
     return { sign: privateBytes, verify: privateBytes };
   }
   const sign = privateBytes && parseKey(privateKeyFile, signMethod, () => createPrivateKey(privateBytes));
-  const publicBytes = publicKeyFile === "" ? undefined : read(publicKeyFile);
+  const publicBytes = publicKeyFile === "" ? undefined : readKeyFile(publicKeyFile);
   const verify = publicBytes && parseKey(publicKeyFile, signMethod, () => createPublicKey(publicBytes));
   if (sign === undefined) {
     if (verify === undefined)
-      throw missing(`${signMethod} needs priv-key=FILE, or pub-key=FILE only to verify`);
+      throw missingKeyError(`${signMethod} needs priv-key=FILE, or pub-key=FILE only to verify`);
     return { sign, verify };
   }
   const own = createPublicKey(sign);
@@ -108,13 +108,13 @@ function keysOf({ signMethod, publicKeyFile, privateKeyFile }: JwtOptions): Keys
   return { sign, verify: own };
 }
 
-const missing = (what: string): UsageError => new UsageError(`auth: missing key data: ${what}`);
+const missingKeyError = (what: string): UsageError => new UsageError(`auth: missing key data: ${what}`);
 
-function read(file: string): Buffer {
+function readKeyFile(file: string): Buffer {
   try {
     return readFileSync(file);
   } catch (cause) {
-    throw unusable(file, messageOf(cause), { cause });
+    throw unusableKeyError(file, getErrorMessage(cause), { cause });
   }
 }
 
@@ -124,19 +124,20 @@ function parseKey(file: string, signMethod: string, parse: () => KeyObject): Key
   try {
     key = parse();
   } catch (cause) {
-    throw unusable(file, "it is not a PEM key of the expected type", { cause });
+    throw unusableKeyError(file, "it is not a PEM key of the expected type", { cause });
   }
   const { modulusLength = 0, namedCurve } = key.asymmetricKeyDetails ?? {};
   const curve = CURVES[signMethod];
   if (curve !== undefined) {
     if (key.asymmetricKeyType !== "ec" || namedCurve !== curve)
-      throw unusable(file, `${signMethod} requires a key on the curve ${curve}`);
-  } else if (key.asymmetricKeyType !== "rsa") throw unusable(file, `${signMethod} requires an RSA key`);
+      throw unusableKeyError(file, `${signMethod} requires a key on the curve ${curve}`);
+  } else if (key.asymmetricKeyType !== "rsa")
+    throw unusableKeyError(file, `${signMethod} requires an RSA key`);
   else if (modulusLength < RSA_BITS_MIN)
-    throw unusable(file, `it has ${modulusLength} bits`, { advice: `use at least ${RSA_BITS_MIN}` });
+    throw unusableKeyError(file, `it has ${modulusLength} bits`, { advice: `use at least ${RSA_BITS_MIN}` });
   return key;
 }
 
-function unusable(file: string, why: string, options?: AdviceOptions): EnvironmentError {
+function unusableKeyError(file: string, why: string, options?: AdviceOptions): EnvironmentError {
   return new EnvironmentError("key_file", `cannot use the key of --auth-token in ${file}: ${why}`, options);
 }

@@ -39,15 +39,15 @@ export class KeyRanges {
   /** @param ranges In etcd's insertion order. */
   constructor(ranges: Iterable<readonly [key: string, rangeEnd: string]>) {
     let root: Child;
-    for (const [key, rangeEnd] of ranges) root = { ...insert(root, rangeOf(key, rangeEnd)), isRed: false };
+    for (const [key, rangeEnd] of ranges) root = { ...insert(root, toRange(key, rangeEnd)), isRed: false };
     this.#root = root;
   }
 
   /** Whether the union covers the whole range. */
   covers(key: string, rangeEnd: string): boolean {
-    const query = rangeOf(key, rangeEnd);
+    const query = toRange(key, rangeEnd);
     let reached = query.begin;
-    for (const { begin, end } of overlapping(this.#root, query)) {
+    for (const { begin, end } of findOverlapping(this.#root, query)) {
       if (isAfter(begin, reached)) return false;
       if (isAfter(end, reached)) reached = end;
       if (!isAfter(query.end, reached)) return true;
@@ -56,7 +56,7 @@ export class KeyRanges {
   }
 }
 
-function rangeOf(key: string, rangeEnd: string): Range {
+function toRange(key: string, rangeEnd: string): Range {
   if (rangeEnd === "") return { begin: key, end: `${key}\0` };
   return { begin: key, end: rangeEnd === "\0" ? NO_END : rangeEnd };
 }
@@ -67,29 +67,29 @@ function isAfter(a: string, b: string): boolean {
 }
 
 /** Compares two ranges. Returns 0 if they overlap, and for some ranges that end before they begin. */
-function order(range: Range, other: Range): -1 | 0 | 1 {
+function compareRanges(range: Range, other: Range): -1 | 0 | 1 {
   if (isAfter(other.begin, range.begin) && !isAfter(range.end, other.begin)) return -1;
   return isAfter(other.end, range.begin) ? 0 : 1;
 }
 
 /** Returns the overlapping ranges, sorted by their beginning. */
-function overlapping(node: Child, query: Range, found: Range[] = []): readonly Range[] {
+function findOverlapping(node: Child, query: Range, found: Range[] = []): readonly Range[] {
   if (node === undefined) return found;
-  const where = order(query, node);
-  const isBeyond = where > 0 && order({ begin: node.begin, end: node.maxEnd }, query) !== 0;
+  const where = compareRanges(query, node);
+  const isBeyond = where > 0 && compareRanges({ begin: node.begin, end: node.maxEnd }, query) !== 0;
   if (isBeyond) return found;
-  overlapping(node.children[0], query, found);
+  findOverlapping(node.children[0], query, found);
   if (where === 0) found.push(node);
-  if (where >= 0) overlapping(node.children[1], query, found);
+  if (where >= 0) findOverlapping(node.children[1], query, found);
   return found;
 }
 
 /** Returns a new subtree, whose root may be red. */
 function insert(node: Child, range: Range): Node {
-  if (node === undefined) return nodeOf(range, true, 0, undefined, undefined);
+  if (node === undefined) return createNode(range, true, 0, undefined, undefined);
   const side = isAfter(node.begin, range.begin) ? 0 : 1;
   const child = insert(node.children[side], range);
-  return rebalance(nodeOf(node, node.isRed, side, child, node.children[opposite(side)]), side);
+  return rebalance(createNode(node, node.isRed, side, child, node.children[opposite(side)]), side);
 }
 
 /** Fixes a red child with a red child of its own, which an insertion on `side` may have caused. */
@@ -99,7 +99,7 @@ function rebalance(node: Node, side: Side): Node {
   if (child?.isRed !== true || !child.children.some((below) => below?.isRed)) return node;
   const other = node.children[far];
   if (other?.isRed === true)
-    return nodeOf(node, true, side, { ...child, isRed: false }, { ...other, isRed: false });
+    return createNode(node, true, side, { ...child, isRed: false }, { ...other, isRed: false });
   if (child.children[far]?.isRed !== true) return rotate(node, side, child);
   return rotate(node, side, rotate(child, far, child.children[far]));
 }
@@ -107,14 +107,14 @@ function rebalance(node: Node, side: Side): Node {
 /** Rotates `child`, which is on `side`, above its parent. */
 function rotate(parent: Node, side: Side, child: Node): Node {
   const far = opposite(side);
-  const lowered = nodeOf(parent, true, side, child.children[far], parent.children[far]);
-  return nodeOf(child, false, side, child.children[side], lowered);
+  const lowered = createNode(parent, true, side, child.children[far], parent.children[far]);
+  return createNode(child, false, side, child.children[side], lowered);
 }
 
 const opposite = (side: Side): Side => (side === 0 ? 1 : 0);
 
 /** Creates a node. `near` is the child on `side`, and `far` is the other child. */
-function nodeOf({ begin, end }: Range, isRed: boolean, side: Side, near: Child, far: Child): Node {
+function createNode({ begin, end }: Range, isRed: boolean, side: Side, near: Child, far: Child): Node {
   let maxEnd = end;
   for (const child of [near, far])
     if (child !== undefined && isAfter(child.maxEnd, maxEnd)) maxEnd = child.maxEnd;

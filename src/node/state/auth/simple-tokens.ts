@@ -36,7 +36,7 @@ export class SimpleTokens {
   }
 
   /** Returns the token's user and renews the token. Returns undefined for an unknown or expired token. */
-  userOf(token: string, now: number): string | undefined {
+  findUser(token: string, now: number): string | undefined {
     const found = this.#tokens.get(token);
     if (found === undefined || found.expiry <= now) return undefined;
     this.#use(found.username, token, now);
@@ -68,7 +68,7 @@ export class SimpleTokens {
  * Returns the log index at the end of a token (see `AuthStore.authenticate`), or undefined for a malformed token. A
  * member that has applied past this index knows the token if it is valid.
  */
-export function indexOfToken(token: string): number | undefined {
+export function parseTokenIndex(token: string): number | undefined {
   const match = /^[^.]*\.(\d{1,20})$/.exec(token);
   if (match === null) return undefined;
   const index = Number(match[1]);

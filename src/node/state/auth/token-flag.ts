@@ -3,7 +3,7 @@
  * Source: etcd `server/auth/store.go` (decomposeOpts, NewTokenProvider), `server/auth/options.go`.
  */
 
-import { type AdviceOptions, messageOf, UsageError } from "#lib/errors.ts";
+import { type AdviceOptions, getErrorMessage, UsageError } from "#lib/errors.ts";
 import { parseGoDuration } from "#lib/go/duration.ts";
 
 const TTL_DEFAULT_MS = 300_000;
@@ -34,26 +34,26 @@ export function parseTokenFlag(flag: string): TokenFlag {
   const options = new Map<string, string>();
   for (const pair of pairs) {
     const [name = "", value, ...more] = pair.split("=");
-    if (value === undefined || more.length > 0) throw invalid(flag, `"${pair}" is not NAME=VALUE`);
-    if (options.has(name)) throw invalid(flag, `"${name}" is given twice`);
+    if (value === undefined || more.length > 0) throw invalidFlagError(flag, `"${pair}" is not NAME=VALUE`);
+    if (options.has(name)) throw invalidFlagError(flag, `"${name}" is given twice`);
     options.set(name, value);
   }
   switch (type) {
     case "simple":
       return { type: "simple" };
     case "jwt":
-      return jwtOptions(flag, options);
+      return parseJwtOptions(flag, options);
     case "":
       return { type: "none" };
     default:
-      throw invalid(flag, `"${type}" is not simple or jwt`);
+      throw invalidFlagError(flag, `"${type}" is not simple or jwt`);
   }
 }
 
-function jwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOptions {
+function parseJwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOptions {
   const signMethod = options.get("sign-method") ?? "";
   if (!METHODS.test(signMethod))
-    throw invalid(flag, `"${signMethod}" is not a valid sign-method`, {
+    throw invalidFlagError(flag, `"${signMethod}" is not a valid sign-method`, {
       advice: "use one such as RS256, ES384 or HS512",
     });
   return {
@@ -61,21 +61,21 @@ function jwtOptions(flag: string, options: ReadonlyMap<string, string>): JwtOpti
     signMethod,
     publicKeyFile: options.get("pub-key") ?? "",
     privateKeyFile: options.get("priv-key") ?? "",
-    ttlMs: ttlOf(flag, options.get("ttl") ?? ""),
+    ttlMs: parseTtl(flag, options.get("ttl") ?? ""),
     unknown: [...options.keys()].filter((name) => !OPTIONS.includes(name)),
   };
 }
 
-function ttlOf(flag: string, ttl: string): number {
+function parseTtl(flag: string, ttl: string): number {
   if (ttl === "") return TTL_DEFAULT_MS;
   try {
     return parseGoDuration(ttl);
   } catch (error) {
-    throw invalid(flag, messageOf(error));
+    throw invalidFlagError(flag, getErrorMessage(error));
   }
 }
 
 /** The message starts with etcd's text. */
-function invalid(flag: string, why: string, options?: AdviceOptions): UsageError {
+function invalidFlagError(flag: string, why: string, options?: AdviceOptions): UsageError {
   return new UsageError(`auth: invalid auth options: --auth-token ${flag}: ${why}`, options);
 }

@@ -35,7 +35,7 @@ export class Lease implements HeapItem {
 }
 
 /** The key in the bucket `lease`: the id as eight big-endian bytes. */
-export function bucketKey(id: bigint): string {
+export function toLeaseKey(id: bigint): string {
   const high = Number(BigInt.asUintN(32, id >> 32n));
   const low = Number(BigInt.asUintN(32, id));
   let key = "";

@@ -15,7 +15,7 @@ import type { Backend } from "#node/storage/backend.ts";
 import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { bucketKey, Lease, type Milliseconds } from "./lease.ts";
+import { Lease, type Milliseconds, toLeaseKey } from "./lease.ts";
 
 /** etcd's MaxLeaseTTL, in seconds. A longer TTL is rejected. */
 const TTL_MAX = 9_000_000_000;
@@ -55,7 +55,7 @@ export class Lessor {
   readonly #options: LessorOptions;
   readonly #backend: Backend;
   readonly #leases = new Map<bigint, Lease>();
-  readonly #leaseOfKey = new Map<string, Lease>();
+  readonly #leaseByKey = new Map<string, Lease>();
   readonly #queue = new Heap<Lease>((a, b) => a.dueAt < b.dueAt);
   /** The next checkpoint time of each lease. Insertion order is also time order. */
   readonly #checkpoints = new Map<bigint, Milliseconds>();
@@ -113,7 +113,7 @@ export class Lessor {
   }
 
   /** Returns a lease's keys in no particular order, or undefined for an unknown lease. */
-  keysOf(id: bigint): string[] | undefined {
+  listKeys(id: bigint): string[] | undefined {
     const lease = this.#leases.get(id);
     return lease && [...(lease.keys ?? [])];
   }
@@ -122,12 +122,12 @@ export class Lessor {
   revoke(id: bigint): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) throw RPC_ERRORS.leaseNotFound;
-    for (const key of lease.keys ?? []) this.#leaseOfKey.delete(key);
+    for (const key of lease.keys ?? []) this.#leaseByKey.delete(key);
     this.#counts.revoked += 1;
     this.#leases.delete(id);
     this.#queue.remove(lease);
     this.#checkpoints.delete(id);
-    this.#backend.delete("lease", bucketKey(id));
+    this.#backend.delete("lease", toLeaseKey(id));
   }
 
   /** Moves the key to this lease. An unknown lease leaves the key detached. */
@@ -137,14 +137,14 @@ export class Lessor {
     if (lease === undefined) return;
     lease.keys ??= new Set();
     lease.keys.add(key);
-    this.#leaseOfKey.set(key, lease);
+    this.#leaseByKey.set(key, lease);
   }
 
   detach(key: string): void {
-    const lease = this.#leaseOfKey.get(key);
+    const lease = this.#leaseByKey.get(key);
     if (lease === undefined) return;
     lease.keys?.delete(key);
-    this.#leaseOfKey.delete(key);
+    this.#leaseByKey.delete(key);
   }
 
   /**
@@ -195,7 +195,7 @@ export class Lessor {
 
   /** Returns all lease ids in order of expiry. */
   *list(): Steps<readonly bigint[]> {
-    return (yield* sortInSteps([...this.#leases.values()], byExpiry)).map(({ id }) => id);
+    return (yield* sortInSteps([...this.#leases.values()], compareExpiry)).map(({ id }) => id);
   }
 
   /**
@@ -205,14 +205,14 @@ export class Lessor {
   promote(now: Milliseconds, extendMs: number): void {
     this.#isPrimary = true;
     this.#checkpoints.clear();
-    const ordered = this.#bySecondsLeft();
+    const ordered = this.#orderBySecondsLeft();
     for (const lease of ordered) {
       lease.expiry = now + extendMs + lease.secondsLeft * SECOND;
       // A proposal from an earlier term has been applied by now, or never will be.
       lease.inFlight = undefined;
       this.#scheduleCheckpoint(lease, now);
     }
-    if (ordered.length >= SPREAD_FROM) spread(ordered);
+    if (ordered.length >= SPREAD_FROM) spreadExpiries(ordered);
     for (const lease of ordered) lease.dueAt = lease.expiry;
     this.#queue.rebuild(ordered);
   }
@@ -263,13 +263,13 @@ export class Lessor {
    * Returns the leases ordered by their remaining TTL. There are few distinct TTLs, so grouping a million leases is
    * much faster than sorting them.
    */
-  #bySecondsLeft(): Lease[] {
+  #orderBySecondsLeft(): Lease[] {
     const classes = Map.groupBy(this.#leases.values(), (lease) => lease.secondsLeft);
     return [...classes.keys()].toSorted((a, b) => a - b).flatMap((seconds) => classes.get(seconds) ?? []);
   }
 
   #persist({ id, ttl, remainingTtl }: Lease): void {
-    this.#backend.put("lease", bucketKey(id), encodeLease({ id, ttl, remainingTtl }));
+    this.#backend.put("lease", toLeaseKey(id), encodeLease({ id, ttl, remainingTtl }));
   }
 
   #schedule(lease: Lease, dueAt: Milliseconds): void {
@@ -286,7 +286,7 @@ export class Lessor {
 }
 
 /** Ties are broken by id, so that the order is deterministic. */
-function byExpiry(a: Lease, b: Lease): number {
+function compareExpiry(a: Lease, b: Lease): number {
   if (a.expiry !== b.expiry) return a.expiry < b.expiry ? -1 : 1;
   return a.id < b.id ? -1 : 1;
 }
@@ -295,7 +295,7 @@ function byExpiry(a: Lease, b: Lease): number {
  * Delays leases so that at most `EXPIRIES_PER_SECOND` expire in any second.
  * @param ordered Sorted by expiry. The order is preserved.
  */
-function spread(ordered: readonly Lease[]): void {
+function spreadExpiries(ordered: readonly Lease[]): void {
   for (const [at, lease] of ordered.entries()) {
     const before = ordered[at - EXPIRIES_PER_SECOND];
     if (before !== undefined) lease.expiry = Math.max(lease.expiry, before.expiry + SECOND);

@@ -65,7 +65,7 @@ export class Compaction {
    * Does one slice of the work, and returns whether there is more to do.
    * @param isPinned Whether a reader still needs a revision older than the given one.
    */
-  slice(isPinned: (revision: number) => boolean, deletesMax: number): boolean {
+  runSlice(isPinned: (revision: number) => boolean, deletesMax: number): boolean {
     if (this.#next === undefined) {
       // Deleting starts after the scan, because only then is the order of all revisions known.
       if (!this.#dropped.isEmpty) {

@@ -5,7 +5,7 @@
  */
 
 import { newRangeRequest, type PutRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readsValues } from "./compare.ts";
 import type { KeySpace } from "./key-space.ts";
@@ -34,27 +34,27 @@ export const COMPARES_TOO_MANY_KEYS = new RpcError(
  * Estimates the time to apply a put with `ignoreValue`. The request is small, but every member has to read the old
  * value and store it again.
  */
-export function putMs(kv: KeySpace, requestPut: PutRequest): number {
-  return requestPut.ignoreValue ? kv.responseSize().addOp({ requestPut }).bytes * COPIED_BYTE_MS : 0;
+export function estimatePutMs(kv: KeySpace, requestPut: PutRequest): number {
+  return requestPut.ignoreValue ? kv.startSizeEstimate().addOp({ requestPut }).bytes * COPIED_BYTE_MS : 0;
 }
 
 /**
  * Estimates the time for a transaction's conditions, reads and copies. Returns Infinity if it compares too many keys.
  */
-export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
-  const read = kv.responseSize();
+export function estimateTxnMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean): number {
+  const read = kv.startSizeEstimate();
   let keysMax: number | undefined;
   let keys = 0;
   let values = 0;
   let ms = 0;
-  const exceeds = ({ compare, success, failure }: TxnRequest): boolean => {
+  const exceedsLimit = ({ compare, success, failure }: TxnRequest): boolean => {
     for (const each of compare) {
       const { key, rangeEnd } = each;
       const blocksOnDisk = !isReadOnly && readsValues(each);
       if (blocksOnDisk && read.addRange(newRangeRequest({ key, rangeEnd })).bytes >= RESPONSE_BYTES_MAX)
         return true;
       if (rangeEnd.length === 0) continue;
-      const range = keyRangeOf(key, rangeEnd);
+      const range = decodeKeyRange(key, rangeEnd);
       keysMax ??= kv.countKnown({ start: "", end: undefined }) * PASSES_MAX + EXTRA_KEYS_MAX;
       keys += Math.max(kv.countKnown(range), isReadOnly ? 0 : RANGE_KEYS_MIN);
       if (blocksOnDisk) values += kv.count(range);
@@ -62,11 +62,11 @@ export function compareMs(kv: KeySpace, request: TxnRequest, isReadOnly: boolean
     }
     return [...success, ...failure].some(({ requestRange, requestPut, requestTxn }) => {
       if (requestRange !== undefined) ms += RANGE_MS;
-      else if (requestPut !== undefined) ms += putMs(kv, requestPut);
-      return requestTxn !== undefined && exceeds(requestTxn);
+      else if (requestPut !== undefined) ms += estimatePutMs(kv, requestPut);
+      return requestTxn !== undefined && exceedsLimit(requestTxn);
     });
   };
-  return exceeds(request)
+  return exceedsLimit(request)
     ? Number.POSITIVE_INFINITY
     : ms + keys * KEY_MS + values * VALUE_MS + read.bytes * VALUE_BYTE_MS;
 }

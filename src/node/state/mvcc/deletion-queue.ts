@@ -8,7 +8,7 @@
 import { Heap, type HeapItem } from "#lib/heap.ts";
 import type { RevisionId } from "#node/storage/backend.ts";
 import { compareRevisions } from "#node/storage/revision-key.ts";
-import { type DroppedRevisions, subOf } from "./key-history.ts";
+import { type DroppedRevisions, unpackSub } from "./key-history.ts";
 
 /** The oldest remaining revision of one key, and its position in the key's list. */
 interface Cursor extends HeapItem {
@@ -50,7 +50,7 @@ export class DeletionQueue {
     }
     cursor.position = position;
     cursor.main = list[position] ?? 0;
-    cursor.sub = subOf(list[position + 1] ?? 0);
+    cursor.sub = unpackSub(list[position + 1] ?? 0);
     this.#cursors.set(cursor);
   }
 }

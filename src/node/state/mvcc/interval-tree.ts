@@ -7,18 +7,18 @@
  */
 
 /** Undefined means unbounded. */
-export type End = string | undefined;
+export type IntervalEnd = string | undefined;
 
 interface Node<T> {
   readonly start: string;
-  readonly end: End;
+  readonly end: IntervalEnd;
   value: T;
   /** No descendant has a higher priority. */
   readonly priority: number;
   left: Node<T> | undefined;
   right: Node<T> | undefined;
   /** The greatest end in this subtree. */
-  maxEnd: End;
+  maxEnd: IntervalEnd;
 }
 
 export class IntervalTree<T> {
@@ -31,7 +31,7 @@ export class IntervalTree<T> {
   }
 
   /** Looks up an exact range. */
-  get(start: string, end: End): T | undefined {
+  get(start: string, end: IntervalEnd): T | undefined {
     let node = this.#root;
     while (node !== undefined) {
       const order = compareRanges(start, end, node);
@@ -41,11 +41,11 @@ export class IntervalTree<T> {
     return undefined;
   }
 
-  set(start: string, end: End, value: T): void {
+  set(start: string, end: IntervalEnd, value: T): void {
     this.#root = this.#set(this.#root, start, end, value);
   }
 
-  delete(start: string, end: End): void {
+  delete(start: string, end: IntervalEnd): void {
     this.#root = this.#delete(this.#root, start, end);
   }
 
@@ -64,20 +64,28 @@ export class IntervalTree<T> {
   }
 
   /** Visits all ranges in order. */
-  forEach(visit: (start: string, end: End, value: T) => void): void {
-    const below = (node: Node<T> | undefined): void => {
+  forEach(visit: (start: string, end: IntervalEnd, value: T) => void): void {
+    const visitSubtree = (node: Node<T> | undefined): void => {
       if (node === undefined) return;
-      below(node.left);
+      visitSubtree(node.left);
       visit(node.start, node.end, node.value);
-      below(node.right);
+      visitSubtree(node.right);
     };
-    below(this.#root);
+    visitSubtree(this.#root);
   }
 
-  #set(node: Node<T> | undefined, start: string, end: End, value: T): Node<T> {
+  #set(node: Node<T> | undefined, start: string, end: IntervalEnd, value: T): Node<T> {
     if (node === undefined) {
       this.#size += 1;
-      return { start, end, value, priority: this.#next(), left: undefined, right: undefined, maxEnd: end };
+      return {
+        start,
+        end,
+        value,
+        priority: this.#nextPriority(),
+        left: undefined,
+        right: undefined,
+        maxEnd: end,
+      };
     }
     const order = compareRanges(start, end, node);
     if (order === 0) {
@@ -104,7 +112,7 @@ export class IntervalTree<T> {
     return updateMaxEnd(node);
   }
 
-  #delete(node: Node<T> | undefined, start: string, end: End): Node<T> | undefined {
+  #delete(node: Node<T> | undefined, start: string, end: IntervalEnd): Node<T> | undefined {
     if (node === undefined) return undefined;
     const order = compareRanges(start, end, node);
     if (order === 0) {
@@ -117,7 +125,7 @@ export class IntervalTree<T> {
   }
 
   /** Marsaglia's 32-bit xorshift. Any uniform generator would do. */
-  #next(): number {
+  #nextPriority(): number {
     let x = this.#seed;
     x ^= x << 13;
     x ^= x >>> 17;
@@ -127,9 +135,13 @@ export class IntervalTree<T> {
   }
 }
 
-const isAfter = (a: End, b: End): boolean => b !== undefined && (a === undefined || a > b);
+const isAfter = (a: IntervalEnd, b: IntervalEnd): boolean => b !== undefined && (a === undefined || a > b);
 
-function compareRanges(start: string, end: End, node: { readonly start: string; readonly end: End }): number {
+function compareRanges(
+  start: string,
+  end: IntervalEnd,
+  node: { readonly start: string; readonly end: IntervalEnd },
+): number {
   if (start !== node.start) return start < node.start ? -1 : 1;
   if (end === node.end) return 0;
   return isAfter(end, node.end) ? 1 : -1;

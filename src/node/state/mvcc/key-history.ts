@@ -7,7 +7,7 @@
 import { assert } from "#lib/assert.ts";
 
 /** A run of adjacent keys in the index. */
-export interface Chunk {
+export interface IndexChunk {
   items: KeyHistory[];
   /** The number of live keys. */
   live: number;
@@ -24,20 +24,27 @@ export interface Chunk {
 }
 
 /** A point in the keyspace's history, which may be in the middle of a transaction. */
-export interface View {
+export interface RevisionView {
   readonly revision: number;
   /** The number of the revision's changes that are visible. */
   readonly changes: number;
 }
 
-/** The value of `View.changes` for a whole revision. */
+/** The value of `RevisionView.changes` for a whole revision. */
 export const ALL_CHANGES = 2 ** 30 - 1;
 
 /** Revisions of one key, oldest first, as a flat list of triples: main, packedSub, bytes. */
 export type DroppedRevisions = number[];
 
 /** The chunk of a history that is not in an index yet. */
-const NO_CHUNK: Chunk = { items: [], live: 0, isCompactable: false, changedAt: 0, countedAt: 0, counted: 0 };
+const NO_CHUNK: IndexChunk = {
+  items: [],
+  live: 0,
+  isCompactable: false,
+  changedAt: 0,
+  countedAt: 0,
+  counted: 0,
+};
 
 /** Shorter lists grow by copying, because `push` reserves spare capacity that most keys never use. */
 const COPIED_MAX = 12;
@@ -80,7 +87,7 @@ export class KeyHistory {
   }
 
   get sub(): number {
-    return subOf(this.packedSub);
+    return unpackSub(this.packedSub);
   }
 
   get olderCount(): number {
@@ -97,7 +104,7 @@ export class KeyHistory {
     this.add(main, sub * 2, isNew ? main : this.created, isNew ? 1 : this.version + 1, bytes);
   }
 
-  tombstone(main: number, sub: number): void {
+  addTombstone(main: number, sub: number): void {
     assert(this.isLive, () => `cannot delete a missing key at revision ${main}`);
     this.add(main, sub * 2 + 1, 0, 0, 0);
   }
@@ -107,7 +114,7 @@ export class KeyHistory {
       main > this.main || (main === this.main && packedSub > this.packedSub),
       () => `revision ${main} (${packedSub}) of a key comes after ${this.main} (${this.packedSub})`,
     );
-    this.#older = appended(this.#older, this.main, this.packedSub, this.bytes);
+    this.#older = appendRevision(this.#older, this.main, this.packedSub, this.bytes);
     this.main = main;
     this.packedSub = packedSub;
     this.bytes = bytes;
@@ -116,8 +123,8 @@ export class KeyHistory {
   }
 
   /** Returns the position of the key's value at `revision`, for `mainAt` and `subAt`, or -1 if it had no value. */
-  liveAt(revision: number, changes = ALL_CHANGES): number {
-    let at = this.#newestAt(revision);
+  findLivePosition(revision: number, changes = ALL_CHANGES): number {
+    let at = this.#findNewestPosition(revision);
     if (changes !== ALL_CHANGES)
       while (at !== -1 && this.mainAt(at) === revision && this.subAt(at) >= changes) at -= 1;
     return at === -1 || (this.#packedSubAt(at) & 1) === 1 ? -1 : at;
@@ -132,7 +139,7 @@ export class KeyHistory {
   }
 
   subAt(position: number): number {
-    return subOf(this.#packedSubAt(position));
+    return unpackSub(this.#packedSubAt(position));
   }
 
   /**
@@ -142,7 +149,7 @@ export class KeyHistory {
    * @returns whether the history is now empty.
    */
   compact(revision: number, dropped: { push(list: DroppedRevisions): void }): boolean {
-    const newest = this.#newestAt(revision);
+    const newest = this.#findNewestPosition(revision);
     if (newest === -1) return false;
     const isOldTombstone = (this.#packedSubAt(newest) & 1) === 1 && this.mainAt(newest) < revision;
     const first = isOldTombstone ? newest + 1 : newest;
@@ -160,7 +167,7 @@ export class KeyHistory {
   }
 
   /** Returns the position of the newest put or tombstone at or before `revision`, or -1. */
-  #newestAt(revision: number): number {
+  #findNewestPosition(revision: number): number {
     if (this.main <= revision) return this.olderCount;
     const older = this.#older;
     if (older === undefined) return -1;
@@ -180,10 +187,15 @@ export class KeyHistory {
 }
 
 /** Removes the tombstone bit (see `KeyHistory.packedSub`). */
-export const subOf = (packedSub: number): number =>
+export const unpackSub = (packedSub: number): number =>
   (packedSub & 1) === 1 ? (packedSub - 1) / 2 : packedSub / 2;
 
-function appended(list: number[] | undefined, main: number, packedSub: number, bytes: number): number[] {
+function appendRevision(
+  list: number[] | undefined,
+  main: number,
+  packedSub: number,
+  bytes: number,
+): number[] {
   if (list === undefined) return [main, packedSub, bytes];
   if (list.length < COPIED_MAX) return [...list, main, packedSub, bytes];
   list.push(main, packedSub, bytes);

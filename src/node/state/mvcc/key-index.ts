@@ -7,7 +7,7 @@
 
 import { must } from "#lib/assert.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import { ALL_CHANGES, type Chunk, KeyHistory, type View } from "./key-history.ts";
+import { ALL_CHANGES, type IndexChunk, KeyHistory, type RevisionView } from "./key-history.ts";
 
 /** A chunk with more keys is split. */
 const CHUNK_MAX = 256;
@@ -16,7 +16,7 @@ const CHUNK_SMALL = CHUNK_MAX / 4;
 
 /** Invariant: chunks are not empty, their keys increase, and `#firsts` has the first key of each. */
 export class KeyIndex {
-  readonly #chunks: Chunk[] = [];
+  readonly #chunks: IndexChunk[] = [];
   readonly #firsts: string[] = [];
   #live = 0;
   /** The greatest key ever inserted. */
@@ -43,15 +43,15 @@ export class KeyIndex {
   }
 
   put(history: KeyHistory, main: number, sub: number, bytes = 0): void {
-    if (!history.isLive) this.#countLive(history, 1, main);
+    if (!history.isLive) this.#adjustLiveCount(history, 1, main);
     history.put(main, sub, bytes);
     history.chunk.isCompactable = true;
   }
 
   /** Records the deletion of a key, which must be live. */
-  tombstone(history: KeyHistory, main: number, sub: number): void {
-    history.tombstone(main, sub);
-    this.#countLive(history, -1, main);
+  addTombstone(history: KeyHistory, main: number, sub: number): void {
+    history.addTombstone(main, sub);
+    this.#adjustLiveCount(history, -1, main);
     history.chunk.isCompactable = true;
   }
 
@@ -71,7 +71,7 @@ export class KeyIndex {
       this.#insert(new KeyHistory(key, main, packedSub, created, version, bytes));
       return;
     }
-    if (found.isLive === isTombstone) this.#countLive(found, isTombstone ? -1 : 1, main);
+    if (found.isLive === isTombstone) this.#adjustLiveCount(found, isTombstone ? -1 : 1, main);
     found.add(main, packedSub, created, version, bytes);
     found.chunk.isCompactable = true;
   }
@@ -108,7 +108,7 @@ export class KeyIndex {
    * @param end Exclusive and greater than `start`, or undefined for an unbounded range.
    */
   countLive(start: string, end: string | undefined): number {
-    return (end === undefined ? this.#live : this.#liveBefore(end)) - this.#liveBefore(start);
+    return (end === undefined ? this.#live : this.#countLiveBefore(end)) - this.#countLiveBefore(start);
   }
 
   /** Like `countLive`, including deleted keys that still have a history. */
@@ -126,7 +126,7 @@ export class KeyIndex {
    * Like `countLive`, but for a past view. It only looks inside the chunks that have gained or lost a key since then,
    * and inside each of them only once.
    */
-  *countAt(start: string, end: string | undefined, view: View, meter: StepMeter): Steps<number> {
+  *countAt(start: string, end: string | undefined, view: RevisionView, meter: StepMeter): Steps<number> {
     let count = 0;
     for (let from: string | undefined = start; from !== undefined; ) {
       if (end !== undefined) this.#seek(end);
@@ -137,8 +137,8 @@ export class KeyIndex {
       for (let at = this.#chunk; at <= last && at < this.#chunks.length && from === undefined; at += 1) {
         const chunk = this.#chunkAt(at);
         const first = at === this.#chunk ? this.#at : 0;
-        count += countIn(chunk, first, at === last ? lastEnd : chunk.items.length, view, meter);
-        if (at < last && meter.isFull && meter.ends()) from = this.#firsts[at + 1];
+        count += countLiveInChunk(chunk, first, at === last ? lastEnd : chunk.items.length, view, meter);
+        if (at < last && meter.isFull && meter.shouldYield()) from = this.#firsts[at + 1];
       }
       if (from !== undefined) yield;
     }
@@ -163,13 +163,13 @@ export class KeyIndex {
     return this.#firsts[at];
   }
 
-  #compactChunk(chunk: Chunk, compact: (history: KeyHistory) => boolean): void {
+  #compactChunk(chunk: IndexChunk, compact: (history: KeyHistory) => boolean): void {
     const kept = chunk.items.filter((history) => !compact(history));
     if (kept.length < chunk.items.length) chunk.items = kept;
     chunk.isCompactable = kept.some((history) => history.isCompactable);
   }
 
-  #liveBefore(key: string): number {
+  #countLiveBefore(key: string): number {
     this.#seek(key);
     let count = 0;
     for (let chunk = 0; chunk < this.#chunk; chunk += 1) count += this.#chunkAt(chunk).live;
@@ -230,7 +230,7 @@ export class KeyIndex {
    * Splits a full chunk. After an append to the index, it splits at the end instead of the middle, so that sequential
    * keys leave full chunks.
    */
-  #split({ items }: Chunk): void {
+  #split({ items }: IndexChunk): void {
     const isAtEnd = this.#chunk === this.#chunks.length - 1 && this.#at === items.length - 1;
     const cut = isAtEnd ? items.length - 1 : items.length >>> 1;
     this.#chunks.splice(this.#chunk, 1, newChunk(items.slice(0, cut)), newChunk(items.slice(cut)));
@@ -255,41 +255,41 @@ export class KeyIndex {
     return at;
   }
 
-  #countLive(history: KeyHistory, change: 1 | -1, main: number): void {
+  #adjustLiveCount(history: KeyHistory, change: 1 | -1, main: number): void {
     history.chunk.changedAt = main;
     this.#live += change;
     history.chunk.live += change;
   }
 
-  #chunkAt(at: number): Chunk {
+  #chunkAt(at: number): IndexChunk {
     return must(this.#chunks[at], () => `the index has no chunk ${at}`);
   }
 }
 
-function countIn(
-  chunk: Chunk,
+function countLiveInChunk(
+  chunk: IndexChunk,
   from: number,
   to: number,
-  { revision, changes }: View,
+  { revision, changes }: RevisionView,
   meter: StepMeter,
 ): number {
   const isWhole = to - from === chunk.items.length;
   if (isWhole && chunk.changedAt < revision) return chunk.live;
-  const isLasting = isWhole && changes === ALL_CHANGES;
-  if (isLasting && chunk.countedAt === revision) return chunk.counted;
+  const isCacheable = isWhole && changes === ALL_CHANGES;
+  if (isCacheable && chunk.countedAt === revision) return chunk.counted;
   let count = 0;
   for (let at = from; at < to; at += 1) {
-    if (itemAt(chunk.items, at).liveAt(revision, changes) !== -1) count += 1;
+    if (itemAt(chunk.items, at).findLivePosition(revision, changes) !== -1) count += 1;
     meter.add();
   }
-  if (isLasting) {
+  if (isCacheable) {
     chunk.countedAt = revision;
     chunk.counted = count;
   }
   return count;
 }
 
-function newChunk(items: KeyHistory[]): Chunk {
+function newChunk(items: KeyHistory[]): IndexChunk {
   const chunk = { items, live: 0, isCompactable: false, changedAt: 0, countedAt: 0, counted: 0 };
   for (const history of items) {
     chunk.changedAt = Math.max(chunk.changedAt, history.main);

@@ -4,7 +4,7 @@
  * Source: etcd `server/mvcc`, `server/etcdserver/apply.go`.
  */
 
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
@@ -24,12 +24,19 @@ import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
-import { indexedFields } from "./key-value.ts";
+import { decodeIndexedFields } from "./key-value.ts";
 import { type OpenRange, openRange } from "./range.ts";
 import type { RangeCursor } from "./range-cursor.ts";
 import { ResponseSize } from "./range-size.ts";
 import { applyTxn, checkTxnNow, readTxn, type TxnOutcome } from "./txn.ts";
-import { checkIgnored, checkLease, deleteRange, entryMeter, type OpenWrite, put } from "./write.ts";
+import {
+  applyDeleteRange,
+  applyPut,
+  checkIgnored,
+  checkLease,
+  createEntryMeter,
+  type OpenWrite,
+} from "./write.ts";
 
 /** A slice of this many revisions takes a few milliseconds. */
 const SLICE_REVISIONS = 2000;
@@ -48,7 +55,7 @@ export class KeySpace {
   }
 
   /** Builds the index and attaches keys to their leases. Yields regularly so that the caller can do other work. */
-  static *opening(backend: Backend, leases: KeyLeases): Generator<void, KeySpace, void> {
+  static *openInSteps(backend: Backend, leases: KeyLeases): Generator<void, KeySpace, void> {
     const store = new KeyStore(backend, leases);
     yield* restore(store);
     return new KeySpace(store);
@@ -109,7 +116,7 @@ export class KeySpace {
   }
 
   /** Starts an estimate of a response's memory. */
-  responseSize(): ResponseSize {
+  startSizeEstimate(): ResponseSize {
     return new ResponseSize(this.#store);
   }
 
@@ -125,7 +132,7 @@ export class KeySpace {
   }
 
   /** @throws RpcError futureRevision, compacted */
-  nextPart(cursor: RangeCursor): RangeResponse {
+  readNextPart(cursor: RangeCursor): RangeResponse {
     return cursor.next(this.#store);
   }
 
@@ -133,13 +140,17 @@ export class KeySpace {
   put(request: PutRequest, isServing = true): OpenWrite<PutResponse> {
     checkLease(this.#store, request);
     checkIgnored(this.#store, request);
-    const response = put(this.#store, request, isServing && request.prevKv ? entryMeter() : undefined);
+    const response = applyPut(
+      this.#store,
+      request,
+      isServing && request.prevKv ? createEntryMeter() : undefined,
+    );
     this.#store.endEntry();
     return response;
   }
 
   deleteRange(request: DeleteRangeRequest, isServing = true): OpenWrite<DeleteRangeResponse> {
-    const response = deleteRange(this.#store, request, isServing ? entryMeter() : undefined);
+    const response = applyDeleteRange(this.#store, request, isServing ? createEntryMeter() : undefined);
     this.#store.endEntry();
     return response;
   }
@@ -198,11 +209,11 @@ export class KeySpace {
   }
 
   /** Lazily yields all changes from an uncompacted revision on, including those made during the iteration. */
-  *changesSince(revision: number): Generator<KeyChange, void, void> {
+  *readChangesSince(revision: number): Generator<KeyChange, void, void> {
     for (const { main, isTombstone, value } of this.#store.backend.revisions(revision)) {
       const { key, createRevision, modRevision } = decodeKeyValue(value);
       yield {
-        key: latin1Of(key),
+        key: decodeLatin1(key),
         main,
         isTombstone,
         isCreate: !isTombstone && createRevision === modRevision,
@@ -212,33 +223,33 @@ export class KeySpace {
   }
 
   /** Returns the encoded KeyValue from just before `revision`, or undefined if it is absent or compacted. */
-  storedBefore(revision: number, key: string): Uint8Array | undefined {
+  readStoredBefore(revision: number, key: string): Uint8Array | undefined {
     const store = this.#store;
     const history = store.index.get(key);
-    const at = revision - 1 < store.compactRevision ? -1 : (history?.liveAt(revision - 1) ?? -1);
+    const at = revision - 1 < store.compactRevision ? -1 : (history?.findLivePosition(revision - 1) ?? -1);
     return history === undefined || at === -1
       ? undefined
-      : store.stored(history.mainAt(at), history.subAt(at));
+      : store.readStored(history.mainAt(at), history.subAt(at));
   }
 
   /** Removes up to `deletesMax` compacted revisions, and returns whether there is more to do. */
   compactSlice(deletesMax = SLICE_DELETES): boolean {
     for (const [since, count] of this.#holders) if (count === 0) this.#holders.delete(since);
     const isHeld = (revision: number): boolean => [...this.#holders.keys()].some((since) => since < revision);
-    return this.#compaction.slice(isHeld, deletesMax);
+    return this.#compaction.runSlice(isHeld, deletesMax);
   }
 }
 
 /** Fills a new store from its backend. Source: etcd `server/mvcc/kvstore.go` (restore). */
 function* restore(store: KeyStore): Generator<void, void, void> {
   const { backend, index, leases } = store;
-  const leaseOf = new Map<string, bigint>();
+  const leaseByKey = new Map<string, bigint>();
   let read = 0;
   for (const { main, sub, isTombstone, value } of backend.revisions(1, "borrowed")) {
-    const { key, createRevision, version, lease } = indexedFields(value);
+    const { key, createRevision, version, lease } = decodeIndexedFields(value);
     index.restore(key, main, sub, isTombstone, createRevision, version, value.length);
-    if (lease !== 0n && !isTombstone) leaseOf.set(key, lease);
-    else if (leaseOf.size > 0) leaseOf.delete(key);
+    if (lease !== 0n && !isTombstone) leaseByKey.set(key, lease);
+    else if (leaseByKey.size > 0) leaseByKey.delete(key);
     store.revision = Math.max(store.revision, main);
     read += 1;
     if (read % SLICE_REVISIONS === 0) yield;
@@ -247,5 +258,5 @@ function* restore(store: KeyStore): Generator<void, void, void> {
   const scheduled = readScheduled(backend);
   store.revision = Math.max(store.revision, readFinished(backend), scheduled);
   store.compactRevision = Math.max(readFinished(backend), scheduled);
-  for (const [key, lease] of leaseOf) if (leases.exists(lease)) leases.attach(lease, key);
+  for (const [key, lease] of leaseByKey) if (leases.exists(lease)) leases.attach(lease, key);
 }

@@ -4,13 +4,13 @@
  */
 
 import { must } from "#lib/assert.ts";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { decodeKeyValue, encodeKeyValue, KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
+import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 
 export const NEVER_COMPACTED = -1;
@@ -72,12 +72,12 @@ export class KeyStore {
   }
 
   /** The revision that a read sees. After an entry's first change, this is already the next revision. */
-  get visible(): number {
+  get visibleRevision(): number {
     return this.#changes === 0 ? this.revision : this.revision + 1;
   }
 
-  get now(): View {
-    return { revision: this.visible, changes: this.#changes || ALL_CHANGES };
+  get currentView(): RevisionView {
+    return { revision: this.visibleRevision, changes: this.#changes || ALL_CHANGES };
   }
 
   /** Advances the revision if the entry changed anything. */
@@ -88,8 +88,8 @@ export class KeyStore {
   }
 
   /** Resolves a requested revision; 0 or less means the current one. @throws RpcError futureRevision, compacted */
-  readable(requested: number): number {
-    const { visible } = this;
+  resolveRevision(requested: number): number {
+    const { visibleRevision: visible } = this;
     if (requested > visible) throw RPC_ERRORS.futureRevision;
     const revision = requested <= 0 ? visible : requested;
     if (revision < this.compactRevision) throw RPC_ERRORS.compacted;
@@ -101,10 +101,10 @@ export class KeyStore {
     return end !== undefined && end <= start ? 0 : this.index.countLive(start, end);
   }
 
-  *count(range: KeyRange, view: View, meter: StepMeter): Steps<number> {
+  *count(range: KeyRange, view: RevisionView, meter: StepMeter): Steps<number> {
     const { start, end } = range;
     meter.add(this.index.live / KEYS_PER_COUNTED_BYTE);
-    const isCurrent = view.revision === this.visible && view.changes === ALL_CHANGES;
+    const isCurrent = view.revision === this.visibleRevision && view.changes === ALL_CHANGES;
     if (isCurrent || (end !== undefined && end <= start)) return this.countLive(range);
     return yield* this.index.countAt(start, end, view, meter);
   }
@@ -115,7 +115,7 @@ export class KeyStore {
    */
   *walk(
     { start, end }: KeyRange,
-    { revision, changes }: View,
+    { revision, changes }: RevisionView,
     meter: StepMeter,
     visit: (history: KeyHistory, at: number) => boolean,
   ): Steps<void> {
@@ -123,9 +123,9 @@ export class KeyStore {
       const from: string = next;
       next = undefined;
       this.index.visit(from, end, (history) => {
-        if (meter.ends()) next = history.key;
+        if (meter.shouldYield()) next = history.key;
         if (next !== undefined) return false;
-        const at = history.liveAt(revision, changes);
+        const at = history.findLivePosition(revision, changes);
         return at === -1 || visit(history, at);
       });
       if (next !== undefined) yield;
@@ -133,7 +133,7 @@ export class KeyStore {
   }
 
   /** Returns the keys of the range that currently exist. */
-  live(range: KeyRange): readonly KeyHistory[] {
+  listLive(range: KeyRange): readonly KeyHistory[] {
     if (range.isSingle) {
       const history = this.index.get(range.start);
       return history?.isLive === true ? [history] : [];
@@ -148,7 +148,7 @@ export class KeyStore {
   }
 
   /** Returns the encoded KeyValue of a revision, which must be in the index. */
-  stored(main: number, sub: number): Uint8Array {
+  readStored(main: number, sub: number): Uint8Array {
     return must(
       this.backend.getRevision(main, sub),
       () =>
@@ -157,8 +157,8 @@ export class KeyStore {
   }
 
   /** Reads the current KeyValue of a key, which must exist. */
-  current(history: KeyHistory): KeyValue {
-    return decodeKeyValue(this.stored(history.main, history.sub));
+  readCurrent(history: KeyHistory): KeyValue {
+    return decodeKeyValue(this.readStored(history.main, history.sub));
   }
 
   /**
@@ -193,9 +193,9 @@ export class KeyStore {
     const { key } = history;
     const main = this.revision + 1;
     const sub = this.#changes;
-    const stored = encodeKeyValue({ ...KEY_VALUE, key: bytesOfLatin1(key) });
+    const stored = encodeKeyValue({ ...KEY_VALUE, key: encodeLatin1(key) });
     this.backend.putRevision(main, sub, true, stored);
-    this.index.tombstone(history, main, sub);
+    this.index.addTombstone(history, main, sub);
     this.#changes += 1;
     this.leases.detach(key);
     this.onChange?.({ key, main, isTombstone: true, isCreate: false, stored });

@@ -1,6 +1,6 @@
 /** Reads parts of an encoded mvccpb.KeyValue without decoding all of it. Pure. Source: etcd `api/mvccpb/kv.proto`. */
 import { must } from "#lib/assert.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import { Reader } from "#wire/proto/wire.ts";
 
@@ -52,7 +52,7 @@ export interface IndexedFields {
  * start-up reads every revision.
  * @throws RefusedError malformed_message
  */
-export function indexedFields(stored: Uint8Array): IndexedFields {
+export function decodeIndexedFields(stored: Uint8Array): IndexedFields {
   let key = "";
   let createRevision = 0;
   let version = 0;
@@ -74,22 +74,22 @@ export function indexedFields(stored: Uint8Array): IndexedFields {
       const from = at;
       at += number;
       if (at > stored.length) break;
-      if (tag === KEY_TAG) key = latin1Of(stored, from, at);
+      if (tag === KEY_TAG) key = decodeLatin1(stored, from, at);
     } else if (tag === CREATE_TAG) createRevision = number;
     else if (tag === VERSION_TAG) version = number;
-    else if (tag !== MOD_TAG) return fieldsOf(decodeKeyValue(stored));
+    else if (tag !== MOD_TAG) return pickIndexedFields(decodeKeyValue(stored));
   }
-  if (at !== stored.length) return fieldsOf(decodeKeyValue(stored));
+  if (at !== stored.length) return pickIndexedFields(decodeKeyValue(stored));
   return { key, createRevision, version, lease: 0n };
 }
 
 /** The slow path, mainly for keys with a lease. */
-function fieldsOf({ key, createRevision, version, lease }: KeyValue): IndexedFields {
-  return { key: latin1Of(key), createRevision, version, lease };
+function pickIndexedFields({ key, createRevision, version, lease }: KeyValue): IndexedFields {
+  return { key: decodeLatin1(key), createRevision, version, lease };
 }
 
 /** Returns the key as a view into `stored`. */
-export function keyOf(stored: Uint8Array): Uint8Array {
+export function getStoredKey(stored: Uint8Array): Uint8Array {
   // Only a restore with a revision bump stores an empty key.
   if (stored[0] !== KEY_TAG) return stored.subarray(0, 0);
   const reader = new Reader(stored, "KeyValue");

@@ -3,10 +3,10 @@
  * delays no compaction. Pure.
  */
 import { newResponseHeader, type RangeRequest, type RangeResponse } from "#wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
-import { responseKv } from "./range.ts";
+import { toResponseKv } from "./range.ts";
 
 /** The number of values in the first part. Each later part may be twice as long as the one before, as in etcd. */
 const FIRST_VALUES = 10;
@@ -28,7 +28,7 @@ export class RangeCursor {
   #current: number | undefined;
 
   constructor(request: RangeRequest) {
-    const { start, end, isSingle } = keyRangeOf(request.key, request.rangeEnd);
+    const { start, end, isSingle } = decodeKeyRange(request.key, request.rangeEnd);
     this.#request = request;
     this.#start = start;
     this.#end = isSingle ? `${start}\0` : end;
@@ -42,14 +42,14 @@ export class RangeCursor {
    */
   next(store: KeyStore): RangeResponse {
     const request = this.#request;
-    this.#current ??= store.visible;
+    this.#current ??= store.visibleRevision;
     const current = this.#current;
-    const revision = store.readable(request.revision > 0 ? request.revision : current);
+    const revision = store.resolveRevision(request.revision > 0 ? request.revision : current);
     const kvs: Encoded[] = [];
     const part = { keys: 0, bytes: 0, isFull: false };
     store.counts.ranges += 1;
     store.index.visit(this.#start, this.#end, (history) => {
-      const at = history.liveAt(revision);
+      const at = history.findLivePosition(revision);
       const isWanted = at !== -1 && this.#count < this.#wanted;
       const hasRoom = kvs.length < this.#valuesMax && part.bytes < PART_BYTES;
       this.#start = history.key;
@@ -58,9 +58,9 @@ export class RangeCursor {
       if (part.isFull) return false;
       if (at !== -1) this.#count += 1;
       if (!isWanted) return true;
-      const stored = store.stored(history.mainAt(at), history.subAt(at));
+      const stored = store.readStored(history.mainAt(at), history.subAt(at));
       part.bytes += stored.length;
-      kvs.push(responseKv(stored, request));
+      kvs.push(toResponseKv(stored, request));
       return true;
     });
     this.#valuesMax = Math.min(2 * this.#valuesMax, PART_VALUES);

@@ -6,9 +6,9 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
+import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 
 /** The largest response that is built in memory. */
@@ -70,11 +70,11 @@ export class ResponseSize {
     return this;
   }
 
-  addRange(request: RangeRequest, view?: View): this {
+  addRange(request: RangeRequest, view?: RevisionView): this {
     if (request.countOnly || this.#visitsLeft <= 0 || this.#bytes > RESPONSE_BYTES_MAX) return this;
-    const { index, visible } = this.#store;
+    const { index, visibleRevision: visible } = this.#store;
     const { limit, sortOrder, sortTarget, minModRevision, maxModRevision } = request;
-    const { start, end, isSingle } = keyRangeOf(request.key, request.rangeEnd);
+    const { start, end, isSingle } = decodeKeyRange(request.key, request.rangeEnd);
     const revision = view?.revision ?? (request.revision > 0 ? request.revision : visible);
     const isPlain = sortTarget === SortTarget.key && sortOrder !== SortOrder.descend;
     const isFirstKeys = isPlain && request.minCreateRevision === 0 && request.maxCreateRevision === 0;
@@ -83,7 +83,7 @@ export class ResponseSize {
     let sum = 0;
     let largest = 0;
     const visit = (history: KeyHistory): boolean => {
-      const at = history.liveAt(revision, view?.changes ?? ALL_CHANGES);
+      const at = history.findLivePosition(revision, view?.changes ?? ALL_CHANGES);
       const main = at === -1 ? -1 : history.mainAt(at);
       if (at !== -1 && main >= minModRevision && (maxModRevision === 0 || main <= maxModRevision)) {
         const bytes = request.keysOnly && !holdsAll ? history.key.length + KEY_BYTES : history.bytesAt(at);

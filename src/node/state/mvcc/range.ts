@@ -13,10 +13,10 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
-import { type KeyRange, keyRangeOf } from "#wire/proto/key-range.ts";
+import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { type Encoded, varintSize } from "#wire/proto/wire.ts";
-import { ALL_CHANGES, type KeyHistory, type View } from "./key-history.ts";
+import { type Encoded, getVarintSize } from "#wire/proto/wire.ts";
+import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { withoutValue } from "./key-value.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";
@@ -36,7 +36,7 @@ export interface OpenRange extends RangeResponse {
    */
   rest?: Steps<void>;
   /** The request and its view. Set together with `rest`, so that the caller can estimate the memory that it needs. */
-  source?: readonly [RangeRequest, View];
+  source?: readonly [RangeRequest, RevisionView];
   /**
    * Computes the encoded length of the values. If they are too large to be held at once, this is set before the first
    * value is read.
@@ -57,24 +57,24 @@ export function openRange(
   store: KeyStore,
   request: RangeRequest,
   meter: StepMeter,
-  now: View = store.now,
+  now: RevisionView = store.currentView,
 ): OpenRange {
   checkSort(request);
   const isPast = request.revision > 0 && request.revision !== now.revision;
-  const view = isPast ? { revision: store.readable(request.revision), changes: ALL_CHANGES } : now;
-  const range = keyRangeOf(request.key, request.rangeEnd);
+  const view = isPast ? { revision: store.resolveRevision(request.revision), changes: ALL_CHANGES } : now;
+  const range = decodeKeyRange(request.key, request.rangeEnd);
   const header = newResponseHeader({ revision: now.revision });
   const found: OpenRange = { header, kvs: [], more: false, count: 0 };
   if (range.isSingle && !meter.isFull && !isFiltered(request)) {
     // The fast path for the most common request.
     const history = store.index.get(range.start);
-    const at = history?.liveAt(view.revision, view.changes) ?? -1;
+    const at = history?.findLivePosition(view.revision, view.changes) ?? -1;
     if (history === undefined || at === -1) return found;
     if (!request.countOnly) meter.add(READ_BYTES + history.bytesAt(at));
     if (!meter.isFull) {
       found.count = 1;
       if (!request.countOnly)
-        found.kvs.push(responseKv(store.stored(history.mainAt(at), history.subAt(at)), request));
+        found.kvs.push(toResponseKv(store.readStored(history.mainAt(at), history.subAt(at)), request));
       return found;
     }
   }
@@ -91,7 +91,7 @@ function* readRange(
   store: KeyStore,
   request: RangeRequest,
   range: KeyRange,
-  view: View,
+  view: RevisionView,
   meter: StepMeter,
   found: OpenRange,
 ): Steps<void> {
@@ -117,9 +117,9 @@ function* readRange(
   if (!request.countOnly)
     yield* store.walk(range, view, meter, (history, at) => {
       found.count += 1;
-      const kv = needsFields ? fieldsAt(store, history, at, needsValue, meter) : undefined;
+      const kv = needsFields ? readFields(store, history, at, needsValue, meter) : undefined;
       const main = history.mainAt(at);
-      if (hasFilters && !passes(main, kv?.createRevision ?? 0, request)) return true;
+      if (hasFilters && !passesRevisionFilters(main, kv?.createRevision ?? 0, request)) return true;
       mains.push(main);
       subs.push(history.subAt(at));
       sizes.push(history.bytesAt(at));
@@ -129,34 +129,34 @@ function* readRange(
       return found.count < wanted;
     });
   if (request.countOnly || found.count === wanted) found.count = yield* store.count(range, view, meter);
-  const order = isRanked ? yield* orderOf(ranks, isDescending ? -1 : 1, meter) : undefined;
+  const order = isRanked ? yield* sortPositions(ranks, isDescending ? -1 : 1, meter) : undefined;
   found.more = limit > 0 && mains.length > limit;
   const length = found.more ? limit : mains.length;
-  const positionOf = (place: number): number =>
-    order?.[place] ?? (isDescending ? mains.length - 1 - place : place);
+  const getPosition = (slot: number): number =>
+    order?.[slot] ?? (isDescending ? mains.length - 1 - slot : slot);
   if (bytes > WHOLE_RANGE_BYTES) found.measure = measure();
-  for (let place = 0; place < length; place += 1) {
-    const at = positionOf(place);
+  for (let slot = 0; slot < length; slot += 1) {
+    const at = getPosition(slot);
     // If a value would fill the step, yield before reading it, so that an unfinished range never holds a large value.
-    if (meter.ends(READ_BYTES + (sizes[at] ?? 0))) yield;
-    found.kvs.push(responseKv(store.stored(mains[at] ?? 0, subs[at] ?? 0), request));
+    if (meter.shouldYield(READ_BYTES + (sizes[at] ?? 0))) yield;
+    found.kvs.push(toResponseKv(store.readStored(mains[at] ?? 0, subs[at] ?? 0), request));
   }
 
   function* measure(): Steps<number> {
     let sum = 0;
-    for (let place = 0; place < length; place += 1) {
-      const at = positionOf(place);
+    for (let slot = 0; slot < length; slot += 1) {
+      const at = getPosition(slot);
       let size = sizes[at] ?? 0;
-      if (meter.ends(request.keysOnly ? READ_BYTES + size : 0)) yield;
-      if (request.keysOnly) size = withoutValue(store.stored(mains[at] ?? 0, subs[at] ?? 0)).length;
-      sum += 1 + varintSize(size) + size;
+      if (meter.shouldYield(request.keysOnly ? READ_BYTES + size : 0)) yield;
+      if (request.keysOnly) size = withoutValue(store.readStored(mains[at] ?? 0, subs[at] ?? 0)).length;
+      sum += 1 + getVarintSize(size) + size;
     }
     return sum;
   }
 }
 
 /** Returns the fields of a key's revision. It reads the backend only for an old revision, or if `needsStored`. */
-export function fieldsAt(
+export function readFields(
   store: KeyStore,
   history: KeyHistory,
   at: number,
@@ -166,12 +166,12 @@ export function fieldsAt(
   const { created, main, version, olderCount } = history;
   if (at === olderCount && !needsStored)
     return { ...KEY_VALUE, createRevision: created, modRevision: main, version };
-  const stored = store.stored(history.mainAt(at), history.subAt(at));
+  const stored = store.readStored(history.mainAt(at), history.subAt(at));
   meter.add(READ_BYTES + stored.length);
   return decodeKeyValue(stored);
 }
 
-export const responseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
+export const toResponseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
   encoded: request.keysOnly ? withoutValue(stored) : stored,
 });
 
@@ -183,7 +183,7 @@ export const isFiltered = (request: RangeRequest): boolean =>
   request.maxCreateRevision !== 0;
 
 /** Whether a key passes the request's revision filters. */
-function passes(modRevision: number, createRevision: number, request: RangeRequest): boolean {
+function passesRevisionFilters(modRevision: number, createRevision: number, request: RangeRequest): boolean {
   return (
     (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
     (request.minModRevision === 0 || modRevision >= request.minModRevision) &&
@@ -196,7 +196,11 @@ function passes(modRevision: number, createRevision: number, request: RangeReque
 const RANKS = ["key", "version", "createRevision", "modRevision", "value"] as const;
 
 /** Returns the positions of the ranks in sorted order. Ties stay in key order. */
-function orderOf(ranks: readonly (number | Uint8Array)[], sign: number, meter: StepMeter): Steps<number[]> {
+function sortPositions(
+  ranks: readonly (number | Uint8Array)[],
+  sign: number,
+  meter: StepMeter,
+): Steps<number[]> {
   const compare = (left: number, right: number): number => {
     const a = ranks[left] ?? 0;
     const b = ranks[right] ?? 0;

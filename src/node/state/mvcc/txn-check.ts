@@ -3,7 +3,7 @@
  * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
 import { fnvStep } from "#lib/bytes/fnv.ts";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -12,7 +12,7 @@ import {
   SortOrder,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import { checkSort } from "./range.ts";
@@ -35,7 +35,7 @@ export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
 export function checkTxn(request: TxnRequest, maxOps: number, isStrict?: IsStrict): void {
   checkOps(request, maxOps, isStrict);
   for (const ops of [request.success, request.failure]) {
-    if (mayConflict(ops)) writesOf(ops);
+    if (mayConflict(ops)) collectWrites(ops);
     checkIgnoreFlags(ops, undefined);
   }
 }
@@ -113,23 +113,23 @@ interface Writes {
  * Merging the smaller set into the larger keeps deep nesting as cheap as a flat transaction.
  * @throws RpcError duplicateKey
  */
-function writesOf(ops: readonly RequestOp[]): Writes {
+function collectWrites(ops: readonly RequestOp[]): Writes {
   let all: Writes = { puts: new Set(), deletes: new IntervalTree() };
   for (const { requestDeleteRange: request } of ops) {
     if (request === undefined) continue;
-    const { start, end } = keyRangeOf(request.key, request.rangeEnd);
+    const { start, end } = decodeKeyRange(request.key, request.rangeEnd);
     if (end !== undefined && start < end) all.deletes.set(start, end, true);
   }
   for (const { requestTxn: txn } of ops) {
     if (txn === undefined) continue;
     // Only one branch runs, so both may put the same key.
-    const branches = mergeWrites(writesOf(txn.success), writesOf(txn.failure));
+    const branches = mergeWrites(collectWrites(txn.success), collectWrites(txn.failure));
     checkDisjoint(branches, all);
     all = mergeWrites(all, branches);
   }
   for (const { requestPut: request } of ops) {
     if (request === undefined) continue;
-    const key = latin1Of(request.key);
+    const key = decodeLatin1(request.key);
     if (all.puts.has(key) || all.deletes.contains(key)) throw RPC_ERRORS.duplicateKey;
     all.puts.add(key);
   }
@@ -138,21 +138,21 @@ function writesOf(ops: readonly RequestOp[]): Writes {
 
 /** @throws RpcError duplicateKey if `inner` puts a key that `outer` puts or deletes. */
 function checkDisjoint(inner: Writes, outer: Writes): void {
-  const [few, many] = smallerFirst(inner.puts, outer.puts);
+  const [few, many] = orderBySize(inner.puts, outer.puts);
   for (const key of few) if (many.has(key)) throw RPC_ERRORS.duplicateKey;
   if (outer.deletes.size === 0) return;
   for (const key of inner.puts) if (outer.deletes.contains(key)) throw RPC_ERRORS.duplicateKey;
 }
 
 function mergeWrites(a: Writes, b: Writes): Writes {
-  const [fewerPuts, puts] = smallerFirst(a.puts, b.puts);
+  const [fewerPuts, puts] = orderBySize(a.puts, b.puts);
   for (const key of fewerPuts) puts.add(key);
-  const [fewerDeletes, deletes] = smallerFirst(a.deletes, b.deletes);
+  const [fewerDeletes, deletes] = orderBySize(a.deletes, b.deletes);
   fewerDeletes.forEach((start, end) => deletes.set(start, end, true));
   return { puts, deletes };
 }
 
-const smallerFirst = <T extends { readonly size: number }>(a: T, b: T): [T, T] =>
+const orderBySize = <T extends { readonly size: number }>(a: T, b: T): [T, T] =>
   a.size < b.size ? [a, b] : [b, a];
 
 /**
@@ -170,17 +170,17 @@ function checkIgnoreFlags(ops: readonly RequestOp[], deletedFrom: string | undef
       from !== undefined &&
       (requestPut.ignoreValue || requestPut.ignoreLease)
     ) {
-      if (latin1Of(requestPut.key) >= from) throw RPC_ERRORS.duplicateKey;
+      if (decodeLatin1(requestPut.key) >= from) throw RPC_ERRORS.duplicateKey;
     } else if (requestDeleteRange !== undefined) {
-      const { start, end } = keyRangeOf(requestDeleteRange.key, requestDeleteRange.rangeEnd);
-      if (end === undefined) from = lesser(from, start);
+      const { start, end } = decodeKeyRange(requestDeleteRange.key, requestDeleteRange.rangeEnd);
+      if (end === undefined) from = minKey(from, start);
     } else if (requestTxn !== undefined)
-      from = lesser(checkIgnoreFlags(requestTxn.success, from), checkIgnoreFlags(requestTxn.failure, from));
+      from = minKey(checkIgnoreFlags(requestTxn.success, from), checkIgnoreFlags(requestTxn.failure, from));
   }
   return from;
 }
 
-function lesser(a: string | undefined, b: string | undefined): string | undefined {
+function minKey(a: string | undefined, b: string | undefined): string | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return a < b ? a : b;
 }

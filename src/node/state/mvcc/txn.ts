@@ -12,12 +12,12 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, type RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
-import { compareHolds } from "./compare.ts";
-import type { View } from "./key-history.ts";
+import { catchRpcError, RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import { evaluateCompare } from "./compare.ts";
+import type { RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { checkSort, openRange } from "./range.ts";
-import { checkIgnored, checkLease, deleteRange, entryMeter, put } from "./write.ts";
+import { applyDeleteRange, applyPut, checkIgnored, checkLease, createEntryMeter } from "./write.ts";
 
 /** The branch that a transaction takes. */
 interface Path {
@@ -31,16 +31,16 @@ export type TxnOutcome = { readonly response: TxnResponse } | { readonly error: 
 
 /** Implements `KeySpace.txn`. */
 export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolean): TxnOutcome {
-  const path = runToEnd(pathOf(store, request, store.now, new StepMeter()));
-  check(path, (op) => checkPutOp(store, op));
-  for (const nested of path.nested) check(nested, (op) => checkRangeOp(store, op));
-  const error = isServing ? firstRangeError(store, path.ops) : undefined;
-  const isAnswered = isServing && error === undefined;
-  const responses = applyPath(store, path, isAnswered);
+  const path = runToEnd(choosePath(store, request, store.currentView, new StepMeter()));
+  checkPath(path, (op) => checkPutOp(store, op));
+  for (const nested of path.nested) checkPath(nested, (op) => checkRangeOp(store, op));
+  const error = isServing ? findRangeError(store, path.ops) : undefined;
+  const needsResponse = isServing && error === undefined;
+  const responses = applyPath(store, path, needsResponse);
   if (error !== undefined) return { error };
   return {
     response: {
-      header: newResponseHeader({ revision: store.visible }),
+      header: newResponseHeader({ revision: store.visibleRevision }),
       succeeded: path.succeeded,
       responses,
     },
@@ -49,46 +49,56 @@ export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolea
 
 /** Implements `KeySpace.checkTxnNow`. */
 export function checkTxnNow(store: KeyStore, request: TxnRequest): void {
-  const path = runToEnd(pathOf(store, request, store.now, new StepMeter()));
-  check(path, (op) => checkPutOp(store, op));
-  check(path, (op) => checkRangeOp(store, op));
+  const path = runToEnd(choosePath(store, request, store.currentView, new StepMeter()));
+  checkPath(path, (op) => checkPutOp(store, op));
+  checkPath(path, (op) => checkRangeOp(store, op));
 }
 
 /** Implements `KeySpace.readTxn`. */
 export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnResponse> {
-  const { now } = store;
-  const path = yield* pathOf(store, request, now, new StepMeter());
-  check(path, (op) => checkRangeOp(store, op, now));
+  const { currentView: now } = store;
+  const path = yield* choosePath(store, request, now, new StepMeter());
+  checkPath(path, (op) => checkRangeOp(store, op, now));
   const responses = applyPath(store, path, true, now);
   return { header: newResponseHeader({ revision: now.revision }), succeeded: path.succeeded, responses };
 }
 
 /** Runs the operations on the chosen path. @param view The state that a read-only transaction reads. */
-function applyPath(store: KeyStore, path: Path, isAnswered: boolean, view?: View): readonly ResponseOp[] {
+function applyPath(
+  store: KeyStore,
+  path: Path,
+  needsResponse: boolean,
+  view?: RevisionView,
+): readonly ResponseOp[] {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
-  const responses = applyOps(store, path, isAnswered ? entryMeter() : undefined, view);
+  const responses = applyOps(store, path, needsResponse ? createEntryMeter() : undefined, view);
   if (counts.ranges + counts.puts + counts.deletes > before + 1) counts.txns += 1;
   return responses;
 }
 
-function* pathOf(store: KeyStore, request: TxnRequest, view: View, meter: StepMeter): Steps<Path> {
+function* choosePath(
+  store: KeyStore,
+  request: TxnRequest,
+  view: RevisionView,
+  meter: StepMeter,
+): Steps<Path> {
   let succeeded = true;
-  for (const compare of request.compare) succeeded &&= yield* compareHolds(store, compare, view, meter);
+  for (const compare of request.compare) succeeded &&= yield* evaluateCompare(store, compare, view, meter);
   const ops = succeeded ? request.success : request.failure;
   const nested: Path[] = [];
   for (const { requestTxn } of ops)
-    if (requestTxn !== undefined) nested.push(yield* pathOf(store, requestTxn, view, meter));
+    if (requestTxn !== undefined) nested.push(yield* choosePath(store, requestTxn, view, meter));
   return { succeeded, ops, nested };
 }
 
 /** Calls `checkOp` for each operation on the path in order, descending into nested transactions. */
-function check({ ops, nested }: Path, checkOp: (op: RequestOp) => void): void {
+function checkPath({ ops, nested }: Path, checkOp: (op: RequestOp) => void): void {
   const paths = nested.values();
   for (const op of ops) {
     const path = op.requestTxn === undefined ? undefined : paths.next().value;
     if (path === undefined) checkOp(op);
-    else check(path, checkOp);
+    else checkPath(path, checkOp);
   }
 }
 
@@ -102,17 +112,17 @@ function checkPutOp(store: KeyStore, { requestPut }: RequestOp): void {
  * Checks that a range can be read. Inside a transaction, etcd compares even a negative revision with the compact
  * revision, which it does not do for a plain range.
  */
-function checkRangeOp(store: KeyStore, { requestRange }: RequestOp, now?: View): void {
+function checkRangeOp(store: KeyStore, { requestRange }: RequestOp, now?: RevisionView): void {
   if (requestRange === undefined) return;
   if (requestRange.revision < 0 && requestRange.revision < store.compactRevision) throw RPC_ERRORS.compacted;
   checkSort(requestRange);
-  if (requestRange.revision > (now?.revision ?? store.visible)) throw RPC_ERRORS.futureRevision;
-  store.readable(requestRange.revision);
+  if (requestRange.revision > (now?.revision ?? store.visibleRevision)) throw RPC_ERRORS.futureRevision;
+  store.resolveRevision(requestRange.revision);
 }
 
 /** Returns the error of the first range that cannot be read. */
-function firstRangeError(store: KeyStore, ops: readonly RequestOp[]): RpcError | undefined {
-  return rpcErrorOf(() => {
+function findRangeError(store: KeyStore, ops: readonly RequestOp[]): RpcError | undefined {
+  return catchRpcError(() => {
     for (const op of ops) checkRangeOp(store, op);
   });
 }
@@ -125,7 +135,7 @@ function applyOps(
   store: KeyStore,
   { ops, nested }: Path,
   meter: StepMeter | undefined,
-  view: View | undefined,
+  view: RevisionView | undefined,
 ): readonly ResponseOp[] {
   const paths = nested.values();
   return ops.map((op) => {
@@ -134,9 +144,10 @@ function applyOps(
       store.counts.ranges += 1;
       return newResponseOp({ responseRange: openRange(store, op.requestRange, meter, view) });
     }
-    if (op.requestPut !== undefined) return newResponseOp({ responsePut: put(store, op.requestPut, meter) });
+    if (op.requestPut !== undefined)
+      return newResponseOp({ responsePut: applyPut(store, op.requestPut, meter) });
     if (op.requestDeleteRange !== undefined)
-      return newResponseOp({ responseDeleteRange: deleteRange(store, op.requestDeleteRange, meter) });
+      return newResponseOp({ responseDeleteRange: applyDeleteRange(store, op.requestDeleteRange, meter) });
     const path = op.requestTxn === undefined ? undefined : paths.next().value;
     if (path === undefined) return newResponseOp();
     const responses = applyOps(store, path, meter, view);

@@ -4,7 +4,7 @@ import { concatBytes } from "#lib/bytes/bytes.ts";
 import { EventType, newKeyValue, writeEvent } from "#wire/proto/gen/kv.ts";
 import { emptyWriter } from "#wire/proto/wire.ts";
 import type { KeyChange } from "./key-store.ts";
-import { keyOf } from "./key-value.ts";
+import { getStoredKey } from "./key-value.ts";
 
 /** The field number of WatchResponse.events. */
 const EVENTS_FIELD = 11;
@@ -23,7 +23,7 @@ export interface WatchEvent {
  * Encodes a change as a watch event.
  * @param previous The encoded previous KeyValue, if it exists and the watch wants it.
  */
-export function watchEvent(
+export function encodeWatchEvent(
   { main, isTombstone, stored }: KeyChange,
   previous: Uint8Array | undefined,
 ): WatchEvent {
@@ -31,7 +31,7 @@ export function watchEvent(
   const body = writer.begin(EVENTS_FIELD);
   writeEvent(writer, {
     type: isTombstone ? EventType.delete : EventType.put,
-    kv: isTombstone ? newKeyValue({ key: keyOf(stored), modRevision: main }) : { encoded: stored },
+    kv: isTombstone ? newKeyValue({ key: getStoredKey(stored), modRevision: main }) : { encoded: stored },
     prevKv: previous === undefined ? undefined : { encoded: previous },
   });
   writer.end(body);
@@ -73,7 +73,7 @@ export class WatchBatch {
 }
 
 /** Splits events into batches of bounded size, but never within a revision. */
-export function batchesOf(revision: number, events: readonly WatchEvent[]): readonly WatchBatch[] {
+export function splitIntoBatches(revision: number, events: readonly WatchEvent[]): readonly WatchBatch[] {
   const batches: WatchBatch[] = [];
   let first = 0;
   let bytes = 0;

@@ -1,6 +1,6 @@
 /** Watches with the same range and options form a group, so that each event is matched and encoded once. Pure. */
 
-import { type KeyRange, keyRange } from "#wire/proto/key-range.ts";
+import { type KeyRange, toKeyRange } from "#wire/proto/key-range.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import type { KeyChange } from "./key-store.ts";
 
@@ -23,8 +23,8 @@ export interface GroupKind {
   readonly prevKv: boolean;
 }
 
-export const kindOf = ({ key, rangeEnd, noPut, noDelete, prevKv }: WatchOptions): GroupKind => ({
-  range: keyRange(key, rangeEnd),
+export const toGroupKind = ({ key, rangeEnd, noPut, noDelete, prevKv }: WatchOptions): GroupKind => ({
+  range: toKeyRange(key, rangeEnd),
   noPut,
   noDelete,
   prevKv,
@@ -39,13 +39,13 @@ export class GroupIndex<T extends { readonly kind: GroupKind }> {
   readonly #byRange = new IntervalTree<T[]>();
 
   get(kind: GroupKind): T | undefined {
-    return this.#at(kind.range)?.find((group) => isSame(group.kind, kind));
+    return this.#getGroups(kind.range)?.find((group) => isSame(group.kind, kind));
   }
 
   /** The index must not have a group of the same kind. */
   add(group: T): void {
     const { range } = group.kind;
-    const groups = this.#at(range);
+    const groups = this.#getGroups(range);
     if (groups !== undefined) groups.push(group);
     else if (range.isSingle) this.#byKey.set(range.start, [group]);
     else this.#byRange.set(range.start, range.end, [group]);
@@ -53,7 +53,7 @@ export class GroupIndex<T extends { readonly kind: GroupKind }> {
 
   delete(group: T): void {
     const { range } = group.kind;
-    const groups = this.#at(range) ?? [];
+    const groups = this.#getGroups(range) ?? [];
     groups.splice(groups.indexOf(group), 1);
     if (groups.length > 0) return;
     if (range.isSingle) this.#byKey.delete(range.start);
@@ -76,7 +76,7 @@ export class GroupIndex<T extends { readonly kind: GroupKind }> {
     });
   }
 
-  #at({ isSingle, start, end }: KeyRange): T[] | undefined {
+  #getGroups({ isSingle, start, end }: KeyRange): T[] | undefined {
     return isSingle ? this.#byKey.get(start) : this.#byRange.get(start, end);
   }
 }

@@ -13,12 +13,12 @@ import type { KeyChange } from "./key-store.ts";
 import {
   BATCH_BYTES,
   BATCH_REVISIONS,
-  batchesOf,
+  encodeWatchEvent,
+  splitIntoBatches,
   WatchBatch,
   type WatchEvent,
-  watchEvent,
 } from "./watch-event.ts";
-import { GroupIndex, type GroupKind, kindOf, passesFilters, type WatchOptions } from "./watch-group.ts";
+import { GroupIndex, type GroupKind, passesFilters, toGroupKind, type WatchOptions } from "./watch-group.ts";
 
 export type { WatchBatch, WatchEvent } from "./watch-event.ts";
 
@@ -46,9 +46,9 @@ export interface WatchReceiver {
   readonly isReady: boolean;
   /** Like `isReady`, for a batch of this size. */
   hasRoomFor?(bytes: number): boolean;
-  events(watch: Watch, batch: WatchBatch): void;
+  onEvents(watch: Watch, batch: WatchBatch): void;
   /** The watch has ended because it needs compacted revisions. It does not need to be cancelled. */
-  compacted(watch: Watch, compactRevision: number): void;
+  onCompacted(watch: Watch, compactRevision: number): void;
 }
 
 /** One client watch. Code outside the hub should read only `isSynced`. */
@@ -107,7 +107,7 @@ export class WatchHub {
   constructor(keySpace: KeySpace) {
     this.#keySpace = keySpace;
     this.#flushedRevision = keySpace.revision;
-    keySpace.onChange = (change) => this.#changed(change);
+    keySpace.onChange = (change) => this.#handleChange(change);
   }
 
   get watchCount(): number {
@@ -128,7 +128,7 @@ export class WatchHub {
     const { revision } = this.#keySpace;
     const isBehind = options.startRevision > 0 && options.startRevision <= revision;
     const next = isBehind ? options.startRevision : Math.max(options.startRevision, revision + 1);
-    const watch = new Watch(kindOf(options), receiver, next);
+    const watch = new Watch(toGroupKind(options), receiver, next);
     if (isBehind) this.#addUnsynced(watch);
     else this.#join(watch);
     return watch;
@@ -149,7 +149,7 @@ export class WatchHub {
     for (const group of dirty) {
       const { pending } = group;
       group.pending = [];
-      for (const batch of batchesOf(this.#flushedRevision, pending))
+      for (const batch of splitIntoBatches(this.#flushedRevision, pending))
         for (const watch of group.watches) {
           this.#deliver(watch, batch, bytesLeft > 0);
           bytesLeft -= batch.bytes;
@@ -201,7 +201,7 @@ export class WatchHub {
     const flushedRevision = this.#flushedRevision;
     this.#keySpace = keySpace;
     this.#flushedRevision = keySpace.revision;
-    keySpace.onChange = (change) => this.#changed(change);
+    keySpace.onChange = (change) => this.#handleChange(change);
     const behind: Watch[] = [];
     for (const { watches } of this.#groups.all())
       for (const watch of watches) {
@@ -214,7 +214,7 @@ export class WatchHub {
     }
   }
 
-  #changed(change: KeyChange): void {
+  #handleChange(change: KeyChange): void {
     if (this.#groupedCount === 0) return;
     let plain: WatchEvent | undefined;
     let withPrevious: WatchEvent | undefined;
@@ -224,10 +224,10 @@ export class WatchHub {
       if (!passesFilters(group.kind, change)) return;
       let event: WatchEvent;
       if (group.kind.prevKv) {
-        withPrevious ??= watchEvent(change, this.#previousOf(change));
+        withPrevious ??= encodeWatchEvent(change, this.#readPrevious(change));
         event = withPrevious;
       } else {
-        plain ??= watchEvent(change, undefined);
+        plain ??= encodeWatchEvent(change, undefined);
         event = plain;
       }
       if (group.pending.length === 0) this.#dirty.push(group);
@@ -235,13 +235,13 @@ export class WatchHub {
     });
     if (extraMatches <= 0) return;
     this.#matchesLeft -= extraMatches;
-    if (this.#matchesLeft < 0) this.#leaveToHistory(change);
+    if (this.#matchesLeft < 0) this.#unsyncGroups(change);
   }
 
   /**
    * Marks all watches whose range contains the key as unsynced, so that the next change does not visit their groups.
    */
-  #leaveToHistory({ key, main }: KeyChange): void {
+  #unsyncGroups({ key, main }: KeyChange): void {
     const groups: Group[] = [];
     this.#groups.forEachContaining(key, (group) => groups.push(group));
     for (const group of groups) {
@@ -255,8 +255,8 @@ export class WatchHub {
     }
   }
 
-  #previousOf({ isCreate, main, key }: KeyChange): Uint8Array | undefined {
-    return isCreate ? undefined : this.#keySpace.storedBefore(main, key);
+  #readPrevious({ isCreate, main, key }: KeyChange): Uint8Array | undefined {
+    return isCreate ? undefined : this.#keySpace.readStoredBefore(main, key);
   }
 
   /** Delivers live events to a grouped watch. */
@@ -264,8 +264,8 @@ export class WatchHub {
     // The watch may have been created after some of these events, or may start at a future revision.
     const unseen = batch.from(watch.next);
     if (unseen === undefined) return;
-    if (hasTime && takes(watch.receiver, unseen)) {
-      watch.receiver.events(watch, unseen);
+    if (hasTime && canReceive(watch.receiver, unseen)) {
+      watch.receiver.onEvents(watch, unseen);
       return;
     }
     watch.next = unseen.firstRevision;
@@ -286,7 +286,7 @@ export class WatchHub {
         this.#block(watch);
       } else if (watch.next < compactRevision) {
         this.#unsynced.delete(watch);
-        watch.receiver.compacted(watch, compactRevision);
+        watch.receiver.onCompacted(watch, compactRevision);
       } else chosen.push(watch);
       if (seen === SLICE_WATCHES) break;
     }
@@ -309,7 +309,7 @@ export class WatchHub {
     let bytes = 0;
     let held = 0;
     let last = from - 1;
-    for (const change of keySpace.changesSince(from)) {
+    for (const change of keySpace.readChangesSince(from)) {
       if (change.main !== last) {
         if (revisions === BATCH_REVISIONS || bytes >= BATCH_BYTES) return last;
         revisions += 1;
@@ -324,12 +324,12 @@ export class WatchHub {
         held += 1;
         if (kind.prevKv) {
           if (withPrevious === undefined) {
-            withPrevious = watchEvent(change, this.#previousOf(change));
+            withPrevious = encodeWatchEvent(change, this.#readPrevious(change));
             bytes += withPrevious.field.length - change.stored.length;
           }
           events.push(withPrevious);
         } else {
-          plain ??= watchEvent(change, undefined);
+          plain ??= encodeWatchEvent(change, undefined);
           events.push(plain);
         }
       });
@@ -338,7 +338,7 @@ export class WatchHub {
         groups.delete(group);
         held -= group.events.length;
       }
-      if (!meter.ends(CHANGE_BYTES + (withPrevious?.field ?? change.stored).length)) continue;
+      if (!meter.shouldYield(CHANGE_BYTES + (withPrevious?.field ?? change.stored).length)) continue;
       yield;
       if (this.#keySpace !== keySpace || keySpace.compactRevision > from) return undefined;
     }
@@ -354,7 +354,7 @@ export class WatchHub {
   ): Steps<void> {
     const batch = events.length === 0 ? undefined : new WatchBatch(this.#keySpace.revision, events);
     for (const watch of watches) {
-      if (meter.ends(batch?.bytes)) yield;
+      if (meter.shouldYield(batch?.bytes)) yield;
       // The watch may have been cancelled meanwhile, or may start after this slice.
       if (!this.#unsynced.has(watch)) continue;
       if (watch.next > read) {
@@ -363,14 +363,14 @@ export class WatchHub {
       }
       this.#unsynced.delete(watch);
       const unseen = batch?.from(watch.next);
-      if (unseen !== undefined && !takes(watch.receiver, unseen)) {
+      if (unseen !== undefined && !canReceive(watch.receiver, unseen)) {
         this.#block(watch);
         continue;
       }
       watch.next = read + 1;
       if (read >= this.#keySpace.revision) this.#join(watch);
       else this.#unsynced.add(watch);
-      if (unseen !== undefined) watch.receiver.events(watch, unseen);
+      if (unseen !== undefined) watch.receiver.onEvents(watch, unseen);
     }
   }
 
@@ -417,5 +417,5 @@ export class WatchHub {
   }
 }
 
-const takes = (receiver: WatchReceiver, batch: WatchBatch): boolean =>
+const canReceive = (receiver: WatchReceiver, batch: WatchBatch): boolean =>
   receiver.isReady && receiver.hasRoomFor?.(batch.bytes) !== false;

@@ -3,7 +3,7 @@
  * Source: etcd `server/etcdserver/apply.go` (Put, DeleteRange, checkRequestPut).
  */
 
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { STEP_BYTES, StepMeter } from "#lib/limits/steps.ts";
 import {
   type DeleteRangeRequest,
@@ -13,7 +13,7 @@ import {
   type PutRequest,
   type PutResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { keyRangeOf } from "#wire/proto/key-range.ts";
+import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
@@ -27,7 +27,7 @@ export function checkLease(store: KeyStore, { lease }: PutRequest): void {
 /** ignore_value and ignore_lease require an existing key. @throws RpcError keyNotFound */
 export function checkIgnored(store: KeyStore, request: PutRequest): void {
   if (!request.ignoreValue && !request.ignoreLease) return;
-  if (store.index.get(latin1Of(request.key))?.isLive !== true) throw RPC_ERRORS.keyNotFound;
+  if (store.index.get(decodeLatin1(request.key))?.isLive !== true) throw RPC_ERRORS.keyNotFound;
 }
 
 /** The response to a put or a deletion, which may be incomplete. */
@@ -43,7 +43,7 @@ export type OpenWrite<Response> = Response & {
 const ENTRY_READ_BYTES = 16_384;
 
 /** Returns a meter whose first step has room for only `ENTRY_READ_BYTES`. */
-export function entryMeter(): StepMeter {
+export function createEntryMeter(): StepMeter {
   const meter = new StepMeter();
   meter.add(STEP_BYTES - ENTRY_READ_BYTES);
   return meter;
@@ -53,12 +53,12 @@ export function entryMeter(): StepMeter {
  * Applies a put, which must have passed `checkLease` and `checkIgnored`.
  * @param meter Undefined if no client is waiting for the response.
  */
-export function put(
+export function applyPut(
   store: KeyStore,
   request: PutRequest,
   meter: StepMeter | undefined,
 ): OpenWrite<PutResponse> {
-  const key = latin1Of(request.key);
+  const key = decodeLatin1(request.key);
   let { value, lease } = request;
   const previous =
     request.prevKv && meter !== undefined
@@ -67,21 +67,21 @@ export function put(
   if (request.ignoreValue || request.ignoreLease) {
     const before = store.index.get(key);
     // If the key is missing, the same transaction has deleted it. etcd crashes permanently in this case.
-    const kept = before?.isLive === true ? store.current(before) : undefined;
+    const kept = before?.isLive === true ? store.readCurrent(before) : undefined;
     if (request.ignoreValue) value = kept?.value ?? EMPTY_BYTES;
     if (request.ignoreLease) lease = kept?.lease ?? 0n;
   }
   store.put(key, request.key, value, lease);
   store.counts.puts += 1;
   store.counts.putBytes += key.length + value.length;
-  const header = newResponseHeader({ revision: store.visible });
+  const header = newResponseHeader({ revision: store.visibleRevision });
   return previous?.rest === undefined
     ? { header, prevKv: previous?.kvs[0] }
     : { header, prevKv: undefined, previous };
 }
 
 /** Deletes the keys of a range. @param meter Undefined if no client is waiting for the response. */
-export function deleteRange(
+export function applyDeleteRange(
   store: KeyStore,
   request: DeleteRangeRequest,
   meter: StepMeter | undefined,
@@ -90,9 +90,9 @@ export function deleteRange(
   store.counts.deletes += 1;
   const previous =
     prevKv && meter !== undefined ? openRange(store, newRangeRequest({ key, rangeEnd }), meter) : undefined;
-  const found = store.live(keyRangeOf(key, rangeEnd));
+  const found = store.listLive(decodeKeyRange(key, rangeEnd));
   for (const history of found) store.delete(history);
-  const header = newResponseHeader({ revision: store.visible });
+  const header = newResponseHeader({ revision: store.visibleRevision });
   return previous?.rest === undefined
     ? { header, deleted: found.length, prevKvs: previous?.kvs ?? [] }
     : { header, deleted: found.length, prevKvs: [], previous };

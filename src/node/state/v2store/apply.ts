@@ -19,11 +19,11 @@ export function applyRequest(
   const { path, val, dir, recursive } = request;
   switch (request.method) {
     case "POST":
-      return store.create(path, dir, val, true, ttlOf(request), now);
+      return store.create(path, dir, val, true, getTtlOptions(request), now);
     case "PUT":
       return put(store, request, now);
     case "DELETE":
-      return isCompared(request)
+      return hasCondition(request)
         ? store.compareAndDelete(path, request.prevValue, request.prevIndex, now)
         : store.delete(path, dir, recursive, now);
     case "QGET":
@@ -43,14 +43,14 @@ export function applyRequest(
 
 function put(store: TreeStore, request: Request, now: Nanoseconds): Event | V2Error {
   const { path, val, dir, prevValue, prevIndex, prevExist } = request;
-  const ttl = ttlOf(request);
+  const ttl = getTtlOptions(request);
   if (prevExist === false) return store.create(path, dir, val, false, ttl, now);
-  if (isCompared(request)) return store.compareAndSwap(path, prevValue, prevIndex, val, ttl, now);
+  if (hasCondition(request)) return store.compareAndSwap(path, prevValue, prevIndex, val, ttl, now);
   return prevExist === true ? store.update(path, val, ttl, now) : store.set(path, dir, val, ttl, now);
 }
 
-const isCompared = ({ prevValue, prevIndex }: Request): boolean => prevValue !== "" || prevIndex > 0;
+const hasCondition = ({ prevValue, prevIndex }: Request): boolean => prevValue !== "" || prevIndex > 0;
 
-function ttlOf({ expiration, refresh }: Request): TtlOptions {
+function getTtlOptions({ expiration, refresh }: Request): TtlOptions {
   return { expiration: expiration === 0n ? undefined : expiration, refresh: refresh === true };
 }

@@ -68,8 +68,8 @@ export class EventHistory {
  * 2,000 copies of one large value into a snapshot.
  */
 function withoutValues(event: Event): Event {
-  const emptied = (node: NodeView): NodeView => ({ ...node, value: node.value && "" });
-  return { ...event, node: emptied(event.node), prevNode: event.prevNode && emptied(event.prevNode) };
+  const clearValue = (node: NodeView): NodeView => ({ ...node, value: node.value && "" });
+  return { ...event, node: clearValue(event.node), prevNode: event.prevNode && clearValue(event.prevNode) };
 }
 
 function matches(

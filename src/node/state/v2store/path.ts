@@ -15,7 +15,7 @@ export function cleanPath(path: string): string {
 }
 
 /** Returns the last path component, which is empty for `/`. */
-export function nameOf(path: string): string {
+export function getBaseName(path: string): string {
   return path.slice(path.lastIndexOf("/") + 1);
 }
 
@@ -28,13 +28,13 @@ export function compareAsBytes(a: string, b: string, from = 0): number {
   for (let at = from; at < shared; at += 1) {
     const x = a.charCodeAt(at);
     const y = b.charCodeAt(at);
-    if (x !== y) return byteRank(x) - byteRank(y);
+    if (x !== y) return getByteRank(x) - getByteRank(y);
   }
   return a.length - b.length;
 }
 
 /** Surrogates encode the highest code points, so they rank above all other units. */
-function byteRank(unit: number): number {
+function getByteRank(unit: number): number {
   if (unit < 0xd800) return unit;
   return unit >= 0xe000 ? unit - 0x800 : unit + 0x2000;
 }

@@ -2,7 +2,7 @@
  * Parses a v2 store snapshot from etcd 3.4, 3.5 or quorate. Fields may come in any order, and unknown ones are skipped.
  * The history and the statistics are optional, because storage tools omit them. Pure.
  */
-import { orRefusal, RefusedError } from "#lib/errors.ts";
+import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { parseGoTime } from "#lib/go/json.ts";
 import { JsonReader } from "#lib/json-reader.ts";
 import { ACTIONS, type Action, type Event, type NodeView } from "./event.ts";
@@ -13,12 +13,12 @@ import { Children, TreeNode } from "./tree-node.ts";
 
 /** @throws RefusedError v2_snapshot */
 export function readStore(saved: Uint8Array): StoreState {
-  const state = orRefusal(() => new StoreReader(saved).read());
-  if (state instanceof RefusedError) throw refused(state.message, { cause: state });
+  const state = catchRejection(() => new StoreReader(saved).read());
+  if (state instanceof RefusedError) throw invalidSnapshotError(state.message, { cause: state });
   return state;
 }
 
-function refused(what: string, options?: ErrorOptions): RefusedError {
+function invalidSnapshotError(what: string, options?: ErrorOptions): RefusedError {
   return new RefusedError("v2_snapshot", `invalid v2 store snapshot: ${what}`, options);
 }
 
@@ -51,38 +51,38 @@ class StoreReader {
     let history: SavedHistory | undefined;
     let stats = emptyStats();
     for (const key of json.keys()) {
-      if (key === "Root") root = this.#tree();
+      if (key === "Root") root = this.#readTree();
       else if (key === "CurrentIndex") index = json.safeInteger();
-      else if (key === "WatcherHub") history = this.#watcherHub();
-      else if (key === "Stats") stats = this.#stats();
-      else if (key === "CurrentVersion") this.#version();
+      else if (key === "WatcherHub") history = this.#readWatcherHub();
+      else if (key === "Stats") stats = this.#readStats();
+      else if (key === "CurrentVersion") this.#checkVersion();
       else json.skip();
     }
     json.end();
-    if (root === undefined) throw refused("it has no Root");
-    if (root.children === undefined) throw refused("its Root is a file");
-    if (index === undefined) throw refused("it has no CurrentIndex");
+    if (root === undefined) throw invalidSnapshotError("it has no Root");
+    if (root.children === undefined) throw invalidSnapshotError("its Root is a file");
+    if (index === undefined) throw invalidSnapshotError("it has no CurrentIndex");
     return { root, index, history: history ?? new EventHistory().save(), stats };
   }
 
-  #version(): void {
+  #checkVersion(): void {
     const version = this.#json.safeInteger();
     if (version !== STORE_VERSION)
-      throw refused(`its version is ${version}, but only ${STORE_VERSION} is supported`);
+      throw invalidSnapshotError(`its version is ${version}, but only ${STORE_VERSION} is supported`);
   }
 
   /** Reads the tree with an explicit stack, because a deep path could overflow the call stack. */
-  #tree(): TreeNode {
+  #readTree(): TreeNode {
     const json = this.#json;
-    const open: OpenNode[] = [this.#open("/", "")];
+    const open: OpenNode[] = [this.#openNode("/", "")];
     for (;;) {
       const node = open.at(-1);
-      if (node === undefined) throw refused("its tree is malformed");
+      if (node === undefined) throw invalidSnapshotError("its tree is malformed");
       const key = json.key();
       if (node.isAmongChildren) {
         if (key === undefined) node.isAmongChildren = false;
         else if (!json.skipNull())
-          open.push(this.#open(node.path === "/" ? `/${key}` : `${node.path}/${key}`, key));
+          open.push(this.#openNode(node.path === "/" ? `/${key}` : `${node.path}/${key}`, key));
       } else if (key === undefined) {
         open.pop();
         const { path, name, value, children, created, modified, expiration } = node;
@@ -92,12 +92,12 @@ class StoreReader {
         if (parent === undefined) return done;
         parent.children?.entries.set(name, done);
       } else {
-        this.#nodeField(node, key);
+        this.#readNodeField(node, key);
       }
     }
   }
 
-  #open(path: string, name: string): OpenNode {
+  #openNode(path: string, name: string): OpenNode {
     this.#json.enterObject();
     return {
       path,
@@ -111,7 +111,7 @@ class StoreReader {
     };
   }
 
-  #nodeField(node: OpenNode, key: string): void {
+  #readNodeField(node: OpenNode, key: string): void {
     const json = this.#json;
     switch (key) {
       case "CreatedIndex":
@@ -121,7 +121,7 @@ class StoreReader {
         node.modified = json.safeInteger();
         return;
       case "ExpireTime":
-        node.expiration = this.#time();
+        node.expiration = this.#readTime();
         return;
       case "Value":
         node.value = json.string();
@@ -138,26 +138,26 @@ class StoreReader {
     }
   }
 
-  #time(): bigint | undefined {
+  #readTime(): bigint | undefined {
     const text = this.#json.string();
     if (text === PERMANENT) return undefined;
     const time = parseGoTime(text);
-    if (time === undefined) throw refused(`${JSON.stringify(text)} is not a valid time`);
+    if (time === undefined) throw invalidSnapshotError(`${JSON.stringify(text)} is not a valid time`);
     return time;
   }
 
-  #watcherHub(): SavedHistory | undefined {
+  #readWatcherHub(): SavedHistory | undefined {
     const json = this.#json;
     let history: SavedHistory | undefined;
     if (json.skipNull()) return undefined;
     for (const key of json.keys()) {
-      if (key === "EventHistory" && json.kind === "object") history = this.#history();
+      if (key === "EventHistory" && json.kind === "object") history = this.#readHistory();
       else json.skip();
     }
     return history;
   }
 
-  #history(): SavedHistory {
+  #readHistory(): SavedHistory {
     const json = this.#json;
     let queue = EMPTY_QUEUE;
     let startIndex = 0;
@@ -165,7 +165,7 @@ class StoreReader {
     for (const key of json.keys()) {
       if (key === "StartIndex") startIndex = json.safeInteger();
       else if (key === "LastIndex") lastIndex = json.safeInteger();
-      else if (key === "Queue") queue = this.#queue();
+      else if (key === "Queue") queue = this.#readQueue();
       else json.skip();
     }
     const { events, size, front, back, capacity } = queue;
@@ -181,7 +181,7 @@ class StoreReader {
     return rebuilt.save();
   }
 
-  #queue(): Queue {
+  #readQueue(): Queue {
     const json = this.#json;
     const queue = { ...EMPTY_QUEUE };
     for (const key of json.keys()) {
@@ -191,30 +191,31 @@ class StoreReader {
       else if (key === "Capacity") queue.capacity = json.safeInteger();
       else if (key !== "Events") json.skip();
       else if (!json.skipNull())
-        queue.events = json.list(() => (json.skipNull() ? undefined : this.#event()));
+        queue.events = json.list(() => (json.skipNull() ? undefined : this.#readEvent()));
     }
     return queue;
   }
 
-  #event(): Event {
+  #readEvent(): Event {
     const json = this.#json;
     let action: Action | undefined;
     let node: NodeView | undefined;
     let prevNode: NodeView | undefined;
     let refresh = false;
     for (const key of json.keys()) {
-      if (key === "action") action = actionNamed(json.string());
-      else if (key === "node") node = this.#view();
-      else if (key === "prevNode") prevNode = json.skipNull() ? undefined : this.#view();
+      if (key === "action") action = parseAction(json.string());
+      else if (key === "node") node = this.#readNodeView();
+      else if (key === "prevNode") prevNode = json.skipNull() ? undefined : this.#readNodeView();
       else if (key === "refresh") refresh = json.boolean();
       else json.skip();
     }
-    if (action === undefined || node === undefined) throw refused("an event has no action or no node");
+    if (action === undefined || node === undefined)
+      throw invalidSnapshotError("an event has no action or no node");
     return { action, node, prevNode, etcdIndex: node.modifiedIndex, refresh };
   }
 
   /** Reads an event's node. Events in the history never list child nodes. */
-  #view(): NodeView {
+  #readNodeView(): NodeView {
     const json = this.#json;
     let key = "";
     let value: string | undefined;
@@ -227,7 +228,7 @@ class StoreReader {
       if (field === "key") key = json.string();
       else if (field === "value") value = json.string();
       else if (field === "dir") dir = json.boolean();
-      else if (field === "expiration") expiration = this.#time();
+      else if (field === "expiration") expiration = this.#readTime();
       else if (field === "ttl") ttl = json.safeInteger();
       else if (field === "modifiedIndex") modifiedIndex = json.safeInteger();
       else if (field === "createdIndex") createdIndex = json.safeInteger();
@@ -236,7 +237,7 @@ class StoreReader {
     return { key, value, dir, expiration, ttl, nodes: undefined, modifiedIndex, createdIndex };
   }
 
-  #stats(): Stats {
+  #readStats(): Stats {
     const json = this.#json;
     const stats = emptyStats();
     if (json.skipNull()) return stats;
@@ -252,8 +253,8 @@ function isStatName(name: string): name is StatName {
   return (STAT_NAMES as readonly string[]).includes(name);
 }
 
-function actionNamed(name: string): Action {
+function parseAction(name: string): Action {
   const action = ACTIONS.find((known) => known === name);
-  if (action === undefined) throw refused(`${JSON.stringify(name)} is not a valid action`);
+  if (action === undefined) throw invalidSnapshotError(`${JSON.stringify(name)} is not a valid action`);
   return action;
 }

@@ -7,9 +7,9 @@
  */
 
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { goString, goTime } from "#lib/go/json.ts";
+import { formatGoTime, toGoJsonString } from "#lib/go/json.ts";
 import type { SavedHistory } from "./event-history.ts";
-import { compareAsBytes, nameOf } from "./path.ts";
+import { compareAsBytes, getBaseName } from "./path.ts";
 import { renderSavedEvent } from "./render.ts";
 import { renderStats, type Stats } from "./statistics.ts";
 import type { Children, TreeNode } from "./tree-node.ts";
@@ -46,7 +46,7 @@ export class SnapshotWriter implements IterableIterator<Uint8Array> {
   /** @param number Identifies this snapshot, and must be greater than all earlier numbers. */
   constructor(number: number, state: StoreState) {
     this.#number = number;
-    this.#texts = textsOf(state, number);
+    this.#texts = renderSnapshot(state, number);
   }
 
   /** Once this is true, the store can stop calling `preserve`. */
@@ -57,9 +57,9 @@ export class SnapshotWriter implements IterableIterator<Uint8Array> {
   /** Call it before changing the entry `name` of `children`. */
   preserve(children: Children, name: string): void {
     if (children.seenBy === this.#number) return;
-    if (children.before === undefined || children.beforeOf !== this.#number) {
+    if (children.before === undefined || children.beforeSnapshot !== this.#number) {
       children.before = new Map();
-      children.beforeOf = this.#number;
+      children.beforeSnapshot = this.#number;
     }
     if (!children.before.has(name)) children.before.set(name, children.entries.get(name));
   }
@@ -101,10 +101,13 @@ interface Level {
   next: number;
 }
 
-function* textsOf({ root, index, history, stats }: StoreState, number: number): Generator<string, undefined> {
-  let text = `{"Root":${headOf(root)}`;
+function* renderSnapshot(
+  { root, index, history, stats }: StoreState,
+  number: number,
+): Generator<string, undefined> {
+  let text = `{"Root":${renderHead(root)}`;
   const levels: Level[] = [];
-  if (root.children !== undefined) levels.push({ nodes: nodesAsOf(root.children, number), next: 0 });
+  if (root.children !== undefined) levels.push({ nodes: listSnapshotNodes(root.children, number), next: 0 });
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
     const node = level.nodes[level.next];
     if (node === undefined) {
@@ -112,9 +115,10 @@ function* textsOf({ root, index, history, stats }: StoreState, number: number): 
       levels.pop();
       continue;
     }
-    text += `${level.next === 0 ? "" : ","}${goString(nameOf(node.path))}:${headOf(node)}`;
+    text += `${level.next === 0 ? "" : ","}${toGoJsonString(getBaseName(node.path))}:${renderHead(node)}`;
     level.next += 1;
-    if (node.children !== undefined) levels.push({ nodes: nodesAsOf(node.children, number), next: 0 });
+    if (node.children !== undefined)
+      levels.push({ nodes: listSnapshotNodes(node.children, number), next: 0 });
     if (text.length >= PIECE_LENGTH) {
       yield text;
       text = "";
@@ -137,27 +141,27 @@ function* textsOf({ root, index, history, stats }: StoreState, number: number): 
 }
 
 /** Renders a whole file, or a directory up to its children. */
-function headOf({ path, value, children, createdIndex, modifiedIndex, expiration }: TreeNode): string {
+function renderHead({ path, value, children, createdIndex, modifiedIndex, expiration }: TreeNode): string {
   return (
-    `{"Path":${goString(path)},"CreatedIndex":${createdIndex},"ModifiedIndex":${modifiedIndex},` +
-    `"ExpireTime":"${expiration === undefined ? PERMANENT : goTime(expiration)}",` +
-    (children === undefined ? `"Value":${goString(value)},"Children":null}` : '"Value":"","Children":{')
+    `{"Path":${toGoJsonString(path)},"CreatedIndex":${createdIndex},"ModifiedIndex":${modifiedIndex},` +
+    `"ExpireTime":"${expiration === undefined ? PERMANENT : formatGoTime(expiration)}",` +
+    (children === undefined ? `"Value":${toGoJsonString(value)},"Children":null}` : '"Value":"","Children":{')
   );
 }
 
 /** Returns a directory's nodes as of the start of snapshot `number`, and marks the directory as visited. */
-function nodesAsOf(children: Children, number: number): TreeNode[] {
+function listSnapshotNodes(children: Children, number: number): TreeNode[] {
   const { entries } = children;
-  const before = children.beforeOf === number ? children.before : undefined;
+  const before = children.beforeSnapshot === number ? children.before : undefined;
   children.seenBy = number;
   children.before = undefined;
   let nodes = [...entries.values()];
   if (before !== undefined) {
-    nodes = nodes.filter((node) => !before.has(nameOf(node.path)));
+    nodes = nodes.filter((node) => !before.has(getBaseName(node.path)));
     for (const node of before.values()) if (node !== undefined) nodes.push(node);
   }
   const [first] = nodes;
   if (first === undefined || nodes.length > SORTED_CHILDREN_MAX) return nodes;
-  const shared = first.path.length - nameOf(first.path).length;
+  const shared = first.path.length - getBaseName(first.path).length;
   return nodes.toSorted((a, b) => compareAsBytes(a.path, b.path, shared));
 }

@@ -25,7 +25,7 @@ export const STAT_NAMES = [
 export type StatName = (typeof STAT_NAMES)[number];
 export type Stats = Record<StatName, number>;
 
-export type Write = "set" | "delete" | "update" | "create" | "compareAndSwap" | "compareAndDelete";
+export type WriteOperation = "set" | "delete" | "update" | "create" | "compareAndSwap" | "compareAndDelete";
 
 export interface OperationCount {
   readonly succeeded: number;
@@ -33,9 +33,9 @@ export interface OperationCount {
 }
 
 /** Counters since the start of the process. The numbers in `Stats`, by contrast, are saved with the store. */
-export interface StoreMetrics {
+export interface V2StoreMetrics {
   readonly reads: Readonly<Record<"get" | "getRecursive", OperationCount>>;
-  readonly writes: Readonly<Record<Write, OperationCount>>;
+  readonly writes: Readonly<Record<WriteOperation, OperationCount>>;
   readonly expires: number;
   readonly watchRequests: number;
   /** The number of open watches. */
@@ -49,7 +49,7 @@ class Count implements OperationCount {
   readonly #success: StatName;
   readonly #failure: StatName;
 
-  constructor(name: "gets" | "sets" | Exclude<Write, "set">) {
+  constructor(name: "gets" | "sets" | Exclude<WriteOperation, "set">) {
     this.#success = `${name}Success`;
     this.#failure = `${name}Fail`;
   }
@@ -76,26 +76,26 @@ export class Statistics {
   #expires = 0;
   #watchRequests = 0;
 
-  read(recursive: boolean, ok: boolean): void {
+  countRead(recursive: boolean, ok: boolean): void {
     (recursive ? this.#reads.getRecursive : this.#reads.get).add(ok, this.stats);
   }
 
-  write(write: Write, ok: boolean): void {
+  countWrite(write: WriteOperation, ok: boolean): void {
     this.#writes[write].add(ok, this.stats);
   }
 
   /** Counts a write that failed because its parent is a file. etcd counts it twice, the first time always as a set. */
-  belowFile(write: Write): void {
+  countWriteBelowFile(write: WriteOperation): void {
     this.stats.setsFail += 1;
     this.#writes[write].failed += 1;
   }
 
-  expired(): void {
+  countExpiry(): void {
     this.stats.expireCount += 1;
     this.#expires += 1;
   }
 
-  watchRequested(): void {
+  countWatchRequest(): void {
     this.#watchRequests += 1;
   }
 
@@ -103,7 +103,7 @@ export class Statistics {
     Object.assign(this.stats, saved);
   }
 
-  metrics(watchers: number): StoreMetrics {
+  getMetrics(watchers: number): V2StoreMetrics {
     return {
       reads: this.#reads,
       writes: this.#writes,

@@ -6,7 +6,7 @@ export class Children {
   readonly entries: Map<string, TreeNode> = new Map();
   /** For each name that has changed since snapshot number `beforeSnapshot` began, the entry that it had then. */
   before: Map<string, TreeNode | undefined> | undefined;
-  beforeOf = 0;
+  beforeSnapshot = 0;
   /** The number of the last snapshot that visited this directory. */
   seenBy = 0;
 }

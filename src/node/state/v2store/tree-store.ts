@@ -9,14 +9,14 @@ import { concatBytes } from "#lib/bytes/bytes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { Action, Event, NodeView } from "./event.ts";
 import { EventHistory } from "./event-history.ts";
-import { cleanPath, nameOf } from "./path.ts";
+import { cleanPath, getBaseName } from "./path.ts";
 import { readStore } from "./snapshot-reader.ts";
 import { SnapshotWriter } from "./snapshot-writer.ts";
-import { renderStats, Statistics, type StoreMetrics, type Write } from "./statistics.ts";
+import { renderStats, Statistics, type V2StoreMetrics, type WriteOperation } from "./statistics.ts";
 import { Children, TreeNode } from "./tree-node.ts";
 import { TtlHeap } from "./ttl-heap.ts";
 import { V2Error } from "./v2-error.ts";
-import { openListing, viewOf } from "./views.ts";
+import { openListing, toNodeView } from "./views.ts";
 import { type V2Watch, WatcherHub, type WatchRequest } from "./watcher-hub.ts";
 
 /** Nanoseconds since 1970. */
@@ -52,7 +52,7 @@ export class TreeStore {
 
   constructor() {
     for (const root of ROOTS) {
-      this.#put(childrenOf(this.#root), new TreeNode(root, "", new Children(), 0, 0, undefined));
+      this.#put(getChildren(this.#root), new TreeNode(root, "", new Children(), 0, 0, undefined));
     }
   }
 
@@ -62,7 +62,7 @@ export class TreeStore {
   }
 
   get hasUserKeys(): boolean {
-    return (childrenOf(this.#root).entries.get("1")?.children?.entries.size ?? 0) > 0;
+    return (getChildren(this.#root).entries.get("1")?.children?.entries.size ?? 0) > 0;
   }
 
   /** The leader proposes SYNC while this is true. */
@@ -78,8 +78,8 @@ export class TreeStore {
     return this.#statistics.stats.getsSuccess;
   }
 
-  get metrics(): StoreMetrics {
-    return this.#statistics.metrics(this.#hub.count);
+  get metrics(): V2StoreMetrics {
+    return this.#statistics.getMetrics(this.#hub.count);
   }
 
   get(path: string, recursive: boolean, sorted: boolean, now: Nanoseconds): Event | V2Error {
@@ -91,18 +91,18 @@ export class TreeStore {
   /** Like `get`, but leaves the rest of a long listing to the caller. */
   open(path: string, recursive: boolean, sorted: boolean, now: Nanoseconds): Event | V2Error {
     const found = this.#find(cleanPath(path));
-    this.#statistics.read(recursive, found instanceof TreeNode);
+    this.#statistics.countRead(recursive, found instanceof TreeNode);
     if (found instanceof V2Error) return found;
     if (found.children === undefined)
-      return eventOf("get", viewOf(found, now, undefined), undefined, this.#index, false);
+      return createEvent("get", toNodeView(found, now, undefined), undefined, this.#index, false);
     const nodes: NodeView[] = [];
-    const event = eventOf("get", viewOf(found, now, nodes), undefined, this.#index, false);
+    const event = createEvent("get", toNodeView(found, now, nodes), undefined, this.#index, false);
     const listing = openListing(found, recursive, sorted, now, nodes);
     return listing.rest.next().done === true ? event : { ...event, listing };
   }
 
   /** Returns the length of a key's value and the number of nodes in its listing. This does not count as a read. */
-  sizeOf(clean: string, recursive: boolean): { readonly characters: number; readonly nodes: number } {
+  measure(clean: string, recursive: boolean): { readonly characters: number; readonly nodes: number } {
     const found = this.#find(clean);
     if (found instanceof V2Error) return { characters: 0, nodes: 0 };
     const directories = [found];
@@ -121,12 +121,12 @@ export class TreeStore {
     const found = this.#find(clean);
     const exists = found instanceof TreeNode;
     if (!exists && (found.name !== "keyNotFound" || ttl.refresh)) {
-      this.#statistics.write("set", false);
+      this.#statistics.countWrite("set", false);
       return found;
     }
     const kept = ttl.refresh && exists ? found.value : value;
     const result = this.#create(clean, dir, kept, true, ttl, "set", now);
-    this.#statistics.write("set", !(result instanceof V2Error));
+    this.#statistics.countWrite("set", !(result instanceof V2Error));
     return result instanceof V2Error ? result : this.#publish(result);
   }
 
@@ -141,19 +141,19 @@ export class TreeStore {
     const name = String(this.#index + 1).padStart(INDEX_DIGITS, "0");
     const clean = cleanPath(unique ? `${path}/${name}` : path);
     const result = this.#create(clean, dir, value, false, { ...ttl, refresh: false }, "create", now);
-    this.#statistics.write("create", !(result instanceof V2Error));
+    this.#statistics.countWrite("create", !(result instanceof V2Error));
     return result instanceof V2Error ? result : this.#publish(result);
   }
 
   update(path: string, value: string, ttl: TtlOptions, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
     // etcd counts some early errors as successes, so we do too, here and below.
-    if (READ_ONLY.has(clean)) return this.#counted("update", true, this.#rootReadOnly());
+    if (READ_ONLY.has(clean)) return this.#countError("update", true, this.#rootReadOnlyError());
     const found = this.#find(clean);
-    if (found instanceof V2Error) return this.#counted("update", false, found);
+    if (found instanceof V2Error) return this.#countError("update", false, found);
     const { children, createdIndex, modifiedIndex } = found;
     if (children !== undefined && value !== "") {
-      return this.#counted("update", true, this.#error("notFile", clean));
+      return this.#countError("update", true, this.#error("notFile", clean));
     }
     const next = this.#index + 1;
     const kept = ttl.refresh ? found.value : value;
@@ -162,9 +162,9 @@ export class TreeStore {
     const node = new TreeNode(clean, kept, children, createdIndex, stored, ttl.expiration);
     this.#replace(found, node);
     this.#index = next;
-    this.#statistics.write("update", true);
-    const view = { ...viewOf(node, now, undefined), modifiedIndex: next };
-    return this.#publish(eventOf("update", view, viewOf(found, now, undefined), next, ttl.refresh));
+    this.#statistics.countWrite("update", true);
+    const view = { ...toNodeView(node, now, undefined), modifiedIndex: next };
+    return this.#publish(createEvent("update", view, toNodeView(found, now, undefined), next, ttl.refresh));
   }
 
   compareAndSwap(
@@ -176,43 +176,45 @@ export class TreeStore {
     now: Nanoseconds,
   ): Event | V2Error {
     const clean = cleanPath(path);
-    if (READ_ONLY.has(clean)) return this.#counted("compareAndSwap", true, this.#rootReadOnly());
+    if (READ_ONLY.has(clean)) return this.#countError("compareAndSwap", true, this.#rootReadOnlyError());
     const found = this.#find(clean);
-    if (found instanceof V2Error) return this.#counted("compareAndSwap", false, found);
+    if (found instanceof V2Error) return this.#countError("compareAndSwap", false, found);
     const failure = this.#compare(found, prevValue, prevIndex);
-    if (failure !== undefined) return this.#counted("compareAndSwap", false, failure);
+    if (failure !== undefined) return this.#countError("compareAndSwap", false, failure);
     const next = this.#index + 1;
     const kept = ttl.refresh ? found.value : value;
     const node = new TreeNode(clean, kept, undefined, found.createdIndex, next, ttl.expiration);
     this.#replace(found, node);
     this.#index = next;
-    this.#statistics.write("compareAndSwap", true);
-    const prev = viewOf(found, now, undefined);
-    return this.#publish(eventOf("compareAndSwap", viewOf(node, now, undefined), prev, next, ttl.refresh));
+    this.#statistics.countWrite("compareAndSwap", true);
+    const prev = toNodeView(found, now, undefined);
+    return this.#publish(
+      createEvent("compareAndSwap", toNodeView(node, now, undefined), prev, next, ttl.refresh),
+    );
   }
 
   delete(path: string, dir: boolean, recursive: boolean, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
-    if (READ_ONLY.has(clean)) return this.#counted("delete", true, this.#rootReadOnly());
+    if (READ_ONLY.has(clean)) return this.#countError("delete", true, this.#rootReadOnlyError());
     const found = this.#find(clean);
-    if (found instanceof V2Error) return this.#counted("delete", false, found);
+    if (found instanceof V2Error) return this.#countError("delete", false, found);
     if (found.children !== undefined) {
-      if (!dir && !recursive) return this.#counted("delete", false, this.#error("notFile", clean));
+      if (!dir && !recursive) return this.#countError("delete", false, this.#error("notFile", clean));
       if (found.children.entries.size > 0 && !recursive) {
-        return this.#counted("delete", false, this.#error("directoryNotEmpty", clean));
+        return this.#countError("delete", false, this.#error("directoryNotEmpty", clean));
       }
     }
-    this.#statistics.write("delete", true);
+    this.#statistics.countWrite("delete", true);
     return this.#publish(this.#remove(found, "delete", now));
   }
 
   compareAndDelete(path: string, prevValue: string, prevIndex: number, now: Nanoseconds): Event | V2Error {
     const clean = cleanPath(path);
     const found = this.#find(clean);
-    if (found instanceof V2Error) return this.#counted("compareAndDelete", false, found);
+    if (found instanceof V2Error) return this.#countError("compareAndDelete", false, found);
     const failure = this.#compare(found, prevValue, prevIndex);
-    if (failure !== undefined) return this.#counted("compareAndDelete", true, failure);
-    this.#statistics.write("compareAndDelete", true);
+    if (failure !== undefined) return this.#countError("compareAndDelete", true, failure);
+    this.#statistics.countWrite("compareAndDelete", true);
     return this.#publish(this.#remove(found, "compareAndDelete", now));
   }
 
@@ -220,7 +222,7 @@ export class TreeStore {
   deleteExpired(cutoff: Nanoseconds): void {
     for (let node = this.#heap.top; node !== undefined; node = this.#heap.top) {
       if ((node.expiration ?? cutoff) > cutoff) return;
-      this.#statistics.expired();
+      this.#statistics.countExpiry();
       this.#publish(this.#remove(node, "expire", cutoff));
     }
   }
@@ -231,7 +233,7 @@ export class TreeStore {
     const path = cleanPath(request.path);
     const since = request.since === 0 ? this.#index + 1 : request.since;
     const oldest = this.#history.startIndex;
-    this.#statistics.watchRequested();
+    this.#statistics.countWatchRequest();
     if (since < oldest) {
       return this.#error("eventIndexCleared", `the requested history has been cleared [${oldest}/${since}]`);
     }
@@ -276,12 +278,12 @@ export class TreeStore {
     this.#history = new EventHistory(history);
     this.#statistics.recover(stats);
     this.#heap = new TtlHeap();
-    for (const node of subtree(root)) this.#heap.add(node);
+    for (const node of walkSubtree(root)) this.#heap.add(node);
     this.#hub.endAll();
   }
 
   /** Returns the body of `/v2/stats/store`. */
-  stats(): string {
+  renderStats(): string {
     this.#statistics.stats.watchers = this.#hub.count;
     return renderStats(this.#statistics.stats);
   }
@@ -296,13 +298,13 @@ export class TreeStore {
     action: "set" | "create",
     now: Nanoseconds,
   ): Event | V2Error {
-    if (READ_ONLY.has(clean)) return this.#rootReadOnly();
+    if (READ_ONLY.has(clean)) return this.#rootReadOnlyError();
     const parent = this.#makeParent(clean);
     if (parent instanceof V2Error) {
-      this.#statistics.belowFile(action);
+      this.#statistics.countWriteBelowFile(action);
       return parent;
     }
-    const before = parent.entries.get(nameOf(clean));
+    const before = parent.entries.get(getBaseName(clean));
     if (before !== undefined) {
       if (!replace) return this.#error("nodeExist", clean);
       if (before.children !== undefined) return this.#error("notFile", clean);
@@ -321,13 +323,13 @@ export class TreeStore {
     this.#put(parent, node);
     this.#heap.add(node);
     this.#index = next;
-    const prev = before === undefined ? undefined : viewOf(before, now, undefined);
-    return eventOf(action, viewOf(node, now, undefined), prev, next, ttl.refresh);
+    const prev = before === undefined ? undefined : toNodeView(before, now, undefined);
+    return createEvent(action, toNodeView(node, now, undefined), prev, next, ttl.refresh);
   }
 
   /** Returns the children of the parent of `clean`, creating directories as needed. */
   #makeParent(clean: string): Children | V2Error {
-    let children = childrenOf(this.#root);
+    let children = getChildren(this.#root);
     for (let start = 1, end = clean.indexOf("/", 1); end !== -1; end = clean.indexOf("/", start)) {
       let node = children.entries.get(clean.slice(start, end));
       if (node === undefined) {
@@ -370,12 +372,12 @@ export class TreeStore {
       modifiedIndex: this.#index,
       createdIndex,
     };
-    const event = eventOf(action, view, viewOf(node, now, undefined), this.#index, false);
-    const siblings = this.#siblingsOf(path);
-    this.#beforeChange(siblings, nameOf(path));
-    siblings.entries.delete(nameOf(path));
+    const event = createEvent(action, view, toNodeView(node, now, undefined), this.#index, false);
+    const siblings = this.#getSiblings(path);
+    this.#preserveForSnapshot(siblings, getBaseName(path));
+    siblings.entries.delete(getBaseName(path));
     if (this.#hub.count > 0 || this.#heap.size > 0) {
-      for (const gone of subtree(node)) {
+      for (const gone of walkSubtree(node)) {
         this.#heap.remove(gone);
         this.#hub.notifyPath(event, gone.path, true);
       }
@@ -385,25 +387,25 @@ export class TreeStore {
 
   #replace(old: TreeNode, node: TreeNode): void {
     this.#heap.remove(old);
-    this.#put(this.#siblingsOf(node.path), node);
+    this.#put(this.#getSiblings(node.path), node);
     this.#heap.add(node);
   }
 
   #put(children: Children, node: TreeNode): void {
-    const name = nameOf(node.path);
-    this.#beforeChange(children, name);
+    const name = getBaseName(node.path);
+    this.#preserveForSnapshot(children, name);
     children.entries.set(name, node);
   }
 
-  #beforeChange(children: Children, name: string): void {
+  #preserveForSnapshot(children: Children, name: string): void {
     if (this.#snapshotWriter?.isDone === true) this.#snapshotWriter = undefined;
     this.#snapshotWriter?.preserve(children, name);
   }
 
   /** Returns the children of the parent of `path`, which must exist. */
-  #siblingsOf(path: string): Children {
+  #getSiblings(path: string): Children {
     const parent = this.#find(path.slice(0, path.lastIndexOf("/")) || "/");
-    return childrenOf(must(parent instanceof TreeNode ? parent : undefined, () => `${path} has no parent`));
+    return getChildren(must(parent instanceof TreeNode ? parent : undefined, () => `${path} has no parent`));
   }
 
   #compare(node: TreeNode, prevValue: string, prevIndex: number): V2Error | undefined {
@@ -425,12 +427,12 @@ export class TreeStore {
     return event;
   }
 
-  #counted(write: Write, ok: boolean, error: V2Error): V2Error {
-    this.#statistics.write(write, ok);
+  #countError(write: WriteOperation, ok: boolean, error: V2Error): V2Error {
+    this.#statistics.countWrite(write, ok);
     return error;
   }
 
-  #rootReadOnly(): V2Error {
+  #rootReadOnlyError(): V2Error {
     return this.#error("rootReadOnly", "/");
   }
 
@@ -439,11 +441,11 @@ export class TreeStore {
   }
 }
 
-function childrenOf({ path, children }: TreeNode): Children {
+function getChildren({ path, children }: TreeNode): Children {
   return must(children, () => `${path} is not a directory`);
 }
 
-function eventOf(
+function createEvent(
   action: Action,
   node: NodeView,
   prevNode: NodeView | undefined,
@@ -454,7 +456,7 @@ function eventOf(
 }
 
 /** Yields a node and all its descendants, including hidden ones. */
-function* subtree(top: TreeNode): Generator<TreeNode> {
+function* walkSubtree(top: TreeNode): Generator<TreeNode> {
   const open = [top];
   for (let node = open.pop(); node !== undefined; node = open.pop()) {
     yield node;

@@ -1,20 +1,20 @@
 /** Turns the nodes of the v2 tree into the nodes of a response. Pure. Times are nanoseconds since 1970. */
 import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import type { NodeView, OpenListing } from "./event.ts";
-import { compareAsBytes, nameOf } from "./path.ts";
+import { compareAsBytes, getBaseName } from "./path.ts";
 import { isHiddenName, type TreeNode } from "./tree-node.ts";
 
 const SECOND = 1_000_000_000n;
 
 /** Converts a tree node to a response node. @param nodes The children to list, which the caller may fill in later. */
-export function viewOf(node: TreeNode, now: bigint, nodes: readonly NodeView[] | undefined): NodeView {
+export function toNodeView(node: TreeNode, now: bigint, nodes: readonly NodeView[] | undefined): NodeView {
   const { path, value, children, expiration, modifiedIndex, createdIndex } = node;
   return {
     key: path,
     value: children === undefined ? value : undefined,
     dir: children !== undefined,
     expiration,
-    ttl: expiration === undefined ? 0 : secondsUntil(expiration, now),
+    ttl: expiration === undefined ? 0 : getSecondsLeft(expiration, now),
     nodes,
     modifiedIndex,
     createdIndex,
@@ -22,7 +22,7 @@ export function viewOf(node: TreeNode, now: bigint, nodes: readonly NodeView[] |
 }
 
 /** Returns the seconds until `expiration`, rounded up. The result is negative if it has passed. */
-function secondsUntil(expiration: bigint, now: bigint): number {
+function getSecondsLeft(expiration: bigint, now: bigint): number {
   const left = expiration - now;
   return Number(left / SECOND) + (left % SECOND > 0n ? 1 : 0);
 }
@@ -56,10 +56,10 @@ export function openListing(
       const { length } = next.directory.path;
       const byPath = (a: TreeNode, b: TreeNode): number => compareAsBytes(a.path, b.path, length);
       for (const node of sorted ? yield* sortInSteps(nodes, byPath, meter) : nodes) {
-        if (meter.ends()) yield;
+        if (meter.shouldYield()) yield;
         if (isHidden(node)) continue;
         const into = recursive && node.children !== undefined ? [] : undefined;
-        next.into.push(viewOf(node, now, into));
+        next.into.push(toNodeView(node, now, into));
         if (into !== undefined) open.push({ directory: node, into });
       }
     }
@@ -67,4 +67,4 @@ export function openListing(
   return { count, rest: fill() };
 }
 
-const isHidden = ({ path }: TreeNode): boolean => isHiddenName(nameOf(path));
+const isHidden = ({ path }: TreeNode): boolean => isHiddenName(getBaseName(path));

@@ -3,13 +3,13 @@ import { once } from "node:events";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import Database from "better-sqlite3";
-import { codeOf, messageOf, RefusedError } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { isUpgraded, startThread } from "#lib/start-thread.ts";
 import { BUCKETS, type RevisionId } from "../backend.ts";
-import { consistentIndexOf } from "../consistent-index.ts";
+import { readFileConsistentIndex } from "../consistent-index.ts";
 import { compareRevisions } from "../revision-key.ts";
 import { FileContents, initializeFile, PAGE_BYTES } from "../sqlite-file.ts";
-import { HEADER_BYTES, hasOneSchemaPage, isStandalone } from "./file-header.ts";
+import { hasOneSchemaPage, isStandalone, SQLITE_HEADER_BYTES } from "./file-header.ts";
 
 export interface ReceivedFile {
   readonly path: string;
@@ -62,8 +62,8 @@ export function findDefect(file: ReceivedFile): string | undefined {
     db.exec("BEGIN");
     return findStructureDefect(db, file) ?? findContentDefect(db, file);
   } catch (error) {
-    if (!codeOf(error).startsWith("SQLITE_")) throw error;
-    return `cannot be read: ${messageOf(error)}`;
+    if (!getErrorCode(error).startsWith("SQLITE_")) throw error;
+    return `cannot be read: ${getErrorMessage(error)}`;
   } finally {
     db.close();
   }
@@ -81,7 +81,7 @@ function findStructureDefect(db: Database.Database, { path }: ReceivedFile): str
 
 function findContentDefect(db: Database.Database, { path, index }: ReceivedFile): string | undefined {
   const contents = new FileContents(db, path);
-  const held = consistentIndexOf(contents);
+  const held = readFileConsistentIndex(contents);
   if (held < index) return `is at entry ${held}`;
   if (db.prepare(INVALID_ITEM).get(...BUCKETS) !== undefined) return "has an invalid item";
   if (db.prepare(INVALID_REVISION).get() !== undefined) return "has an invalid revision";
@@ -109,7 +109,7 @@ function describeOwnSchema(): unknown[] {
 }
 
 function readHeader(path: string): Uint8Array {
-  const header = new Uint8Array(HEADER_BYTES);
+  const header = new Uint8Array(SQLITE_HEADER_BYTES);
   const descriptor = openSync(path, "r");
   try {
     readSync(descriptor, header);

@@ -11,7 +11,7 @@ const STANDALONE = [1, 1, 0];
 const SCHEMA_PAGE_TYPE_OFFSET = 100;
 const TABLE_LEAF = 0x0d;
 
-export const HEADER_BYTES = SCHEMA_PAGE_TYPE_OFFSET + 1;
+export const SQLITE_HEADER_BYTES = SCHEMA_PAGE_TYPE_OFFSET + 1;
 
 /** Marks a streamed file as having no log. SQLite can then read it without creating further files. */
 export async function* markStandalone(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

@@ -8,7 +8,7 @@
 import { closeSync, openSync, read } from "node:fs";
 import { promisify } from "node:util";
 import { assert } from "#lib/assert.ts";
-import { damaged } from "../sqlite-failure.ts";
+import { damagedBackendError } from "../sqlite-failure.ts";
 
 const readAt = promisify(read);
 
@@ -49,7 +49,8 @@ export class RawFile {
     try {
       const bytes = Buffer.allocUnsafeSlow(length);
       const { bytesRead } = await readAt(this.#descriptor, bytes, 0, length, position);
-      if (bytesRead < length) throw damaged(this.path, `it ends after ${position + bytesRead} bytes`);
+      if (bytesRead < length)
+        throw damagedBackendError(this.path, `it ends after ${position + bytesRead} bytes`);
       return bytes;
     } finally {
       this.release();

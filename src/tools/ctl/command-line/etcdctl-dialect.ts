@@ -1,7 +1,7 @@
 /** etcdctl's flag syntax and error texts, which come from github.com/spf13/pflag. Pure. */
 
 import { unreachable } from "#lib/assert.ts";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import type { FlagTable } from "#lib/flags/flags.ts";
 import {
   type BadValue,
@@ -10,8 +10,8 @@ import {
   type FlagProblem,
   readCommandLine,
 } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go/quote.ts";
-import { ExitCode, Failure } from "../exit.ts";
+import { goQuote } from "#lib/go/quote.ts";
+import { CtlError, ExitCode } from "../exit.ts";
 
 export const ETCDCTL_DIALECT: Dialect = {
   variablePrefix: "ETCDCTL_",
@@ -21,7 +21,7 @@ export const ETCDCTL_DIALECT: Dialect = {
 };
 
 /** An invalid flag or variable. The exit code is 1, as in etcdctl. */
-export class FlagError extends Failure {
+export class FlagError extends CtlError {
   constructor(message: string, hint?: string) {
     super(ExitCode.error, message, hint);
   }
@@ -56,10 +56,11 @@ function flagError(problem: FlagProblem): FlagError {
 }
 
 function valueError({ name, flag, text, variable, cause }: BadValue): FlagError {
-  const value = quoted(text);
-  const why = flag.type === "bool" ? `strconv.ParseBool: parsing ${value}: invalid syntax` : messageOf(cause);
+  const value = goQuote(text);
+  const why =
+    flag.type === "bool" ? `strconv.ParseBool: parsing ${value}: invalid syntax` : getErrorMessage(cause);
   if (variable !== undefined)
     return new FlagError(`invalid value ${value} for ${variable}: ${why}`, "correct or unset the variable");
   const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
-  return new FlagError(`invalid argument ${value} for ${quoted(shown)} flag: ${why}`);
+  return new FlagError(`invalid argument ${value} for ${goQuote(shown)} flag: ${why}`);
 }

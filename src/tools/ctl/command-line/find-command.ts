@@ -22,10 +22,10 @@ export function findCommand(root: CommandGroup, flags: FlagTable, argv: readonly
   const words: string[] = [];
   const rest = [...argv];
   while ("commands" in entry) {
-    const at: number = firstArgument(rest, flags, entry.commands);
+    const at: number = findFirstArgument(rest, flags, entry.commands);
     const typed: string | undefined = at === -1 ? undefined : rest[at];
     if (typed === undefined) return { words, entry, rest };
-    const name: string | undefined = nameOf(entry.commands, typed);
+    const name: string | undefined = resolveCommandName(entry.commands, typed);
     const next: CommandEntry | CommandGroup | undefined =
       name === undefined ? undefined : entry.commands[name];
     if (name === undefined || next === undefined) return { words, entry, rest, unknown: typed };
@@ -37,14 +37,14 @@ export function findCommand(root: CommandGroup, flags: FlagTable, argv: readonly
 }
 
 /** Resolves a name or an unambiguous prefix of one. */
-function nameOf(commands: Commands, typed: string): string | undefined {
+function resolveCommandName(commands: Commands, typed: string): string | undefined {
   if (Object.hasOwn(commands, typed)) return typed;
   const [only, ...others] = Object.keys(commands).filter((name) => name.startsWith(typed));
   return others.length === 0 ? only : undefined;
 }
 
 /** Returns the index of the first positional argument, or -1. */
-function firstArgument(argv: readonly string[], flags: FlagTable, commands: Commands): number {
+function findFirstArgument(argv: readonly string[], flags: FlagTable, commands: Commands): number {
   for (let at = 0; at < argv.length; at += 1) {
     const argument = argv[at] ?? "";
     if (argument === "--") return -1;

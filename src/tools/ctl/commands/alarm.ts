@@ -2,23 +2,23 @@
 
 import { AlarmAction, type AlarmMember, Maintenance, newAlarmRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
-import { END_OF_ITEM, field, header, idField } from "../printers/fields.ts";
+import { rejectArguments } from "../exit.ts";
+import { END_OF_ITEM, field, headerFields, idField } from "../printers/fields.ts";
 import { responseFormats } from "../printers/formats.ts";
 
 export const LIST_ALARMS = newAlarmRequest({ action: AlarmAction.get });
 
-export const alarmName = ({ alarm }: AlarmMember): string =>
+export const getAlarmName = ({ alarm }: AlarmMember): string =>
   ["NONE", "NOSPACE", "CORRUPT"][alarm] ?? "UNKNOWN";
 
 const ALARMS = responseFormats(Maintenance.Alarm, {
   simple: ({ alarms }) =>
-    alarms.map((each) => `memberID:${each.memberId} alarm:${alarmName(each)} \n`).join(""),
+    alarms.map((each) => `memberID:${each.memberId} alarm:${getAlarmName(each)} \n`).join(""),
   fields: (response) => [
-    ...header(response),
+    ...headerFields(response),
     ...response.alarms.flatMap((each) => [
       idField("MemberID", each.memberId),
-      field("AlarmType", alarmName(each)),
+      field("AlarmType", getAlarmName(each)),
       END_OF_ITEM,
     ]),
   ],
@@ -27,7 +27,7 @@ const ALARMS = responseFormats(Maintenance.Alarm, {
 export const alarmList = command({
   usage: "list",
   async run(session, args) {
-    if (args.length > 0) refuse("alarm list command accepts no arguments");
+    if (args.length > 0) rejectArguments("alarm list command accepts no arguments");
     await session.callAndPrint(Maintenance.Alarm, LIST_ALARMS, ALARMS);
   },
 });
@@ -36,7 +36,7 @@ export const alarmDisarm = command({
   usage: "disarm",
   more: "After NOSPACE, run 'compaction' and 'defrag' first, or the alarm is raised again.",
   async run(session, args) {
-    if (args.length > 0) refuse("alarm disarm command accepts no arguments");
+    if (args.length > 0) rejectArguments("alarm disarm command accepts no arguments");
     const { alarms } = await session.call(Maintenance.Alarm, LIST_ALARMS);
     const disarmed: AlarmMember[] = [];
     for (const each of alarms) {

@@ -3,13 +3,13 @@
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
+import { rejectArguments } from "../exit.ts";
 import { write } from "../output.ts";
 
 export const authStatus = command({
   usage: "status",
   async run(session, args) {
-    if (args.length > 0) refuse("auth status command does not accept any arguments");
+    if (args.length > 0) rejectArguments("auth status command does not accept any arguments");
     await session.callAndPrint(
       Auth.AuthStatus,
       {},
@@ -25,7 +25,7 @@ export const authEnable = command({
   usage: "enable",
   more: "Create the root user first, with 'user add root'. This command grants it the root role if needed.",
   async run(session, args) {
-    if (args.length > 0) refuse("auth enable command does not accept any arguments");
+    if (args.length > 0) rejectArguments("auth enable command does not accept any arguments");
     try {
       await session.call(Auth.AuthEnable, {});
     } catch (error) {
@@ -41,7 +41,7 @@ export const authEnable = command({
 export const authDisable = command({
   usage: "disable",
   async run(session, args) {
-    if (args.length > 0) refuse("auth disable command does not accept any arguments");
+    if (args.length > 0) rejectArguments("auth disable command does not accept any arguments");
     await session.call(Auth.AuthDisable, {});
     write("Authentication Disabled\n");
   },

@@ -8,7 +8,7 @@ import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { layOutFile } from "#etcd/bbolt/writer.ts";
-import { type DataPaths, dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { type DataPaths, getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
 import { readContents } from "#etcd/wal/contents.ts";
@@ -18,13 +18,13 @@ import { writeFileDurably } from "#lib/files/write-file.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { exportDatabase } from "#node/storage/export-backend.ts";
-import { newestGeneration } from "#node/storage/generations.ts";
+import { findNewestGeneration } from "#node/storage/generations.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
-import { newestSnapshot } from "#tools/newest-snapshot.ts";
-import { refuseRemoved } from "#tools/removed-commands.ts";
+import { findNewestSnapshot } from "#tools/newest-snapshot.ts";
+import { checkCommandNotRemoved } from "#tools/removed-commands.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
-import { refuseUsed, withStoppedMember } from "../stopped-member.ts";
+import { rejectArguments } from "../exit.ts";
+import { checkDirectoryIsEmpty, withStoppedMember } from "../stopped-member.ts";
 import { translateBuckets, translateEntry, translateTree } from "../translate-backup.ts";
 
 export const backup = command({
@@ -38,11 +38,11 @@ export const backup = command({
     "with-v3": boolean("required; for the v2 keys alone, use etcdctl's backup command"),
   },
   async run(_session, _args, { dataDir, walDir, backupDir, backupWalDir, withV3 }) {
-    if (!withV3) refuseRemoved("quorate ctl backup without --with-v3");
-    if (dataDir === "" || backupDir === "") refuse("--data-dir and --backup-dir are required");
-    const from = dataPaths({ dataDir, walDir });
-    const to = dataPaths({ dataDir: backupDir, walDir: backupWalDir });
-    for (const folder of [to.snapshots, to.wal]) refuseUsed("backup-dir", folder);
+    if (!withV3) checkCommandNotRemoved("quorate ctl backup without --with-v3");
+    if (dataDir === "" || backupDir === "") rejectArguments("--data-dir and --backup-dir are required");
+    const from = getDataPaths({ dataDir, walDir });
+    const to = getDataPaths({ dataDir: backupDir, walDir: backupWalDir });
+    for (const folder of [to.snapshots, to.wal]) checkDirectoryIsEmpty("backup-dir", folder);
     try {
       await withStoppedMember({ dataDir, walDir }, () => copyMember(from, to));
     } catch (error) {
@@ -66,7 +66,7 @@ export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> 
     clientUrls: [],
     isLearner: false,
   };
-  const snapshot = newestSnapshot(from);
+  const snapshot = findNewestSnapshot(from);
   const { index, term } = snapshot ?? { index: 0, term: 0 };
   const { hardState, entries } = readContents(from.wal, { index, term }).contents;
   const confState = { ...EMPTY_CONF_STATE, voters: [id] };
@@ -88,7 +88,7 @@ export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> 
 
 async function copyDatabase(from: string, to: string, member: Member): Promise<void> {
   const target = join(to, "db");
-  const isOurs = newestGeneration(from) > 0;
+  const isOurs = findNewestGeneration(from) > 0;
   const source = isOurs ? `${target}.exported` : join(from, "db");
   if (isOurs) await exportDatabase(from, source);
   const reader = BboltReader.open(source);

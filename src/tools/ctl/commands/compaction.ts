@@ -1,11 +1,11 @@
 /** `compaction`: discards the history before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
 
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { KV, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { ExitCode, Failure, singleArgument } from "../exit.ts";
+import { CtlError, ExitCode, getSingleArgument } from "../exit.ts";
 import { write } from "../output.ts";
 
 export const compaction = command({
@@ -13,16 +13,16 @@ export const compaction = command({
   more: "The given revision and all later ones stay readable.",
   flags: { physical: boolean("wait until the old revisions are removed from the database") },
   async run(session, args, { physical }) {
-    const revision = revisionOf(singleArgument(args, "compaction command needs 1 argument"));
+    const revision = parseRevision(getSingleArgument(args, "compaction command needs 1 argument"));
     await session.call(KV.Compact, newCompactionRequest({ revision, physical }));
     write(`compacted revision ${revision}\n`);
   },
 });
 
-function revisionOf(text: string): number {
+function parseRevision(text: string): number {
   try {
     return parseGoDecimal(text);
   } catch (error) {
-    throw new Failure(ExitCode.error, messageOf(error));
+    throw new CtlError(ExitCode.error, getErrorMessage(error));
   }
 }

@@ -2,11 +2,11 @@
 
 import { boolean, text } from "#lib/flags/flags.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { endpointsOf } from "../connection/endpoints.ts";
-import { ExitCode, Failure, textOf } from "../exit.ts";
+import { listEndpoints } from "../connection/endpoints.ts";
+import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import { withProgress } from "../progress.ts";
@@ -22,22 +22,22 @@ export const defrag = command({
     if (dataDir !== "") return defragmentStopped(dataDir);
     const client = await session.client();
     let failures = 0;
-    for (const endpoint of await endpointsOf(session, cluster)) {
+    for (const endpoint of await listEndpoints(session, cluster)) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
       const begin = performance.now();
-      const took = (end = ""): string =>
+      const formatElapsed = (end = ""): string =>
         printsAs36(session.values) ? `. took ${formatGoDuration(performance.now() - begin)}${end}` : "";
       try {
         await withProgress(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
-        write(`Finished defragmenting etcd member[${endpoint}]${took()}\n`);
+        write(`Finished defragmenting etcd member[${endpoint}]${formatElapsed()}\n`);
       } catch (error) {
         process.stderr.write(
-          `Failed to defragment etcd member[${endpoint}]${took(".")} (${textOf(error)})\n`,
+          `Failed to defragment etcd member[${endpoint}]${formatElapsed(".")} (${formatCtlError(error)})\n`,
         );
         failures += 1;
       }
     }
-    if (failures > 0) throw new Failure(ExitCode.error, "");
+    if (failures > 0) throw new CtlError(ExitCode.error, "");
   },
 });
 
@@ -46,5 +46,7 @@ async function defragmentStopped(dataDir: string): Promise<void> {
   const { withStoppedMember } = await import("../stopped-member.ts");
   const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
   const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);
-  write(`Finished defragmenting ${dataDir}: from ${humanBytes(bytesBefore)} to ${humanBytes(bytes)}\n`);
+  write(
+    `Finished defragmenting ${dataDir}: from ${formatHumanBytes(bytesBefore)} to ${formatHumanBytes(bytes)}\n`,
+  );
 }

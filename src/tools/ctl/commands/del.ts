@@ -3,7 +3,7 @@
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
 import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
+import { rejectArguments } from "../exit.ts";
 import { parseKeyRange } from "../key-range.ts";
 import { DEL } from "../printers/keys.ts";
 
@@ -19,13 +19,16 @@ export const del = command({
   more: "Two arguments delete the whole range from key up to, but not including, range_end.",
   flags: DEL_FLAGS,
   async run(session, args, flags) {
-    await session.callAndPrint(KV.DeleteRange, delRequest(args, flags), DEL);
+    await session.callAndPrint(KV.DeleteRange, buildDelRequest(args, flags), DEL);
   },
 });
 
 /** Builds the request from the arguments and flags. @throws CtlError */
-export function delRequest(args: readonly string[], flags: FlagValues<typeof DEL_FLAGS>): DeleteRangeRequest {
+export function buildDelRequest(
+  args: readonly string[],
+  flags: FlagValues<typeof DEL_FLAGS>,
+): DeleteRangeRequest {
   if (args.length === 0 || args.length > 2)
-    refuse("del command needs one argument as key and an optional argument as range_end");
+    rejectArguments("del command needs one argument as key and an optional argument as range_end");
   return newDeleteRangeRequest({ ...parseKeyRange(args, flags), prevKv: flags.prevKv });
 }

@@ -2,18 +2,18 @@
 
 import { DowngradeAction, type DowngradeResponse, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
-import type { Session } from "../session.ts";
+import { rejectArguments } from "../exit.ts";
+import type { CtlSession } from "../session.ts";
 
 export const downgradeValidate = command({
   usage: "validate <TARGET_VERSION>",
-  run: async (session, args) => downgrade(session, "validate", targetOf(args)),
+  run: async (session, args) => downgrade(session, "validate", parseTarget(args)),
 });
 
 export const downgradeEnable = command({
   usage: "enable <TARGET_VERSION>",
   more: "The target must be one minor version below the cluster version.",
-  run: async (session, args) => downgrade(session, "enable", targetOf(args)),
+  run: async (session, args) => downgrade(session, "enable", parseTarget(args)),
 });
 
 export const downgradeCancel = command({
@@ -22,7 +22,7 @@ export const downgradeCancel = command({
 });
 
 async function downgrade(
-  session: Session,
+  session: CtlSession,
   action: keyof typeof DowngradeAction,
   version: string,
 ): Promise<void> {
@@ -32,10 +32,10 @@ async function downgrade(
 }
 
 /** Returns the target version, which must be the only argument. @throws CtlError */
-function targetOf([target, ...more]: readonly string[]): string {
+function parseTarget([target, ...more]: readonly string[]): string {
   const hint = "give one version, such as 3.6";
-  if (target === undefined) refuse("TARGET_VERSION not provided", hint);
-  if (more.length > 0) refuse("too many arguments", hint);
-  if (target === "") refuse("target version not provided", hint);
+  if (target === undefined) rejectArguments("TARGET_VERSION not provided", hint);
+  if (more.length > 0) rejectArguments("too many arguments", hint);
+  if (target === "") rejectArguments("target version not provided", hint);
   return target;
 }

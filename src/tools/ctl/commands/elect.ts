@@ -1,14 +1,14 @@
 /** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
 
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, withShort } from "#lib/flags/flags.ts";
 import { Election } from "#wire/proto/gen/election.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { ExitCode, Failure, refuse } from "../exit.ts";
+import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import { GET } from "../printers/keys.ts";
-import type { Session } from "../session.ts";
+import type { CtlSession } from "../session.ts";
 
 // A retry is safe here, because the same lease means the same candidate.
 const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
@@ -22,18 +22,18 @@ export const elect = command({
   async run(session, args, { listen }) {
     const [name, proposal, ...more] = args;
     if (name === undefined || more.length > 0)
-      refuse("elect takes one election name argument and an optional proposal argument");
-    if (proposal === undefined && !listen) refuse("no proposal argument but -l not set");
-    if (proposal !== undefined && listen) refuse("proposal given but -l is set");
-    const election = rawOfText(name);
+      rejectArguments("elect takes one election name argument and an optional proposal argument");
+    if (proposal === undefined && !listen) rejectArguments("no proposal argument but -l not set");
+    if (proposal !== undefined && listen) rejectArguments("proposal given but -l is set");
+    const election = encodeRawText(name);
     if (proposal === undefined) await observe(session, election);
-    else await campaign(session, election, rawOfText(proposal));
+    else await campaign(session, election, encodeRawText(proposal));
   },
 });
 
-async function observe(session: Session, name: Uint8Array): Promise<void> {
+async function observe(session: CtlSession, name: Uint8Array): Promise<void> {
   const client = await session.client();
-  const signal = session.interruption();
+  const signal = session.trapInterrupts();
   try {
     const stream = await client.stream(Election.Observe, { signal });
     stream.write({ name });
@@ -43,10 +43,10 @@ async function observe(session: Session, name: Uint8Array): Promise<void> {
   } catch (error) {
     if (!signal.aborted) throw error;
   }
-  if (!signal.aborted) throw new Failure(ExitCode.error, "elect: observer lost");
+  if (!signal.aborted) throw new CtlError(ExitCode.error, "elect: observer lost");
 }
 
-async function campaign(session: Session, name: Uint8Array, value: Uint8Array): Promise<void> {
+async function campaign(session: CtlSession, name: Uint8Array, value: Uint8Array): Promise<void> {
   await holdWithLease(session, TTL_SECONDS, async ({ lease, signal, keep }) => {
     const { leader } = await session.call(CAMPAIGN, { name, lease, value }, { signal });
     await keep(leader?.key ?? new Uint8Array(), "elect: session expired");

@@ -8,9 +8,9 @@ import { KV, Maintenance, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { command } from "../command.ts";
-import { endpointsOf } from "../connection/endpoints.ts";
-import { ExitCode, Failure, textOf } from "../exit.ts";
-import { hintFor, joinHints } from "../explain.ts";
+import { listEndpoints } from "../connection/endpoints.ts";
+import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
+import { findHint, joinHints } from "../explain.ts";
 import {
   type EndpointHealth,
   type EndpointResult,
@@ -19,8 +19,8 @@ import {
   statusFormats,
 } from "../printers/endpoints.ts";
 import { printsAs36 } from "../printers/output-style.ts";
-import type { Session } from "../session.ts";
-import { alarmName, LIST_ALARMS } from "./alarm.ts";
+import type { CtlSession } from "../session.ts";
+import { getAlarmName, LIST_ALARMS } from "./alarm.ts";
 
 const CLUSTER = boolean("use all members of the cluster, not only --endpoints");
 
@@ -29,39 +29,39 @@ export const endpointHealth = command({
   more: "A member is healthy if it can serve a quorum read and no alarm is active.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
-    const endpoints = await endpointsOf(session, cluster);
-    const all = await Promise.all(endpoints.map((endpoint) => healthOf(session, endpoint)));
+    const endpoints = await listEndpoints(session, cluster);
+    const all = await Promise.all(endpoints.map((endpoint) => checkHealth(session, endpoint)));
     session.print(HEALTH, all);
     const unhealthy = all.filter(({ error }) => error !== "");
     if (session.values.writeOut === "simple")
       for (const { endpoint, error } of unhealthy)
         process.stderr.write(`${endpoint} is unhealthy: failed to commit proposal: ${error}\n`);
     if (unhealthy.length > 0)
-      throw new Failure(ExitCode.error, "unhealthy cluster", await adviceOn(session, unhealthy));
+      throw new CtlError(ExitCode.error, "unhealthy cluster", await collectHints(session, unhealthy));
   },
 });
 
 type FailedEndpoint = Pick<EndpointHealth, "endpoint" | "error">;
 
-async function adviceOn(session: Session, failed: readonly FailedEndpoint[]): Promise<string> {
+async function collectHints(session: CtlSession, failed: readonly FailedEndpoint[]): Promise<string> {
   const hints = failed.map(({ endpoint, error }) =>
-    hintFor(session, error.includes("NOSPACE") ? RPC_ERRORS.noSpace.message : error, [endpoint]),
+    findHint(session, error.includes("NOSPACE") ? RPC_ERRORS.noSpace.message : error, [endpoint]),
   );
   return joinHints(await Promise.all(hints));
 }
 
-async function healthOf(session: Session, endpoint: string): Promise<EndpointHealth> {
+async function checkHealth(session: CtlSession, endpoint: string): Promise<EndpointHealth> {
   const begin = performance.now();
-  const client = await session.open(endpoint).catch(textOf);
+  const client = await session.open(endpoint).catch(formatCtlError);
   if (typeof client === "string") return { endpoint, took: "", error: client };
   const read = client.call(KV.Range, newRangeRequest({ key: utf8Encode("health") }), session);
-  const error = await read.then(() => "", textOf);
+  const error = await read.then(() => "", formatCtlError);
   const took = formatGoDuration(performance.now() - begin);
   // A member denies permission only after a quorum read, so that error also proves health.
   if (error !== "" && error !== RPC_ERRORS.permissionDenied.message) return { endpoint, took, error };
   try {
     const { alarms } = await client.call(Maintenance.Alarm, LIST_ALARMS, session);
-    const names = alarms.map((each) => `${alarmName(each)} `).join("");
+    const names = alarms.map((each) => `${getAlarmName(each)} `).join("");
     return { endpoint, took, error: names && `Active Alarm(s): ${names}` };
   } catch {
     return { endpoint, took, error: "Unable to fetch the alarm list" };
@@ -78,7 +78,7 @@ export const endpointStatus = command({
     const { results, failed } = await callEach(session, cluster, "status", Maintenance.Status, {});
     const isNew = results.some(({ downgradeInfo }) => downgradeInfo !== undefined);
     session.print(statusFormats(printsAs36(session.values, isNew)), results);
-    if (failed.length > 0) throw new Failure(ExitCode.error, "", await adviceOn(session, failed));
+    if (failed.length > 0) throw new CtlError(ExitCode.error, "", await collectHints(session, failed));
   },
 });
 
@@ -93,13 +93,14 @@ export const endpointHashKv = command({
     const isNew = results.some(({ hashRevision }) => hashRevision !== 0);
     session.print(hashFormats(printsAs36(session.values, isNew)), results);
     const last = failed.at(-1);
-    if (last !== undefined) throw new Failure(ExitCode.error, last.error, await adviceOn(session, failed));
+    if (last !== undefined)
+      throw new CtlError(ExitCode.error, last.error, await collectHints(session, failed));
   },
 });
 
 /** Calls the endpoints one at a time and prints each failure. */
 async function callEach<Q, R>(
-  session: Session,
+  session: CtlSession,
   isCluster: boolean,
   what: string,
   method: RpcMethod<Q, R>,
@@ -108,14 +109,14 @@ async function callEach<Q, R>(
   const client = await session.client();
   const results: EndpointResult<R>[] = [];
   const failed: FailedEndpoint[] = [];
-  for (const endpoint of await endpointsOf(session, isCluster)) {
+  for (const endpoint of await listEndpoints(session, isCluster)) {
     try {
       results.push({
         ...(await client.call(method, request, { timeoutMs: session.timeoutMs, endpoint })),
         endpoint,
       });
     } catch (cause) {
-      const error = textOf(cause);
+      const error = formatCtlError(cause);
       failed.push({ endpoint, error });
       process.stderr.write(`Failed to get the ${what} of endpoint ${endpoint} (${error})\n`);
     }

@@ -13,10 +13,10 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
-import { ExitCode, Failure, refuse } from "../exit.ts";
+import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
 import { parseKeyRange, RANGE_FLAGS } from "../key-range.ts";
 import { GET, VALUES } from "../printers/keys.ts";
-import type { Session } from "../session.ts";
+import type { CtlSession } from "../session.ts";
 
 export const GET_FLAGS = {
   consistency: CONSISTENCY,
@@ -52,14 +52,15 @@ export const get = command({
   usage: "get [options] <key> [range_end]",
   flags: GET_FLAGS,
   async run(session, args, flags) {
-    const request = getRequest(args, flags);
+    const request = buildGetRequest(args, flags);
     const response = flags.stream
       ? await streamRange(session, request)
       : await session.call(KV.Range, request);
     const { writeOut } = session.values;
-    if (flags.countOnly && writeOut !== "fields") refuse("--count-only is only for `--write-out=fields`");
+    if (flags.countOnly && writeOut !== "fields")
+      rejectArguments("--count-only is only for `--write-out=fields`");
     if (flags.printValueOnly && writeOut !== "simple")
-      refuse("print-value-only is only for `--write-out=simple`");
+      rejectArguments("print-value-only is only for `--write-out=simple`");
     session.print(flags.printValueOnly ? VALUES : GET, response);
   },
 });
@@ -68,7 +69,7 @@ export const get = command({
  * Reads a range as a stream and merges its messages, so that a failed stream prints no partial result.
  * @throws RpcError
  */
-async function streamRange(session: Session, request: RangeRequest): Promise<RangeResponse> {
+async function streamRange(session: CtlSession, request: RangeRequest): Promise<RangeResponse> {
   const stream = await (await session.client()).stream(KV.RangeStream, session);
   stream.write(request);
   stream.end();
@@ -78,23 +79,23 @@ async function streamRange(session: Session, request: RangeRequest): Promise<Ran
 }
 
 /** Builds the request from the arguments and flags. @throws CtlError */
-export function getRequest(args: readonly string[], flags: FlagValues<typeof GET_FLAGS>): RangeRequest {
+export function buildGetRequest(args: readonly string[], flags: FlagValues<typeof GET_FLAGS>): RangeRequest {
   if (args.length === 0)
-    refuse(
+    rejectArguments(
       "get command needs one argument as key and an optional argument as range_end",
       "to get all keys: get '' --prefix",
     );
   const { consistency, keysOnly, countOnly } = flags;
   const range = parseKeyRange(args, flags);
   if (keysOnly && countOnly)
-    refuse("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
+    rejectArguments("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   return newRangeRequest({
     ...range,
     serializable: isSerializable(consistency),
     limit: flags.limit,
     revision: Math.max(0, flags.rev),
-    sortOrder: oneOf(ORDERS, flags.order, "order"),
-    sortTarget: oneOf(TARGETS, flags.sortBy, "target"),
+    sortOrder: parseSortOption(ORDERS, flags.order, "order"),
+    sortTarget: parseSortOption(TARGETS, flags.sortBy, "target"),
     minModRevision: flags.minModRev,
     maxModRevision: flags.maxModRev,
     minCreateRevision: flags.minCreateRev,
@@ -105,11 +106,11 @@ export function getRequest(args: readonly string[], flags: FlagValues<typeof GET
 }
 
 /** Looks up the value of `--order` or `--sort-by`, ignoring case. @throws CtlError */
-function oneOf(table: Readonly<Record<string, number>>, given: string, what: string): number {
+function parseSortOption(table: Readonly<Record<string, number>>, given: string, what: string): number {
   const found = Object.hasOwn(table, given.toUpperCase()) ? table[given.toUpperCase()] : undefined;
   if (found !== undefined) return found;
   const hint = `one of ${Object.keys(table)
     .filter((name) => name !== "")
     .join(", ")}`;
-  throw new Failure(ExitCode.badFeature, `bad sort ${what} ${given}`, hint);
+  throw new CtlError(ExitCode.badFeature, `bad sort ${what} ${given}`, hint);
 }

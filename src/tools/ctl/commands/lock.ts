@@ -1,10 +1,10 @@
 /** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
 
-import { rawOfText, textOfRaw } from "#lib/bytes/raw-text.ts";
+import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { Lock } from "#wire/proto/gen/lock.ts";
 import { command } from "../command.ts";
-import { Failure, refuse } from "../exit.ts";
+import { CtlError, rejectArguments } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import { runProgram } from "../run-program.ts";
 
@@ -18,9 +18,10 @@ export const lock = command({
   flags: { ttl: goDecimal("seconds until the lock is released if this process dies", 10) },
   async run(session, args, { ttl }) {
     const [name, ...program] = args;
-    if (name === undefined) refuse("lock takes a lock name argument and an optional command to execute");
+    if (name === undefined)
+      rejectArguments("lock takes a lock name argument and an optional command to execute");
     await holdWithLease(session, ttl, async ({ lease, signal, keep }) => {
-      const request = { name: rawOfText(name), lease };
+      const request = { name: encodeRawText(name), lease };
       const { key, header } = await session.call(LOCK, request, { signal });
       if (program.length === 0) {
         await keep(key, "session expired");
@@ -28,12 +29,12 @@ export const lock = command({
         return;
       }
       const failed = await runProgram(program, {
-        ETCD_LOCK_KEY: textOfRaw(key),
+        ETCD_LOCK_KEY: decodeRawText(key),
         ETCD_LOCK_REV: String(header?.revision ?? 0),
         ...session.environment,
       });
       await session.call(UNLOCK, { key });
-      if (failed !== undefined) throw new Failure(failed.exitCode, failed.message);
+      if (failed !== undefined) throw new CtlError(failed.exitCode, failed.message);
     });
   },
 });

@@ -1,6 +1,6 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
 import { lacksQuorum } from "#node/membership/reconfig-check.ts";
@@ -8,9 +8,9 @@ import { Cluster, type Member } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
-import { ExitCode, Failure, refuse, singleArgument } from "../exit.ts";
+import { CtlError, ExitCode, getSingleArgument, rejectArguments } from "../exit.ts";
+import { fetchMemberList } from "../fetch-member-list.ts";
 import { parseMemberId } from "../hex-ids.ts";
-import { listMembers } from "../list-members.ts";
 import { addedFormats, changedFormats, MEMBERS } from "../printers/members.ts";
 
 const PEER_URLS = text("comma-separated peer URLs of the member");
@@ -22,7 +22,7 @@ export const memberList = command({
   async run(session, _args, { consistency }) {
     const response = isSerializable(consistency)
       ? await session.call(Cluster.MemberList, { linearizable: false })
-      : await listMembers(session);
+      : await fetchMemberList(session);
     session.print(MEMBERS, response);
   },
 });
@@ -36,14 +36,14 @@ export const memberAdd = command({
   },
   async run(session, args, flags) {
     const [name, ...more] = args;
-    if (name === undefined) refuse("member name not provided");
+    if (name === undefined) rejectArguments("member name not provided");
     if (more.length > 0) {
       const urls = args.filter((arg) => /^http/i.test(arg)).map((url) => `, did you mean --peer-urls=${url}`);
-      refuse(`too many arguments${urls.join("")}`);
+      rejectArguments(`too many arguments${urls.join("")}`);
     }
-    const request = { peerUrls: urlsOf(flags.peerUrls), isLearner: flags.learner };
+    const request = { peerUrls: parsePeerUrls(flags.peerUrls), isLearner: flags.learner };
     const { members } = await session.call(Cluster.MemberList, { linearizable: true });
-    refuseTakenName(name, members);
+    checkNameIsFree(name, members);
     const response = await session.callAndPrint(
       Cluster.MemberAdd,
       request,
@@ -62,7 +62,7 @@ export const memberAdd = command({
 export const memberRemove = command({
   usage: "remove <memberID>",
   async run(session, args) {
-    const id = onlyId(args);
+    const id = parseIdArgument(args);
     await session.callAndPrint(
       Cluster.MemberRemove,
       { id },
@@ -75,8 +75,8 @@ export const memberUpdate = command({
   usage: "update <memberID> [options]",
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
-    const id = onlyId(args);
-    const request = { id, peerUrls: urlsOf(flags.peerUrls) };
+    const id = parseIdArgument(args);
+    const request = { id, peerUrls: parsePeerUrls(flags.peerUrls) };
     await session.callAndPrint(
       Cluster.MemberUpdate,
       request,
@@ -89,7 +89,7 @@ export const memberPromote = command({
   usage: "promote <memberID>",
   more: "The learner must have caught up with the leader.",
   async run(session, args) {
-    const id = onlyId(args);
+    const id = parseIdArgument(args);
     await session.callAndPrint(
       Cluster.MemberPromote,
       { id },
@@ -99,19 +99,19 @@ export const memberPromote = command({
 });
 
 /** Parses the only argument as a member ID. @throws CtlError */
-function onlyId(args: readonly string[]): bigint {
-  const id = singleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
+function parseIdArgument(args: readonly string[]): bigint {
+  const id = getSingleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
   return parseMemberId(id);
 }
 
 /** Validates and splits the value of `--peer-urls`. @throws CtlError */
-function urlsOf(given: string): readonly string[] {
-  if (given === "") refuse("member peer urls not provided", "--peer-urls=http://HOST:2380");
+function parsePeerUrls(given: string): readonly string[] {
+  if (given === "") rejectArguments("member peer urls not provided", "--peer-urls=http://HOST:2380");
   try {
     parseUrls(given);
     return given.split(",");
   } catch (error) {
-    throw new Failure(ExitCode.error, messageOf(error));
+    throw new CtlError(ExitCode.error, getErrorMessage(error));
   }
 }
 
@@ -120,11 +120,11 @@ function urlsOf(given: string): readonly string[] {
  * the new member would fail to start.
  * @throws CtlError
  */
-function refuseTakenName(name: string, members: readonly Member[]): void {
+function checkNameIsFree(name: string, members: readonly Member[]): void {
   const holder = members.find((member) => member.name === name && name !== "");
   if (holder === undefined) return;
   const id = formatId(holder.id);
-  throw new Failure(
+  throw new CtlError(
     ExitCode.error,
     `member ${id} is already named ${JSON.stringify(name)}; choose another name, or check with 'endpoint health --cluster' whether that member needs replacing`,
   );

@@ -1,18 +1,18 @@
 /** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
 
-import { quoted } from "#lib/go/quote.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
-import { refuse, singleArgument } from "../exit.ts";
+import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { parseMemberId } from "../hex-ids.ts";
 
 export const moveLeader = command({
   usage: "move-leader <transferee-member-id>",
   more: "--endpoints must include the current leader.",
   async run(session, args) {
-    const id = singleArgument(
+    const id = getSingleArgument(
       args,
       "move-leader command needs 1 argument",
       "'member list' shows the member IDs",
@@ -34,7 +34,7 @@ export const moveLeader = command({
       return session.callAndPrint(Maintenance.MoveLeader, { targetId: to }, { simple }, options);
     }
     if (failure !== undefined) throw failure;
-    const hint = `the leader is not among ${quoted(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;
-    return refuse(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
+    const hint = `the leader is not among ${goQuote(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;
+    return rejectArguments(`no leader endpoint given at [${client.endpoints.join(" ")}]`, hint);
   },
 });

@@ -1,13 +1,13 @@
 /** `put`: stores a value under a key. Source: etcd `etcdctl/ctlv3/command/put_command.go`. */
 
 import { buffer } from "node:stream/consumers";
-import { rawOfText } from "#lib/bytes/raw-text.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
-import { leaseId } from "../hex-ids.ts";
+import { rejectArguments } from "../exit.ts";
+import { parseLeaseId } from "../hex-ids.ts";
 import { PUT } from "../printers/keys.ts";
 
 export const PUT_FLAGS = {
@@ -17,20 +17,20 @@ export const PUT_FLAGS = {
   "ignore-lease": boolean("keep the current lease"),
 };
 
-const NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
+const MISSING_ARGUMENTS = "put command needs 1 argument and input from stdin or 2 arguments";
 
 export const put = command({
   usage: "put [options] <key> <value> (<value> can also be given from stdin)",
   more: "Reads the value from standard input if it is omitted. Put -- before a value that begins with a dash.",
   flags: PUT_FLAGS,
   async run(session, args, flags) {
-    const request = await putRequest(args, flags, () => buffer(process.stdin));
+    const request = await buildPutRequest(args, flags, () => buffer(process.stdin));
     await session.callAndPrint(KV.Put, request, PUT);
     // etcdctl ignores extra arguments silently. We ignore them too, but say so.
     const [, value, ...more] = args;
     if (more.length > 0)
       process.stderr.write(
-        `hint: using the value ${quoted(value ?? "")} and ignoring ${quoted(more.join(" "))}; quote a ` +
+        `hint: using the value ${goQuote(value ?? "")} and ignoring ${goQuote(more.join(" "))}; quote a ` +
           "value that contains spaces\n",
       );
   },
@@ -41,24 +41,24 @@ export const put = command({
  * @param input Supplies the value if the arguments do not. A put within a transaction has no such input.
  * @throws CtlError
  */
-export async function putRequest(
+export async function buildPutRequest(
   args: readonly string[],
   flags: FlagValues<typeof PUT_FLAGS>,
   input?: () => Promise<Uint8Array>,
 ): Promise<PutRequest> {
   const [key, given] = args;
-  if (key === undefined) refuse(NEEDS);
+  if (key === undefined) rejectArguments(MISSING_ARGUMENTS);
   const { prevKv, ignoreValue, ignoreLease } = flags;
   if (ignoreValue && given !== undefined)
-    refuse("put command needs only 1 argument when 'ignore-value' is set");
-  let value = given === undefined ? undefined : rawOfText(given);
+    rejectArguments("put command needs only 1 argument when 'ignore-value' is set");
+  let value = given === undefined ? undefined : encodeRawText(given);
   if (value === undefined && !ignoreValue) {
     value = await input?.();
-    if (!value?.length) refuse(NEEDS, `to store an empty value: put ${key} ''`);
+    if (!value?.length) rejectArguments(MISSING_ARGUMENTS, `to store an empty value: put ${key} ''`);
   }
-  const lease = leaseId(flags.lease, "bad lease ID");
+  const lease = parseLeaseId(flags.lease, "bad lease ID");
   return newPutRequest({
-    key: rawOfText(key),
+    key: encodeRawText(key),
     ...(value !== undefined && { value }),
     lease,
     prevKv,

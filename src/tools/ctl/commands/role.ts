@@ -1,24 +1,24 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
-import { textOfRaw } from "#lib/bytes/raw-text.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { decodeRawText } from "#lib/bytes/raw-text.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
-import { prefixEnd } from "#wire/proto/prefix-end.ts";
+import { getPrefixEnd } from "#wire/proto/prefix-end.ts";
 import { command } from "../command.ts";
-import { refuse, singleArgument } from "../exit.ts";
-import { permissionRange, RANGE_FLAGS } from "../key-range.ts";
-import { bytesField, field, header } from "../printers/fields.ts";
+import { getSingleArgument, rejectArguments } from "../exit.ts";
+import { parsePermissionRange, RANGE_FLAGS } from "../key-range.ts";
+import { bytesField, field, headerFields } from "../printers/fields.ts";
 import { confirmation, responseFormats } from "../printers/formats.ts";
 import { printsAs36 } from "../printers/output-style.ts";
-import type { Session } from "../session.ts";
+import type { CtlSession } from "../session.ts";
 
 const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
 
 export const roleAdd = command({
   usage: "add <role name>",
   async run(session, args) {
-    const role = singleArgument(args, "role add command requires role name as its argument");
+    const role = getSingleArgument(args, "role add command requires role name as its argument");
     await session.callAndPrint(Auth.RoleAdd, { name: role }, confirmation(`Role ${role} created`));
   },
 });
@@ -26,7 +26,7 @@ export const roleAdd = command({
 export const roleDelete = command({
   usage: "delete <role name>",
   async run(session, args) {
-    const role = singleArgument(args, "role delete command requires role name as its argument");
+    const role = getSingleArgument(args, "role delete command requires role name as its argument");
     await session.callAndPrint(Auth.RoleDelete, { role }, confirmation(`Role ${role} deleted`));
   },
 });
@@ -34,7 +34,7 @@ export const roleDelete = command({
 export const roleGet = command({
   usage: "get <role name>",
   async run(session, args) {
-    const role = singleArgument(args, "role get command requires role name as its argument");
+    const role = getSingleArgument(args, "role get command requires role name as its argument");
     await showRole(session, role);
   },
 });
@@ -42,15 +42,15 @@ export const roleGet = command({
 const ROLES = responseFormats(Auth.RoleList, {
   simple: ({ roles }) => roles.map((role) => `${role}\n`).join(""),
   fields: (response) => [
-    ...header(response),
-    `"Roles" :${response.roles.map((role) => ` ${quoted(role)}`).join("")}\n`,
+    ...headerFields(response),
+    `"Roles" :${response.roles.map((role) => ` ${goQuote(role)}`).join("")}\n`,
   ],
 });
 
 export const roleList = command({
   usage: "list",
   async run(session, args) {
-    if (args.length > 0) refuse("role list command requires no arguments");
+    if (args.length > 0) rejectArguments("role list command requires no arguments");
     await session.callAndPrint(Auth.RoleList, {}, ROLES);
   },
 });
@@ -62,10 +62,13 @@ export const roleGrantPermission = command({
   async run(session, args, flags) {
     const [role = "", type = "", ...keys] = args;
     if (keys.length === 0)
-      refuse("role grant command requires role name, permission type, and key [endkey] as its argument");
+      rejectArguments(
+        "role grant command requires role name, permission type, and key [endkey] as its argument",
+      );
     const permType = Object.hasOwn(TYPES, type.toLowerCase()) ? TYPES[type.toLowerCase()] : undefined;
-    if (permType === undefined) refuse(`invalid permission type: ${type}`, "read, write or readwrite");
-    const perm = { permType, ...permissionRange(keys, flags) };
+    if (permType === undefined)
+      rejectArguments(`invalid permission type: ${type}`, "read, write or readwrite");
+    const perm = { permType, ...parsePermissionRange(keys, flags) };
     const formats = confirmation(`Role ${role} updated`);
     await session.callAndPrint(Auth.RoleGrantPermission, { name: role, perm }, formats);
   },
@@ -78,26 +81,26 @@ export const roleRevokePermission = command({
     const [role = "", ...keys] = args;
     const [key] = keys;
     if (key === undefined)
-      refuse("role revoke-permission command requires role name and key [endkey] as its argument");
-    const range = permissionRange(keys, flags);
-    const what = range.rangeEnd.length === 0 ? `key ${key}` : `range ${rangeText(key, range.rangeEnd)}`;
+      rejectArguments("role revoke-permission command requires role name and key [endkey] as its argument");
+    const range = parsePermissionRange(keys, flags);
+    const what = range.rangeEnd.length === 0 ? `key ${key}` : `range ${formatRange(key, range.rangeEnd)}`;
     const formats = confirmation(`Permission of ${what} is revoked from role ${role}`);
     await session.callAndPrint(Auth.RoleRevokePermission, { role, ...range }, formats);
   },
 });
 
 /** Prints a role's permissions. @throws RpcError */
-export async function showRole(session: Session, role: string): Promise<void> {
+export async function showRole(session: CtlSession, role: string): Promise<void> {
   const formats = responseFormats(Auth.RoleGet, {
     simple({ perm }, style) {
-      const granted = (type: PermissionType): string =>
+      const formatGranted = (type: PermissionType): string =>
         role === "root" && perm.length === 0 && printsAs36(style)
           ? "\t[, <open ended>\n"
-          : permissions(perm, type);
-      return `Role ${role}\nKV Read:\n${granted(PermissionType.read)}KV Write:\n${granted(PermissionType.write)}`;
+          : formatPermissions(perm, type);
+      return `Role ${role}\nKV Read:\n${formatGranted(PermissionType.read)}KV Write:\n${formatGranted(PermissionType.write)}`;
     },
     fields: (response) => [
-      ...header(response),
+      ...headerFields(response),
       ...response.perm.flatMap(({ permType, key, rangeEnd }) => [
         field("PermType", ` ${["READ", "WRITE", "READWRITE"][permType] ?? permType}`),
         bytesField("Key", key),
@@ -108,19 +111,19 @@ export async function showRole(session: Session, role: string): Promise<void> {
   await session.callAndPrint(Auth.RoleGet, { role }, formats);
 }
 
-function permissions(all: readonly Permission[], type: PermissionType): string {
+function formatPermissions(all: readonly Permission[], type: PermissionType): string {
   return all
     .filter(({ permType }) => permType === type || permType === PermissionType.readwrite)
     .map(({ key, rangeEnd }) => {
-      const first = textOfRaw(key);
+      const first = decodeRawText(key);
       if (rangeEnd.length === 0) return `\t${first}\n`;
-      const isPrefix = first !== "" && Buffer.compare(prefixEnd(key), rangeEnd) === 0;
-      return `\t${rangeText(first, rangeEnd)}${isPrefix ? ` (prefix ${first})` : ""}\n`;
+      const isPrefix = first !== "" && Buffer.compare(getPrefixEnd(key), rangeEnd) === 0;
+      return `\t${formatRange(first, rangeEnd)}${isPrefix ? ` (prefix ${first})` : ""}\n`;
     })
     .join("");
 }
 
-function rangeText(first: string, rangeEnd: Uint8Array): string {
-  const end = textOfRaw(rangeEnd);
+function formatRange(first: string, rangeEnd: Uint8Array): string {
+  const end = decodeRawText(rangeEnd);
   return end === "\0" ? `[${first}, <open ended>` : `[${first}, ${end})`;
 }

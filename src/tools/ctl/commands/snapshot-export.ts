@@ -6,7 +6,7 @@
 import { text } from "#lib/flags/flags.ts";
 import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
 import { command } from "../command.ts";
-import { refuse } from "../exit.ts";
+import { rejectArguments } from "../exit.ts";
 import { write } from "../output.ts";
 import { withStoppedMember } from "../stopped-member.ts";
 
@@ -21,7 +21,7 @@ export const snapshotExport = command({
   },
   async run(_session, [file, ...more], { dataDir, walDir }) {
     if (dataDir === "" || more.length > 0)
-      refuse("snapshot export needs --data-dir and at most one filename");
+      rejectArguments("snapshot export needs --data-dir and at most one filename");
     const { path, revision, consistentIndex, bytes } = await withStoppedMember(
       { dataDir, walDir },
       (folder) => (file === undefined ? exportForEtcd(folder) : exportSnapshot(folder, file)),

@@ -10,14 +10,19 @@ import { boolean, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
-import { checkAdvertised, checkUnique, ownUrls, staticCluster } from "#node/bootstrap/cluster-checks.ts";
+import {
+  checkAdvertised,
+  checkUnique,
+  getOwnPeerUrls,
+  parseStaticCluster,
+} from "#node/bootstrap/cluster-checks.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
 import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { command } from "../command.ts";
-import { refuse, singleArgument } from "../exit.ts";
+import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { write } from "../output.ts";
-import { refuseUsed } from "../stopped-member.ts";
+import { checkDirectoryIsEmpty } from "../stopped-member.ts";
 
 const DEFAULT_URL = "http://localhost:2380";
 
@@ -46,17 +51,17 @@ export const snapshotRestore = command({
   Members of the old cluster are not part of the new one.`,
   flags: FLAGS,
   async run(_session, args, values) {
-    const path = singleArgument(args, "snapshot restore requires exactly one argument");
+    const path = getSingleArgument(args, "snapshot restore requires exactly one argument");
     if (values.markCompacted !== values.bumpRevision > 0)
-      refuse("--mark-compacted required if --bump-revision > 0, and only then");
+      rejectArguments("--mark-compacted required if --bump-revision > 0, and only then");
     const { name, skipHashCheck, bumpRevision } = values;
     const bumpTo = bumpRevision > 0 ? (latest: number): number => latest + bumpRevision : undefined;
     const founded = await newCluster(values);
     const dataDir = values.dataDir === "" ? `${name}.etcd` : values.dataDir;
     const walDir = values.walDir === "" ? join(dataDir, "member/wal") : values.walDir;
-    refuseUsed("data-dir", dataDir);
-    refuseUsed("wal-dir", walDir);
-    const made = [dataDir, walDir].filter((each) => !existsSync(each));
+    checkDirectoryIsEmpty("data-dir", dataDir);
+    checkDirectoryIsEmpty("wal-dir", walDir);
+    const created = [dataDir, walDir].filter((each) => !existsSync(each));
     try {
       if (!skipHashCheck) await checkSnapshotHash(path);
       const revision = await restoreMember({ path, founded, name, dataDir, walDir, bumpTo });
@@ -65,7 +70,7 @@ export const snapshotRestore = command({
         values.walDir === "" ? "without --wal-dir, or restore again with it" : `with --wal-dir=${walDir}`;
       process.stderr.write(`hint: the new log is in ${walDir}; start the member ${how}\n`);
     } catch (error) {
-      for (const each of made) rmSync(each, { recursive: true, force: true });
+      for (const each of created) rmSync(each, { recursive: true, force: true });
       rmSync(join(dataDir, "member"), { recursive: true, force: true });
       throw error;
     }
@@ -74,8 +79,8 @@ export const snapshotRestore = command({
 
 /** Validates the flags, and computes the IDs of the new cluster. @throws RefusedError with etcd's message. */
 async function newCluster(flags: FlagValues<typeof FLAGS>): Promise<FoundedCluster> {
-  const cluster = staticCluster(flags.initialCluster, flags.initialClusterToken);
-  ownUrls(cluster, flags.name);
+  const cluster = parseStaticCluster(flags.initialCluster, flags.initialClusterToken);
+  getOwnPeerUrls(cluster, flags.name);
   checkUnique(cluster);
   const resolver = new RetryingResolver(systemResolver, silentLogger, new AbortController().signal);
   const advertised = flags.initialAdvertisePeerUrls.map((url) => url.text);

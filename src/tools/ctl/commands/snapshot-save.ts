@@ -3,16 +3,16 @@
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
-import { progressBar } from "#lib/terminal/progress-bar.ts";
-import type { CallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
+import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import { Maintenance } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
-import { ExitCode, Failure, failWith, singleArgument } from "../exit.ts";
+import { CtlError, ExitCode, failWith, getSingleArgument } from "../exit.ts";
 import { write } from "../output.ts";
 import { printsAs36 } from "../printers/output-style.ts";
-import { progress } from "../progress.ts";
+import { startProgress } from "../progress.ts";
 
 /** A snapshot consists of pages, whose size is a multiple of 512 bytes, followed by a SHA-256 hash. */
 const SECTOR = 512;
@@ -25,11 +25,11 @@ export const snapshotSave = command({
   unless --command-timeout is given.`,
   async run(session, args) {
     const placeholder = printsAs36(session.values) ? " <filename>" : "";
-    const path = singleArgument(args, `snapshot save expects one argument${placeholder}`);
+    const path = getSingleArgument(args, `snapshot save expects one argument${placeholder}`);
     const client = await session.client();
     const endpoint = await chooseEndpoint(client, session).catch(failWith(ExitCode.interrupted));
     // Closing the client fails the transfer, which removes the partial file.
-    session.interruption().addEventListener("abort", () => client.close());
+    session.trapInterrupts().addEventListener("abort", () => client.close());
     const timeoutMs = session.given.has("command-timeout") ? session.timeoutMs : undefined;
     const part = `${path}.part`;
     let version: string;
@@ -53,7 +53,7 @@ export const snapshotSave = command({
  * data.
  * @throws RpcError
  */
-async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): Promise<string> {
+async function chooseEndpoint(client: GrpcClient, { timeoutMs }: GrpcCallOptions): Promise<string> {
   let fallback: string | undefined;
   let failure: unknown;
   const chosen = Promise.withResolvers<string>();
@@ -75,8 +75,8 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: CallOptions): P
 }
 
 /** Downloads the snapshot into `file`. Returns the storage version, which is empty before etcd 3.6. */
-async function receive(client: GrpcClient, options: CallOptions, file: FileHandle): Promise<string> {
-  const line = progress("requesting a snapshot");
+async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileHandle): Promise<string> {
+  const line = startProgress("requesting a snapshot");
   try {
     const stream = await client.stream(Maintenance.Snapshot, options);
     stream.write({});
@@ -89,11 +89,11 @@ async function receive(client: GrpcClient, options: CallOptions, file: FileHandl
       await file.writeFile(blob);
       size += blob.length;
       line.show(
-        `snapshot ${progressBar(size, size + remainingBytes)} of ${humanBytes(size + remainingBytes)}`,
+        `snapshot ${formatProgressBar(size, size + remainingBytes)} of ${formatHumanBytes(size + remainingBytes)}`,
       );
     }
     if (size % SECTOR !== HASH_BYTES)
-      throw new Failure(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
+      throw new CtlError(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
     await file.sync();
     return storageVersion;
   } finally {

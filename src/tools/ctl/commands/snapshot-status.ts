@@ -1,10 +1,10 @@
 /** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 
 import { readBbolt } from "#etcd/bbolt/reader.ts";
-import { humanBytes } from "#lib/go/human-bytes.ts";
-import { type BboltStatus, bboltStatus } from "#node/storage/bbolt-status.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { type BboltStatus, computeBboltStatus } from "#node/storage/bbolt-status.ts";
 import { command } from "../command.ts";
-import { singleArgument } from "../exit.ts";
+import { getSingleArgument } from "../exit.ts";
 import { field } from "../printers/fields.ts";
 import type { Formats } from "../printers/formats.ts";
 import { rowFormats } from "../printers/table.ts";
@@ -16,7 +16,7 @@ const STATUS: Formats<BboltStatus> = {
       ["HASH", ({ hash }) => hash.toString(16)],
       ["REVISION", ({ revision }) => revision],
       ["TOTAL KEYS", ({ totalKey }) => totalKey],
-      ["TOTAL SIZE", ({ totalSize }) => humanBytes(totalSize)],
+      ["TOTAL SIZE", ({ totalSize }) => formatHumanBytes(totalSize)],
     ],
   ),
   json: (status) => JSON.stringify(status),
@@ -33,7 +33,7 @@ export const snapshotStatus = command({
   more: `Columns: hash, revision, number of keys, size. Reads the whole file and reports damage.
   Only 'snapshot restore' verifies the trailing checksum.`,
   run(session, args) {
-    const path = singleArgument(args, "snapshot status requires exactly one argument");
-    session.print(STATUS, readBbolt(path, bboltStatus));
+    const path = getSingleArgument(args, "snapshot status requires exactly one argument");
+    session.print(STATUS, readBbolt(path, computeBboltStatus));
   },
 });

@@ -1,20 +1,20 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
 import { boolean, type FlagTable, withShort } from "#lib/flags/flags.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { resolveFlagValues } from "#lib/flags/parse.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { readCompare } from "../compare.ts";
-import { ExitCode, Failure, refuse } from "../exit.ts";
-import { inputLines } from "../input.ts";
+import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
+import { readInputLines } from "../input.ts";
 import { write } from "../output.ts";
 import { TXN } from "../printers/keys.ts";
 import { splitWords } from "../split-words.ts";
-import { DEL_FLAGS, delRequest } from "./del.ts";
-import { GET_FLAGS, getRequest } from "./get.ts";
-import { PUT_FLAGS, putRequest } from "./put.ts";
+import { buildDelRequest, DEL_FLAGS } from "./del.ts";
+import { buildGetRequest, GET_FLAGS } from "./get.ts";
+import { buildPutRequest, PUT_FLAGS } from "./put.ts";
 
 const MORE = `Reads three lists from standard input: comparisons, requests on success, and requests on failure.
   End each list with an empty line. A comparison looks like \`value("KEY") = "TEXT"\`.
@@ -26,25 +26,25 @@ export const txn = command({
   more: MORE,
   flags: { interactive: withShort("i", boolean("prompt for each list")) },
   async run(session, args, { interactive }) {
-    if (args.length > 0) refuse("txn command does not accept argument");
+    if (args.length > 0) rejectArguments("txn command does not accept argument");
     await session.client();
-    const lines = inputLines();
+    const lines = readInputLines();
     const prompt = (text: string): void => {
       if (interactive) write(`${text}\n`);
     };
     prompt("compares:");
-    const compare = await untilEmpty(lines, readCompare);
+    const compare = await readUntilEmptyLine(lines, readCompare);
     prompt("success requests (get, put, del):");
-    const success = await untilEmpty(lines, readOperation);
+    const success = await readUntilEmptyLine(lines, readOperation);
     prompt("failure requests (get, put, del):");
-    const failure = await untilEmpty(lines, readOperation);
+    const failure = await readUntilEmptyLine(lines, readOperation);
     await lines.return();
     await session.callAndPrint(KV.Txn, { compare, success, failure }, TXN);
   },
 });
 
 /** Parses lines up to the next empty one. @throws Failure if the input ends first. */
-async function untilEmpty<T extends Compare | RequestOp>(
+async function readUntilEmptyLine<T extends Compare | RequestOp>(
   lines: AsyncGenerator<string, void, void>,
   read: (line: string) => T | Promise<T>,
 ): Promise<readonly T[]> {
@@ -52,7 +52,7 @@ async function untilEmpty<T extends Compare | RequestOp>(
   for (;;) {
     const { done, value } = await lines.next();
     if (done === true)
-      throw new Failure(ExitCode.invalidInput, "EOF", "each of the three lists ends with an empty line");
+      throw new CtlError(ExitCode.invalidInput, "EOF", "each of the three lists ends with an empty line");
     const line = value.trim();
     if (line === "") return all;
     all.push(await read(line));
@@ -62,18 +62,19 @@ async function untilEmpty<T extends Compare | RequestOp>(
 /** Parses a get, put or del line. @throws CtlError */
 async function readOperation(line: string): Promise<RequestOp> {
   const [verb = "", ...argv] = splitWords(line);
-  if (argv.length === 0) throw new Failure(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
-  const invalid = (hint: string) => new Failure(ExitCode.invalidInput, `invalid txn request: ${line}`, hint);
+  if (argv.length === 0) throw new CtlError(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
+  const invalidRequestError = (hint: string) =>
+    new CtlError(ExitCode.invalidInput, `invalid txn request: ${line}`, hint);
   const read = <F extends FlagTable>(flags: F) => {
     const { args, given } = readFlags(flags, argv);
-    return [args, valuesOf(flags, given)] as const;
+    return [args, resolveFlagValues(flags, given)] as const;
   };
   try {
-    if (verb === "get") return newRequestOp({ requestRange: getRequest(...read(GET_FLAGS)) });
-    if (verb === "put") return newRequestOp({ requestPut: await putRequest(...read(PUT_FLAGS)) });
-    if (verb === "del") return newRequestOp({ requestDeleteRange: delRequest(...read(DEL_FLAGS)) });
+    if (verb === "get") return newRequestOp({ requestRange: buildGetRequest(...read(GET_FLAGS)) });
+    if (verb === "put") return newRequestOp({ requestPut: await buildPutRequest(...read(PUT_FLAGS)) });
+    if (verb === "del") return newRequestOp({ requestDeleteRange: buildDelRequest(...read(DEL_FLAGS)) });
   } catch (error) {
-    throw error instanceof FlagError ? invalid(error.message) : error;
+    throw error instanceof FlagError ? invalidRequestError(error.message) : error;
   }
-  throw invalid(`${quoted(verb)} is not one of get, put, del`);
+  throw invalidRequestError(`${goQuote(verb)} is not one of get, put, del`);
 }

@@ -8,8 +8,8 @@ import {
   newAuthUserChangePasswordRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
-import { refuse, singleArgument } from "../exit.ts";
-import { nextLine, promptPassword, readCredentials } from "../input.ts";
+import { getSingleArgument, rejectArguments } from "../exit.ts";
+import { promptPassword, readCredentials, readNextLine } from "../input.ts";
 import { write } from "../output.ts";
 import { confirmation, responseFormats } from "../printers/formats.ts";
 import { showRole } from "./role.ts";
@@ -24,12 +24,12 @@ export const userAdd = command({
     "no-password": boolean("create a user that can log in only with a certificate"),
   },
   async run(session, args, { interactive, newUserPassword, noPassword }) {
-    const name = singleArgument(args, "user add command requires user name as its argument");
+    const name = getSingleArgument(args, "user add command requires user name as its argument");
     const { name: user, password } =
       noPassword || newUserPassword !== ""
         ? { name, password: noPassword ? "" : newUserPassword }
-        : await readCredentials(name, () => passwordOf(name, interactive));
-    if (user === "" && name !== "") refuse("empty user name is not allowed");
+        : await readCredentials(name, () => readPassword(name, interactive));
+    if (user === "" && name !== "") rejectArguments("empty user name is not allowed");
     const request = newAuthUserAddRequest({ name: user, password, options: { noPassword } });
     await session.callAndPrint(Auth.UserAdd, request, confirmation(`User ${user} created`));
   },
@@ -38,7 +38,7 @@ export const userAdd = command({
 export const userDelete = command({
   usage: "delete <user name>",
   async run(session, args) {
-    const user = singleArgument(args, "user delete command requires user name as its argument");
+    const user = getSingleArgument(args, "user delete command requires user name as its argument");
     await session.callAndPrint(Auth.UserDelete, { name: user }, confirmation(`User ${user} deleted`));
   },
 });
@@ -47,7 +47,7 @@ export const userGet = command({
   usage: "get <user name> [options]",
   flags: { detail: boolean("also show the permissions of the user's roles") },
   async run(session, args, { detail }) {
-    const user = singleArgument(args, "user get command requires user name as its argument");
+    const user = getSingleArgument(args, "user get command requires user name as its argument");
     const response = await session.call(Auth.UserGet, { name: user });
     if (!detail) {
       const simple = (): string =>
@@ -66,7 +66,7 @@ export const userGet = command({
 export const userList = command({
   usage: "list",
   async run(session, args) {
-    if (args.length > 0) refuse("user list command requires no arguments");
+    if (args.length > 0) rejectArguments("user list command requires no arguments");
     const simple = ({ users }: AuthUserListResponse): string => users.map((user) => `${user}\n`).join("");
     await session.callAndPrint(Auth.UserList, {}, { simple });
   },
@@ -76,8 +76,8 @@ export const userPasswd = command({
   usage: "passwd <user name> [options]",
   flags: { interactive: INTERACTIVE },
   async run(session, args, { interactive }) {
-    const name = singleArgument(args, "user passwd command requires user name as its argument");
-    const password = await passwordOf(name, interactive);
+    const name = getSingleArgument(args, "user passwd command requires user name as its argument");
+    const password = await readPassword(name, interactive);
     const request = newAuthUserChangePasswordRequest({ name, password });
     await session.callAndPrint(Auth.UserChangePassword, request, confirmation("Password updated"));
   },
@@ -87,7 +87,8 @@ export const userGrantRole = command({
   usage: "grant-role <user name> <role name>",
   async run(session, args) {
     const [user = "", role = ""] = args;
-    if (args.length !== 2) refuse("user grant command requires user name and role name as its argument");
+    if (args.length !== 2)
+      rejectArguments("user grant command requires user name and role name as its argument");
     const formats = confirmation(`Role ${role} is granted to user ${user}`);
     await session.callAndPrint(Auth.UserGrantRole, { user, role }, formats);
   },
@@ -97,17 +98,18 @@ export const userRevokeRole = command({
   usage: "revoke-role <user name> <role name>",
   async run(session, args) {
     const [user = "", role = ""] = args;
-    if (args.length !== 2) refuse("user revoke-role requires user name and role name as its argument");
+    if (args.length !== 2)
+      rejectArguments("user revoke-role requires user name and role name as its argument");
     const formats = confirmation(`Role ${role} is revoked from user ${user}`);
     await session.callAndPrint(Auth.UserRevokeRole, { name: user, role }, formats);
   },
 });
 
 /** Prompts twice for a new password, or reads it from standard input. @throws CtlError */
-async function passwordOf(name: string, isInteractive: boolean): Promise<string> {
-  if (!isInteractive) return /^\s*(\S*)/.exec(await nextLine())?.[1] ?? "";
+async function readPassword(name: string, isInteractive: boolean): Promise<string> {
+  if (!isInteractive) return /^\s*(\S*)/.exec(await readNextLine())?.[1] ?? "";
   const password = await promptPassword(`Password of ${name}: `);
-  if (password === "") refuse("empty password");
+  if (password === "") rejectArguments("empty password");
   const again = await promptPassword(`Type password of ${name} again for confirmation: `);
-  return password === again ? password : refuse("given passwords are different");
+  return password === again ? password : rejectArguments("given passwords are different");
 }

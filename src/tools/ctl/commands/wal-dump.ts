@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { join } from "node:path";
-import { decoded } from "#etcd/wal/contents.ts";
+import { decodeRecordData } from "#etcd/wal/contents.ts";
 import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#etcd/wal/describe.ts";
 import { type LogEnd, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
 import { RecordType } from "#etcd/wal/record.ts";
@@ -11,7 +11,7 @@ import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
 import { command } from "../command.ts";
-import { Failure, singleArgument } from "../exit.ts";
+import { CtlError, getSingleArgument } from "../exit.ts";
 
 /** Values are cut to this length unless `--full` is given. */
 const VALUE_CHARS = 200;
@@ -31,13 +31,13 @@ export const walDump = command({
     full: boolean("do not truncate long values"),
   },
   async run(_session, args, values) {
-    const given = singleArgument(args, "wal dump requires exactly one argument");
+    const given = getSingleArgument(args, "wal dump requires exactly one argument");
     const directory = findLog(given);
     const valueChars = values.full ? Number.POSITIVE_INFINITY : VALUE_CHARS;
     const isFiltered = values.entryType.length > 0;
     const records = readRecords(
       directory,
-      selectSegments(directory, firstIndex(directory, values.startIndex)),
+      selectSegments(directory, findStartIndex(directory, values.startIndex)),
     );
     let path = "";
     let lastIndex = 0;
@@ -46,17 +46,17 @@ export const walDump = command({
       const step = records.next();
       if (step.done === true) {
         await printLine(describeEnd(step.value, shown));
-        if (step.value.torn) throw new Failure(EXIT_TORN, "");
+        if (step.value.torn) throw new CtlError(EXIT_TORN, "");
         return;
       }
       const record = step.value;
       if (record.path !== path) await printLine(`segment   ${record.path}`);
       path = record.path;
       if (record.type !== RecordType.entry) {
-        if (!isFiltered) await printLine(decoded(record, () => describeRecord(record)));
+        if (!isFiltered) await printLine(decodeRecordData(record, () => describeRecord(record)));
         continue;
       }
-      const described = describeEntry(decoded(record, decodeEntry), valueChars);
+      const described = describeEntry(decodeRecordData(record, decodeEntry), valueChars);
       const { index } = described.entry;
       const replaced = index <= lastIndex ? ` (replaces ${index} to ${lastIndex})` : "";
       lastIndex = index;
@@ -87,7 +87,7 @@ function findLog(given: string): string {
 /**
  * Returns the index to start reading at. The log may begin after the requested index, because old segments are removed.
  */
-function firstIndex(directory: string, requested: number): number {
+function findStartIndex(directory: string, requested: number): number {
   return Math.max(requested, listSegments(directory)[0]?.index ?? 0);
 }
 

@@ -1,24 +1,24 @@
 /** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
 
-import { textOfRaw } from "#lib/bytes/raw-text.ts";
-import { messageOf } from "#lib/errors.ts";
+import { decodeRawText } from "#lib/bytes/raw-text.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, type FlagValues, withShort } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { resolveFlagValues } from "#lib/flags/parse.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { decoded } from "#wire/proto/wire.ts";
 import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
-import { ExitCode, Failure, refuse } from "../exit.ts";
-import { inputLines } from "../input.ts";
+import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
+import { readInputLines } from "../input.ts";
 import { parseKeyRange } from "../key-range.ts";
 import { write } from "../output.ts";
-import { eventName, WATCH } from "../printers/keys.ts";
-import { cancelReasonOf, ResumingWatch } from "../resuming-watch.ts";
+import { getEventName, WATCH } from "../printers/keys.ts";
+import { getCancelReason, ResumingWatch } from "../resuming-watch.ts";
 import { runProgram } from "../run-program.ts";
-import type { Session } from "../session.ts";
+import type { CtlSession } from "../session.ts";
 import { splitWords } from "../split-words.ts";
 
 const FLAGS = {
@@ -30,7 +30,7 @@ const FLAGS = {
 };
 type Values = FlagValues<typeof FLAGS>;
 
-const ARGS = "bad number of arguments";
+const BAD_ARGUMENT_COUNT = "bad number of arguments";
 
 export const watch = command({
   usage: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
@@ -39,36 +39,37 @@ export const watch = command({
   You can also set the range with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.`,
   flags: FLAGS,
   async run(session, args, flags, afterDashes) {
-    if (flags.interactive) return interactive(session);
-    const [keys, program] = split(session, args, afterDashes);
+    if (flags.interactive) return runInteractive(session);
+    const [keys, program] = splitArguments(session, args, afterDashes);
     await follow(session, createWatcher(await session.client(), keys, flags), program);
-    throw new Failure(ExitCode.interrupted, "watch is canceled by the server");
+    throw new CtlError(ExitCode.interrupted, "watch is canceled by the server");
   },
 });
 
 type Split = readonly [keys: readonly string[], program: readonly string[]];
 
 /** Separates the key range from the program to run. The range may also come from variables. @throws CtlError */
-function split(
-  { environment }: Session,
+function splitArguments(
+  { environment }: CtlSession,
   args: readonly string[],
   program: readonly string[] | undefined,
 ): Split {
   const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = environment;
   if (key === "" && end !== "")
-    refuse(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
-  if (program?.length === 0) refuse(`${ARGS} (found separator --, but no commands)`);
+    rejectArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${goQuote(end)}`);
+  if (program?.length === 0) rejectArguments(`${BAD_ARGUMENT_COUNT} (found separator --, but no commands)`);
   const named = args.slice(0, args.length - (program?.length ?? 0));
   if (key !== "" && named.length > 0)
-    refuse(`${ARGS} (found conflicting environment key)`, "unset ETCDCTL_WATCH_KEY");
+    rejectArguments(`${BAD_ARGUMENT_COUNT} (found conflicting environment key)`, "unset ETCDCTL_WATCH_KEY");
   const keys = key === "" ? named : [key, ...(end === "" ? [] : [end])];
-  if (keys.length === 0) refuse(ARGS, "give a key, or watch all keys: watch '' --prefix");
+  if (keys.length === 0)
+    rejectArguments(BAD_ARGUMENT_COUNT, "give a key, or watch all keys: watch '' --prefix");
   return [keys, program ?? []];
 }
 
 /** Creates a watch on the key or range. @throws CtlError */
 function createWatcher(client: GrpcClient, keys: readonly string[], flags: Values): ResumingWatch {
-  if (keys.length > 1 && flags.prefix) refuse("`range_end` and `--prefix` are mutually exclusive");
+  if (keys.length > 1 && flags.prefix) rejectArguments("`range_end` and `--prefix` are mutually exclusive");
   const { key, rangeEnd } = parseKeyRange(keys, { prefix: flags.prefix, fromKey: false });
   return new ResumingWatch(client, {
     // etcd has no empty key. The smallest key is a zero byte.
@@ -80,10 +81,14 @@ function createWatcher(client: GrpcClient, keys: readonly string[], flags: Value
   });
 }
 
-async function follow(session: Session, watcher: ResumingWatch, program: readonly string[]): Promise<void> {
+async function follow(
+  session: CtlSession,
+  watcher: ResumingWatch,
+  program: readonly string[],
+): Promise<void> {
   for await (const response of watcher.responses()) {
     const { canceled, events, header } = response;
-    if (canceled) process.stderr.write(`watch was canceled (${cancelReasonOf(response)})\n`);
+    if (canceled) process.stderr.write(`watch was canceled (${getCancelReason(response)})\n`);
     else if (events.length === 0) write(`progress notify: ${header?.revision ?? 0}\n`);
     session.print(WATCH, response);
     if (program.length > 0) await runForEach(session, response, program);
@@ -92,7 +97,7 @@ async function follow(session: Session, watcher: ResumingWatch, program: readonl
 
 /** Runs the program once for each event. @throws CtlError as soon as a run fails. */
 async function runForEach(
-  { environment }: Session,
+  { environment }: CtlSession,
   { header, events }: WatchResponse,
   program: readonly string[],
 ): Promise<void> {
@@ -101,19 +106,19 @@ async function runForEach(
     const failed = await runProgram(program, {
       ...environment,
       ETCD_WATCH_REVISION: String(header?.revision ?? 0),
-      ETCD_WATCH_EVENT_TYPE: quoted(eventName(type)),
-      ETCD_WATCH_KEY: quoted(textOfRaw(key)),
-      ETCD_WATCH_VALUE: quoted(textOfRaw(value)),
+      ETCD_WATCH_EVENT_TYPE: goQuote(getEventName(type)),
+      ETCD_WATCH_KEY: goQuote(decodeRawText(key)),
+      ETCD_WATCH_VALUE: goQuote(decodeRawText(value)),
     });
     if (failed === undefined) continue;
-    const words = `[${program.map(quoted).join(" ")}]`;
+    const words = `[${program.map(goQuote).join(" ")}]`;
     process.stderr.write(`command ${words} error (${failed.message})\n`);
-    throw new Failure(ExitCode.error, "");
+    throw new CtlError(ExitCode.error, "");
   }
 }
 
 /** Starts a concurrent watch for each input line, until the input ends. */
-async function interactive(session: Session): Promise<never> {
+async function runInteractive(session: CtlSession): Promise<never> {
   const client = await session.client();
   const watchers: ResumingWatch[] = [];
   const printInvalid = (line: string, why: string): void => {
@@ -121,7 +126,7 @@ async function interactive(session: Session): Promise<never> {
   };
   const failure = Promise.withResolvers<never>();
   const reading = (async (): Promise<never> => {
-    for await (const line of inputLines()) {
+    for await (const line of readInputLines()) {
       const [verb, ...argv] = splitWords(line);
       if (verb === undefined)
         process.stderr.write(`Invalid command: ${line} (watch and progress supported)\n`);
@@ -136,11 +141,11 @@ async function interactive(session: Session): Promise<never> {
           watchers.push(watcher);
           follow(session, watcher, program).catch(failure.reject);
         } catch (error) {
-          printInvalid(line, messageOf(error));
+          printInvalid(line, getErrorMessage(error));
         }
       }
     }
-    throw new Failure(ExitCode.invalidInput, "error reading watch request line: EOF");
+    throw new CtlError(ExitCode.invalidInput, "error reading watch request line: EOF");
   })();
   try {
     return await Promise.race([reading, failure.promise]);
@@ -151,12 +156,12 @@ async function interactive(session: Session): Promise<never> {
 }
 
 /** Parses the arguments of an interactive `watch` line. @throws CtlError */
-function readWatch(session: Session, argv: readonly string[]): readonly [...Split, Values] {
+function readWatch(session: CtlSession, argv: readonly string[]): readonly [...Split, Values] {
   try {
     const { args, given, afterDashes } = readFlags(FLAGS, argv);
-    return [...split(session, args, afterDashes), valuesOf(FLAGS, given)];
+    return [...splitArguments(session, args, afterDashes), resolveFlagValues(FLAGS, given)];
   } catch (error) {
-    if (error instanceof FlagError) refuse(error.message);
+    if (error instanceof FlagError) rejectArguments(error.message);
     throw error;
   }
 }

@@ -1,10 +1,10 @@
 /** Decides whether a command goes to the cluster of a join URL. */
 import { existsSync } from "node:fs";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
-import type { Invocation } from "../global-flags.ts";
+import type { CtlInvocation } from "../global-flags.ts";
 
 /** Whether the flags name the endpoints, directly or through SRV records. */
-export function namesEndpoints(flags: ReadonlySet<string>): boolean {
+export function hasEndpointFlags(flags: ReadonlySet<string>): boolean {
   return flags.has("endpoints") || flags.has("discovery-srv");
 }
 
@@ -18,9 +18,9 @@ export async function chooseJoinUrl({
   given,
   typed,
   environment,
-}: Invocation): Promise<string | undefined> {
+}: CtlInvocation): Promise<string | undefined> {
   const isTyped = typed.has("discovery") || typed.has("secret-file");
-  if (!isTyped && namesEndpoints(given)) return undefined;
+  if (!isTyped && hasEndpointFlags(given)) return undefined;
   const discovery = isTyped && !typed.has("discovery") ? "" : values.discovery;
   const variables = [JOIN_URL_VARIABLE, "QUORATE_DISCOVERY", "ETCD_DISCOVERY"].map(
     (name) => environment[name],

@@ -1,15 +1,15 @@
 /** Turns the global flags into a client's options. Source: etcd `etcdctl/ctlv3/command/global.go`. */
 
-import { isExpected, toProblem, UsageError } from "#lib/errors.ts";
+import { isExpectedError, toProblem, UsageError } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import { acceptingName } from "#wire/pki/client-tls.ts";
+import { withAcceptedName } from "#wire/pki/client-tls.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import { ExitCode, Failure, refuse, textOf } from "../exit.ts";
-import type { GlobalValues, Invocation } from "../global-flags.ts";
+import { CtlError, ExitCode, formatCtlError, rejectArguments } from "../exit.ts";
+import type { CtlInvocation, GlobalValues } from "../global-flags.ts";
 import { promptPassword, readCredentials } from "../input.ts";
-import { chooseJoinUrl, namesEndpoints } from "./choose-join-url.ts";
+import { chooseJoinUrl, hasEndpointFlags } from "./choose-join-url.ts";
 
 export type ClientOptions = GrpcClientOptions & { readonly tls: ClientTls };
 
@@ -17,54 +17,54 @@ export type ClientOptions = GrpcClientOptions & { readonly tls: ClientTls };
  * Builds the client's options. If the flags ask for it, this discovers the endpoints and prompts for the password.
  * @throws CtlError
  */
-export async function clientOptions(invocation: Invocation): Promise<ClientOptions> {
+export async function resolveClientOptions(invocation: CtlInvocation): Promise<ClientOptions> {
   const { values, given } = invocation;
   const { authJwtToken, maxRequestBytes, maxRecvBytes } = values;
   for (const name of ["cert", "key", "cacert"] as const)
-    if (given.has(name) && values[name] === "") refuse(`empty string is passed to --${name} option`);
+    if (given.has(name) && values[name] === "") rejectArguments(`empty string is passed to --${name} option`);
   if (authJwtToken !== "" && values.user !== "")
-    refuse("--auth-jwt-token and --user cannot be set at the same time, choose one");
+    rejectArguments("--auth-jwt-token and --user cannot be set at the same time, choose one");
   if (!/^[ -~]*$/.test(authJwtToken))
-    refuse("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
+    rejectArguments("--auth-jwt-token must be printable ASCII", "remove any line break from the token");
   useNameServers(values.nameServer);
   return {
-    ...(await findCluster(invocation).catch(toFailure)),
+    ...(await findCluster(invocation).catch(throwAsCtlError)),
     keepalive: { intervalMs: values.keepaliveTime, timeoutMs: values.keepaliveTimeout },
-    user: await userOf(values),
+    user: await resolveUser(values),
     token: authJwtToken || undefined,
     ...(maxRequestBytes > 0 && { sendBytesMax: maxRequestBytes }),
     ...(maxRecvBytes > 0 && { receiveBytesMax: maxRecvBytes }),
   };
 }
 
-async function findCluster(invocation: Invocation): Promise<ClientOptions> {
+async function findCluster(invocation: CtlInvocation): Promise<ClientOptions> {
   const { values, typed } = invocation;
   const joinUrl = await chooseJoinUrl(invocation);
   if (joinUrl === undefined) {
     const { cert, key, cacert } = values;
     const isSecure = !values.insecureTransport || [cert, key, cacert].some((file) => file !== "");
-    return { endpoints: await endpointsOf(values), isSecure, tls: openTls(values) };
+    return { endpoints: await resolveEndpoints(values), isSecure, tls: openTls(values) };
   }
   // SRV records are not signed, so with a join URL they must not downgrade the connection to plain text.
   const selection = { ...values, discovery: "", insecureDiscovery: false };
   const source = typed.has("discovery-srv") ? { endpoints: [] } : { discoverySrv: "" };
-  const selected = namesEndpoints(typed) ? await endpointsOf({ ...selection, ...source }) : undefined;
+  const selected = hasEndpointFlags(typed) ? await resolveEndpoints({ ...selection, ...source }) : undefined;
   const { openSignedCluster } = await import("./signed-cluster.ts");
   return openSignedCluster(joinUrl, invocation, selected);
 }
 
-function toFailure(error: unknown): never {
-  if (!isExpected(error)) throw error;
+function throwAsCtlError(error: unknown): never {
+  if (!isExpectedError(error)) throw error;
   const { problem, advice } = toProblem(error);
-  throw new Failure(error instanceof UsageError ? ExitCode.badArguments : ExitCode.error, problem, advice);
+  throw new CtlError(error instanceof UsageError ? ExitCode.badArguments : ExitCode.error, problem, advice);
 }
 
-async function endpointsOf(values: GlobalValues): Promise<readonly string[]> {
+async function resolveEndpoints(values: GlobalValues): Promise<readonly string[]> {
   const isDiscovered = values.discoverySrv !== "" || values.discovery !== "";
   const found = isDiscovered ? await (await import("./endpoint-discovery.ts")).discoverEndpoints(values) : [];
   const endpoints = (found.length > 0 ? found : values.endpoints).map((each) => each.trim()).filter(Boolean);
   if (endpoints.length > 0) return endpoints;
-  throw new Failure(
+  throw new CtlError(
     ExitCode.badConnection,
     "etcdclient: no available endpoints",
     "set --endpoints=HOST:PORT",
@@ -74,15 +74,15 @@ async function endpointsOf(values: GlobalValues): Promise<readonly string[]> {
 function openTls(values: GlobalValues): ClientTls {
   const { cert, key, cacert, discoverySrv } = values;
   if ((cert === "") !== (key === ""))
-    refuse(
+    rejectArguments(
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
       "--cert and --key must be set together",
     );
   try {
     const tls = openTlsFiles({ caFile: cacert, certFile: cert, keyFile: key }, values.insecureSkipTlsVerify);
-    return values.insecureDiscovery || discoverySrv === "" ? tls : acceptingName(discoverySrv, tls);
+    return values.insecureDiscovery || discoverySrv === "" ? tls : withAcceptedName(discoverySrv, tls);
   } catch (error) {
-    return refuse(textOf(error));
+    return rejectArguments(formatCtlError(error));
   }
 }
 
@@ -90,7 +90,7 @@ function openTls(values: GlobalValues): ClientTls {
  * Returns the credentials to log in with. Like etcd's client, it skips the login if there is no password, because a
  * certificate may identify the user.
  */
-async function userOf({ user, password }: GlobalValues): Promise<GrpcClientOptions["user"]> {
+async function resolveUser({ user, password }: GlobalValues): Promise<GrpcClientOptions["user"]> {
   if (user === "") return undefined;
   const credentials =
     password === ""

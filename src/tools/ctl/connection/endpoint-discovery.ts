@@ -1,16 +1,16 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery`). */
 
-import { tokenService } from "#client/http/token-service.ts";
+import { createTokenService } from "#client/http/token-service.ts";
 import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { isSigned } from "#client/signed/join-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
-import { hasCode, messageOf } from "#lib/errors.ts";
-import { quoted } from "#lib/go/quote.ts";
-import { nameServerAdvice } from "#lib/resolver.ts";
+import { getErrorMessage, hasCode } from "#lib/errors.ts";
+import { goQuote } from "#lib/go/quote.ts";
+import { getNameServerAdvice } from "#lib/resolver.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
-import { clientServices } from "#wire/client/client-services.ts";
+import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
-import { ExitCode, Failure, textOf } from "../exit.ts";
+import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 
 /**
@@ -20,29 +20,29 @@ import type { GlobalValues } from "../global-flags.ts";
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
     // Ignore a join URL. It can only get here if it came from the environment and explicit endpoints took precedence.
-    if (values.discovery !== "" && !isSigned(values.discovery)) return await byToken(values);
-    return values.discoverySrv === "" ? [] : await bySrv(values);
+    if (values.discovery !== "" && !isSigned(values.discovery)) return await discoverByToken(values);
+    return values.discoverySrv === "" ? [] : await discoverBySrv(values);
   } catch (error) {
-    const hint = hasCode(error, "srv_lookup") ? nameServerAdvice() : "set --endpoints=HOST:PORT";
-    throw new Failure(ExitCode.error, textOf(error), hint);
+    const hint = hasCode(error, "srv_lookup") ? getNameServerAdvice() : "set --endpoints=HOST:PORT";
+    throw new CtlError(ExitCode.error, formatCtlError(error), hint);
   }
 }
 
-async function bySrv(values: GlobalValues): Promise<readonly string[]> {
-  const found = await clientServices(values.discoverySrv, values.discoverySrvName);
+async function discoverBySrv(values: GlobalValues): Promise<readonly string[]> {
+  const found = await resolveClientUrls(values.discoverySrv, values.discoverySrvName);
   return found.flatMap((url) => {
     if (values.insecureDiscovery || url.startsWith("https:")) return [url];
-    process.stderr.write(`ignoring discovered insecure endpoint ${quoted(url)}\n`);
+    process.stderr.write(`ignoring discovered insecure endpoint ${goQuote(url)}\n`);
     return [];
   });
 }
 
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
-async function byToken(values: GlobalValues): Promise<readonly string[]> {
+async function discoverByToken(values: GlobalValues): Promise<readonly string[]> {
   const { discovery, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
   // Fall back to --cacert, --cert and --key, because earlier releases used them for both the service and the members of
   // an open token.
-  const { url, http } = tokenService(discovery, {
+  const { url, http } = createTokenService(discovery, {
     caFile: values.discoveryCacert || caFile,
     certFile: values.discoveryCert || certFile,
     keyFile: values.discoveryKey || keyFile,
@@ -52,7 +52,7 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
   if (result.type !== "listing") {
     const why =
       "reason" in result ? result.reason : "use the discovery URL that the members were started with";
-    throw new Failure(ExitCode.error, `no cluster found at ${url.href}: ${why}`);
+    throw new CtlError(ExitCode.error, `no cluster found at ${url.href}: ${why}`);
   }
   const { options: tls } = openTlsFiles({ caFile, certFile, keyFile });
   const failures: string[] = [];
@@ -62,9 +62,9 @@ async function byToken(values: GlobalValues): Promise<readonly string[]> {
       const urls = members.flatMap(({ clientUrls }) => clientUrls);
       if (urls.length > 0) return urls;
     } catch (error) {
-      failures.push(messageOf(error));
+      failures.push(getErrorMessage(error));
     }
   }
   const why = failures.join("; ") || "no member has started yet";
-  throw new Failure(ExitCode.error, `no member of ${url.href} reported its client URLs: ${why}`);
+  throw new CtlError(ExitCode.error, `no member of ${url.href} reported its client URLs: ${why}`);
 }

@@ -7,18 +7,18 @@ import { listClientUrls } from "#agent/operator/list-client-urls.ts";
 import { locateCluster } from "#agent/operator/locate-cluster.ts";
 import { explainCertificates, type MemberAccess, openMemberAccess } from "#agent/operator/member-access.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import { tokenService } from "#client/http/token-service.ts";
-import { withPatience } from "#client/http/with-patience.ts";
+import { createTokenService } from "#client/http/token-service.ts";
+import { withRateLimitRetry } from "#client/http/with-rate-limit-retry.ts";
 import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { discoveryTls } from "#lib/flags/discovery-tls-flags.ts";
-import { timerMs } from "#lib/timer-ms.ts";
-import { checkCluster, WrongClusterError } from "#wire/client/check-cluster.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
+import { checkClusterId, WrongClusterError } from "#wire/client/check-cluster-id.ts";
 import { GrpcChannel, type GrpcChannelOptions } from "#wire/client/grpc-channel.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import type { Invocation } from "../global-flags.ts";
+import type { CtlInvocation } from "../global-flags.ts";
 
 /** Unless `--command-timeout` is set, a command waits this long for a new cluster to form. */
 const FOUNDING_WAIT_MS = 30_000;
@@ -27,7 +27,7 @@ const BYPASS = "add --endpoints HOST:2379 and give the join URL with --secret-fi
 /** The connection error of each endpoint. */
 type Failures = ReadonlyMap<string, Error>;
 
-export interface SignedCluster extends Pick<GrpcChannelOptions, "isSecure" | "verify"> {
+export interface SignedClusterOptions extends Pick<GrpcChannelOptions, "isSecure" | "verify"> {
   readonly endpoints: readonly string[];
   readonly tls: ClientTls;
 }
@@ -39,24 +39,27 @@ export interface SignedCluster extends Pick<GrpcChannelOptions, "isSecure" | "ve
  */
 export async function openSignedCluster(
   joinUrl: string,
-  { values, given, environment }: Invocation,
+  { values, given, environment }: CtlInvocation,
   selected: readonly string[] | undefined,
-): Promise<SignedCluster> {
+): Promise<SignedClusterOptions> {
   const { url, key } = requireJoinUrl(joinUrl, findPreviousJoinUrl(environment, joinUrl));
   // Pass no user. The caller logs in later, because it may have to prompt for the password.
   const access = await openMemberAccess(key, { ...values, user: "" });
   if (selected !== undefined) return { endpoints: selected, isSecure: true, tls: access.tls };
 
   const needsTls = !values.insecureTransport || values.cacert !== "" || values.cert !== "";
-  const service = { ...tokenService(url, discoveryTls(values)), timeoutMs: values.commandTimeout };
-  const answers = new Map<ClusterMembers, Failures | undefined>();
+  const service = {
+    ...createTokenService(url, getDiscoveryTlsFiles(values)),
+    timeoutMs: values.commandTimeout,
+  };
+  const probed = new Map<ClusterMembers, Failures | undefined>();
   const check = async (cluster: ClusterMembers): Promise<Failures | undefined> => {
-    if (!answers.has(cluster))
-      answers.set(cluster, await probe(toOptions(cluster, access, needsTls), values.dialTimeout));
-    return answers.get(cluster);
+    if (!probed.has(cluster))
+      probed.set(cluster, await probe(toOptions(cluster, access, needsTls), values.dialTimeout));
+    return probed.get(cluster);
   };
   const cluster = await locateCluster({
-    token: new SignedToken(withPatience(service), key),
+    token: new SignedToken(withRateLimitRetry(service), key),
     agents: await openAgentAccess(key, { peerCacert: "", peerCert: "", peerKey: "" }),
     signal: new AbortController().signal,
     waitMs: given.has("command-timeout") ? values.commandTimeout : FOUNDING_WAIT_MS,
@@ -75,19 +78,19 @@ export async function openSignedCluster(
   });
 }
 
-function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boolean): SignedCluster {
+function toOptions(cluster: ClusterMembers, { tls }: MemberAccess, needsTls: boolean): SignedClusterOptions {
   return {
     endpoints: listClientUrls(cluster).filter((url) => !needsTls || isSecure(url)),
     isSecure: true,
     tls,
-    verify: (open) => checkCluster(open, BigInt(`0x${cluster.clusterId}`)),
+    verify: (open) => checkClusterId(open, BigInt(`0x${cluster.clusterId}`)),
   };
 }
 
 /**
  * Connects to all endpoints. Returns undefined as soon as a member of the cluster responds, and otherwise the failures.
  */
-async function probe(options: SignedCluster, timeoutMs: number): Promise<Failures | undefined> {
+async function probe(options: SignedClusterOptions, timeoutMs: number): Promise<Failures | undefined> {
   const closing = new AbortController();
   const settled = Promise.withResolvers<void>();
   const failures = new Map<string, Error>();
@@ -99,7 +102,7 @@ async function probe(options: SignedCluster, timeoutMs: number): Promise<Failure
     });
     return channel;
   });
-  const timer = setTimeout(settled.resolve, channels.length === 0 ? 0 : timerMs(timeoutMs));
+  const timer = setTimeout(settled.resolve, channels.length === 0 ? 0 : clampTimerMs(timeoutMs));
   setMaxListeners(0, closing.signal);
   for (const channel of channels) channel.connect();
   await settled.promise;

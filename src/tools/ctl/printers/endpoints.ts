@@ -1,13 +1,13 @@
 /** The formats of the `endpoint` commands, which have a row for each endpoint. */
 
-import { humanBytes } from "#lib/go/human-bytes.ts";
-import { goString } from "#lib/go/json.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import type { HashKVResponse, StatusResponse } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { END_OF_ITEM, field, header } from "./fields.ts";
+import { END_OF_ITEM, field, headerFields } from "./fields.ts";
 import type { Formats } from "./formats.ts";
-import { list, message, object } from "./json.ts";
+import { jsonList, jsonMessage, jsonObject } from "./json.ts";
 import { type Column, rowFormats } from "./table.ts";
 
 export type EndpointResult<R> = R & { readonly endpoint: string };
@@ -38,19 +38,19 @@ export const HEALTH: Formats<readonly EndpointHealth[]> = {
       )
       .join(""),
   json: (all) =>
-    list(
+    jsonList(
       all.map(({ endpoint, took, error }) =>
-        object({
-          endpoint: goString(endpoint),
+        jsonObject({
+          endpoint: toGoJsonString(endpoint),
           health: error === "",
-          took: goString(took),
-          ...(error !== "" && { error: goString(error) }),
+          took: toGoJsonString(took),
+          ...(error !== "" && { error: toGoJsonString(error) }),
         }),
       ),
     ),
   fields: (all) =>
     all.flatMap(({ endpoint, took, error }) => [
-      field("Endpoint", quoted(endpoint)),
+      field("Endpoint", goQuote(endpoint)),
       field("Health", error === ""),
       field("Took", took),
       field("Error", error),
@@ -67,12 +67,12 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
       ["ID", (status) => formatId(status.header?.memberId ?? 0n)],
       ["VERSION", ({ version }) => version],
       ...since36<Column<StatusResponse>>(["STORAGE VERSION", ({ storageVersion }) => storageVersion]),
-      ["DB SIZE", ({ dbSize }) => humanBytes(dbSize)],
+      ["DB SIZE", ({ dbSize }) => formatHumanBytes(dbSize)],
       ...since36<Column<StatusResponse>>(
-        ["IN USE", ({ dbSizeInUse }) => humanBytes(dbSizeInUse)],
-        ["PERCENTAGE NOT IN USE", (status) => `${unusedPercent(status)}%`],
+        ["IN USE", ({ dbSizeInUse }) => formatHumanBytes(dbSizeInUse)],
+        ["PERCENTAGE NOT IN USE", (status) => `${computeUnusedPercent(status)}%`],
         // etcdctl reads the negative value of a disabled quota as unsigned.
-        ["QUOTA", ({ dbSizeQuota }) => humanBytes(dbSizeQuota < 0 ? 2 ** 64 : dbSizeQuota)],
+        ["QUOTA", ({ dbSizeQuota }) => formatHumanBytes(dbSizeQuota < 0 ? 2 ** 64 : dbSizeQuota)],
       ),
       ["IS LEADER", (status) => status.leader === status.header?.memberId],
       ["IS LEARNER", ({ isLearner }) => isLearner],
@@ -85,12 +85,12 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
         ["DOWNGRADE ENABLED", ({ downgradeInfo }) => downgradeInfo?.enabled ?? false],
       ),
     ]),
-    json: (all) => byEndpoint(all, "Status", unset),
+    json: (all) => formatByEndpoint(all, "Status", unset),
     fields: (all) =>
       all.flatMap((status) => [
-        ...header(status),
-        field("Version", quoted(status.version)),
-        ...since36(field("StorageVersion", quoted(status.storageVersion))),
+        ...headerFields(status),
+        field("Version", goQuote(status.version)),
+        ...since36(field("StorageVersion", goQuote(status.storageVersion))),
         field("DBSize", status.dbSize),
         ...since36(field("DBSizeInUse", status.dbSizeInUse), field("DBSizeQuota", status.dbSizeQuota)),
         field("Leader", status.leader),
@@ -99,9 +99,9 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
         field("RaftTerm", status.raftTerm),
         field("RaftAppliedIndex", status.raftAppliedIndex),
         field("Errors", `[${status.errors.join(" ")}]`),
-        field("Endpoint", quoted(status.endpoint)),
+        field("Endpoint", goQuote(status.endpoint)),
         ...since36(
-          field("DowngradeTargetVersion", quoted(status.downgradeInfo?.targetVersion ?? "")),
+          field("DowngradeTargetVersion", goQuote(status.downgradeInfo?.targetVersion ?? "")),
           field("DowngradeEnabled", status.downgradeInfo?.enabled ?? false),
         ),
         END_OF_ITEM,
@@ -109,7 +109,7 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
   };
 }
 
-const unusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): number =>
+const computeUnusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): number =>
   dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize);
 
 /** The formats of `endpoint hashkv`. @param is36 Adds the revision of the hash, which etcdctl 3.6 introduced. */
@@ -117,11 +117,11 @@ export function hashFormats(is36: boolean): Formats<readonly EndpointResult<Hash
   const revision: Column<HashKVResponse> = ["HASH REVISION", ({ hashRevision }) => hashRevision];
   return {
     ...endpointRows<HashKVResponse>([["HASH", ({ hash }) => hash], ...(is36 ? [revision] : [])]),
-    json: (all) => byEndpoint(all, "HashKV", is36 ? {} : { hashRevision: 0 }),
+    json: (all) => formatByEndpoint(all, "HashKV", is36 ? {} : { hashRevision: 0 }),
     fields: (all) =>
       all.flatMap((each) => [
-        ...header(each),
-        field("Endpoint", quoted(each.endpoint)),
+        ...headerFields(each),
+        field("Endpoint", goQuote(each.endpoint)),
         field("Hash", each.hash),
         is36 ? field("HashRevision", each.hashRevision) : "",
         END_OF_ITEM,
@@ -133,11 +133,14 @@ export function hashFormats(is36: boolean): Formats<readonly EndpointResult<Hash
  * Formats each endpoint's response as JSON.
  * @param unset Resets fields to their default values, so that they are left out.
  */
-function byEndpoint(
+function formatByEndpoint(
   all: readonly EndpointResult<object>[],
   name: "Status" | "HashKV",
   unset: object,
 ): string {
-  const response = (each: object): string => message(`etcdserverpb.${name}Response`, { ...each, ...unset });
-  return list(all.map((each) => object({ Endpoint: goString(each.endpoint), [name]: response(each) })));
+  const response = (each: object): string =>
+    jsonMessage(`etcdserverpb.${name}Response`, { ...each, ...unset });
+  return jsonList(
+    all.map((each) => jsonObject({ Endpoint: toGoJsonString(each.endpoint), [name]: response(each) })),
+  );
 }

@@ -1,20 +1,21 @@
 /** One field per line: `"Name" : value`. Source: etcd `etcdctl/ctlv3/command/printer_fields.go`. Pure. */
 
-import { textOfRaw } from "#lib/bytes/raw-text.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { decodeRawText } from "#lib/bytes/raw-text.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
 import { type OutputStyle, printsAs36 } from "./output-style.ts";
 
 /** Finished text, or a function for text that depends on the style. */
 export type FieldLine = string | ((style: OutputStyle) => string);
 
-export interface WithHeader {
+export interface HeaderResponse {
   readonly header: ResponseHeader | undefined;
 }
 
 export const field = (name: string, value: string | number | bigint | boolean): string =>
   `"${name}" : ${value}\n`;
-export const bytesField = (name: string, value: Uint8Array): string => field(name, quoted(textOfRaw(value)));
+export const bytesField = (name: string, value: Uint8Array): string =>
+  field(name, goQuote(decodeRawText(value)));
 export const END_OF_ITEM = "\n";
 
 /**
@@ -27,7 +28,7 @@ export function idField(name: string, value: bigint, digits = 0): FieldLine {
 }
 
 /** The lines that begin a response. etcdctl 3.6 leaves out a revision of 0. */
-export function header({ header: given }: WithHeader): FieldLine[] {
+export function headerFields({ header: given }: HeaderResponse): FieldLine[] {
   if (given === undefined) return [];
   return [
     idField("ClusterID", given.clusterId),

@@ -1,9 +1,9 @@
 /** The formats of `--write-out`. Each result supports some of them. Source: etcd `etcdctl/ctlv3/command/printer.go`. */
-import { quoted } from "#lib/go/quote.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
-import { ExitCode, Failure } from "../exit.ts";
-import { type FieldLine, header, type WithHeader } from "./fields.ts";
-import { message } from "./json.ts";
+import { CtlError, ExitCode } from "../exit.ts";
+import { type FieldLine, type HeaderResponse, headerFields } from "./fields.ts";
+import { jsonMessage } from "./json.ts";
 import { FORMAT_NAMES, type OutputStyle } from "./output-style.ts";
 
 /** The formatters of a result. In their strings, bytes that are not UTF-8 are represented as in `raw-text.ts`. */
@@ -19,32 +19,32 @@ export interface Formats<R> {
 /** Adds the formats that every response has. */
 export function responseFormats<Q, R>(method: RpcMethod<Q, R>, formats: Formats<R>): Formats<R> {
   return {
-    json: (response) => message(method.responseName, response),
+    json: (response) => jsonMessage(method.responseName, response),
     protobuf: method.encodeResponse,
     ...formats,
   };
 }
 
 /** The formats of a response that only has a header. */
-export function confirmation(sentence: string): Formats<WithHeader> {
-  return { simple: () => `${sentence}\n`, fields: header };
+export function confirmation(text: string): Formats<HeaderResponse> {
+  return { simple: () => `${text}\n`, fields: headerFields };
 }
 
 /** Validates the value of `--write-out`. @throws CtlError */
-export function formatNamed(name: string): keyof Formats<unknown> {
+export function parseFormatName(name: string): keyof Formats<unknown> {
   const format = FORMAT_NAMES.find((each) => each === name);
   if (format !== undefined) return format;
-  const hint = `${quoted(name)} is not one of ${FORMAT_NAMES.join(", ")} (--write-out)`;
-  throw new Failure(ExitCode.badFeature, "unsupported output format", hint);
+  const hint = `${goQuote(name)} is not one of ${FORMAT_NAMES.join(", ")} (--write-out)`;
+  throw new CtlError(ExitCode.badFeature, "unsupported output format", hint);
 }
 
 /** Formats a result as `--write-out` asks. @throws CtlError if the result does not support that format. */
-export function printed<R>(formats: Formats<R>, result: R, style: OutputStyle): string | Uint8Array {
-  const format = formatNamed(style.writeOut);
+export function formatResult<R>(formats: Formats<R>, result: R, style: OutputStyle): string | Uint8Array {
+  const format = parseFormatName(style.writeOut);
   const output = formats[format]?.(result, style);
   if (output === undefined) {
     const hint = "use --write-out=simple or --write-out=json";
-    throw new Failure(ExitCode.badFeature, `${format} not supported as output format`, hint);
+    throw new CtlError(ExitCode.badFeature, `${format} not supported as output format`, hint);
   }
   if (typeof output === "string") return format === "json" ? `${output}\n` : output;
   if (output instanceof Uint8Array) return output;

@@ -3,39 +3,39 @@
  * `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
  */
 
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import type { FieldDescriptor } from "#wire/proto/descriptor.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import { decoded, type Encoded } from "#wire/proto/wire.ts";
-import type { WithHeader } from "./fields.ts";
+import type { HeaderResponse } from "./fields.ts";
 
 /** The values are already encoded as JSON. */
 type Fields = Readonly<Record<string, string | number | bigint | boolean>>;
 
 /** Builds a JSON object with the fields in their given order. Field names are not escaped. */
-export function object(fields: Fields): string {
+export function jsonObject(fields: Fields): string {
   return `{${Object.entries(fields)
     .map(([name, value]) => `"${name}":${value}`)
     .join(",")}}`;
 }
 
 /** Builds a JSON array. @param values Each must already be JSON. */
-export const list = (values: readonly string[]): string => `[${values.join(",")}]`;
+export const jsonList = (values: readonly string[]): string => `[${values.join(",")}]`;
 /** Encodes bytes as a base64 JSON string, including its quotes. */
-export const base64 = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
+export const jsonBytes = (bytes: Uint8Array): string => `"${Buffer.from(bytes).toString("base64")}"`;
 
 /** Go's client embeds the header in its lease responses, so the header's fields come first in the same object. */
-export function withHeader({ header }: WithHeader, fields: Fields): string {
-  const flat = message("etcdserverpb.ResponseHeader", header ?? {}).slice(1, -1);
-  return flat === "" ? object(fields) : `{${flat},${object(fields).slice(1)}`;
+export function withHeader({ header }: HeaderResponse, fields: Fields): string {
+  const flat = jsonMessage("etcdserverpb.ResponseHeader", header ?? {}).slice(1, -1);
+  return flat === "" ? jsonObject(fields) : `{${flat},${jsonObject(fields).slice(1)}`;
 }
 
 /** Encodes a protobuf message. @param type The message's full name, such as `etcdserverpb.RangeResponse`. */
-export function message(type: string, given: unknown): string {
+export function jsonMessage(type: string, given: unknown): string {
   const value = decoded(given as object | Encoded) as Readonly<Record<string, unknown>>;
   const fields = MESSAGES[type]?.fields ?? [];
   const parts = fields.flatMap((field) => {
-    const text = fieldOf(field, value[field.property]);
+    const text = encodeField(field, value[field.property]);
     if (text === undefined) return [];
     const named = `"${field.name}":${text}`;
     // Go wraps a oneof field in its own object.
@@ -45,9 +45,9 @@ export function message(type: string, given: unknown): string {
 }
 
 /** Encodes a field's value, or returns undefined if the field is unset. */
-function fieldOf(field: FieldDescriptor, value: unknown): string | undefined {
-  if (!Array.isArray(value)) return isEmpty(value) ? undefined : single(field, value);
-  return value.length === 0 ? undefined : `[${value.map((each) => single(field, each)).join(",")}]`;
+function encodeField(field: FieldDescriptor, value: unknown): string | undefined {
+  if (!Array.isArray(value)) return isEmpty(value) ? undefined : encodeValue(field, value);
+  return value.length === 0 ? undefined : `[${value.map((each) => encodeValue(field, each)).join(",")}]`;
 }
 
 function isEmpty(value: unknown): boolean {
@@ -55,8 +55,8 @@ function isEmpty(value: unknown): boolean {
   return value === undefined || value === "" || value === 0 || value === 0n || value === false;
 }
 
-function single({ type = "", kind }: FieldDescriptor, value: unknown): string {
-  if (kind === "message") return message(type, value);
-  if (value instanceof Uint8Array) return base64(value);
-  return typeof value === "string" ? goString(value) : String(value);
+function encodeValue({ type = "", kind }: FieldDescriptor, value: unknown): string {
+  if (kind === "message") return jsonMessage(type, value);
+  if (value instanceof Uint8Array) return jsonBytes(value);
+  return typeof value === "string" ? toGoJsonString(value) : String(value);
 }

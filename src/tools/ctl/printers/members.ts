@@ -1,7 +1,7 @@
 /** The formats of the responses of the member API. */
 
-import { goString } from "#lib/go/json.ts";
-import { quoted } from "#lib/go/quote.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import {
   Cluster,
   type Member,
@@ -10,9 +10,9 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
-import { END_OF_ITEM, field, header, idField, type WithHeader } from "./fields.ts";
+import { END_OF_ITEM, field, type HeaderResponse, headerFields, idField } from "./fields.ts";
 import { type Formats, responseFormats } from "./formats.ts";
-import { list, message, object } from "./json.ts";
+import { jsonList, jsonMessage, jsonObject } from "./json.ts";
 import { type OutputStyle, printsAs36 } from "./output-style.ts";
 import { rowFormats } from "./table.ts";
 
@@ -30,15 +30,15 @@ export const MEMBERS = responseFormats(Cluster.MemberList, {
   ),
   json: (response, style) =>
     style.hex && style.outputVersion !== "3.7"
-      ? hexMembers(response, style)
-      : json(Cluster.MemberList, response, style),
+      ? formatHexMembers(response, style)
+      : formatJson(Cluster.MemberList, response, style),
   fields: (response) => [
-    ...header(response),
+    ...headerFields(response),
     ...response.members.flatMap((member) => [
       idField("ID", member.id),
-      field("Name", quoted(member.name)),
-      ...member.peerUrls.map((url) => field("PeerURL", quoted(url))),
-      ...member.clientUrls.map((url) => field("ClientURL", quoted(url))),
+      field("Name", goQuote(member.name)),
+      ...member.peerUrls.map((url) => field("PeerURL", goQuote(url))),
+      ...member.clientUrls.map((url) => field("ClientURL", goQuote(url))),
       field("IsLearner", member.isLearner),
       END_OF_ITEM,
     ]),
@@ -49,10 +49,10 @@ export const MEMBERS = responseFormats(Cluster.MemberList, {
  * The formats of a response to a membership change.
  * @param change The words between the member and the cluster, such as `removed from`.
  */
-export function changedFormats(method: RpcMethodInfo, id: bigint, change: string): Formats<WithHeader> {
+export function changedFormats(method: RpcMethodInfo, id: bigint, change: string): Formats<HeaderResponse> {
   return {
-    simple: (response) => changeLine(response, id, change),
-    json: (response, style) => json(method, response, style),
+    simple: (response) => formatChange(response, id, change),
+    json: (response, style) => formatJson(method, response, style),
   };
 }
 
@@ -64,47 +64,47 @@ export function addedFormats(name: string, peerUrls: string): Formats<MemberAddR
       const members = response.members.flatMap((each) =>
         each.peerUrls.map((url) => `${each.id === id ? name : each.name}=${url}`),
       );
-      return `${changeLine(response, id, isLearner && printsAs36(style) ? "added as learner to" : "added to")}
-ETCD_NAME=${quoted(name)}
-ETCD_INITIAL_CLUSTER=${quoted(members.join(","))}
-ETCD_INITIAL_ADVERTISE_PEER_URLS=${quoted(peerUrls)}
+      return `${formatChange(response, id, isLearner && printsAs36(style) ? "added as learner to" : "added to")}
+ETCD_NAME=${goQuote(name)}
+ETCD_INITIAL_CLUSTER=${goQuote(members.join(","))}
+ETCD_INITIAL_ADVERTISE_PEER_URLS=${goQuote(peerUrls)}
 ETCD_INITIAL_CLUSTER_STATE="existing"
 `;
     },
-    json: (response, style) => json(Cluster.MemberAdd, response, style),
+    json: (response, style) => formatJson(Cluster.MemberAdd, response, style),
   };
 }
 
-function changeLine(response: WithHeader, id: bigint, change: string): string {
+function formatChange(response: HeaderResponse, id: bigint, change: string): string {
   const member = formatId(id).padStart(16);
   const cluster = formatId(response.header?.clusterId ?? 0n).padStart(16);
   return `Member ${member} ${change} cluster ${cluster}\n`;
 }
 
-function json({ responseName }: RpcMethodInfo, response: WithHeader, style: OutputStyle): string {
-  const text = message(responseName, response);
+function formatJson({ responseName }: RpcMethodInfo, response: HeaderResponse, style: OutputStyle): string {
+  const text = jsonMessage(responseName, response);
   if (!style.hex || style.outputVersion !== "3.7") return text;
   // The pattern cannot match inside a string value, because quotes are escaped there.
-  return text.replaceAll(/(?<="(?:cluster_id|member_id|ID)":)\d+/g, (id) => hex(BigInt(id)));
+  return text.replaceAll(/(?<="(?:cluster_id|member_id|ID)":)\d+/g, (id) => formatHexId(BigInt(id)));
 }
 
-const hex = (id = 0n): string => `"${formatId(id)}"`;
+const formatHexId = (id = 0n): string => `"${formatId(id)}"`;
 
 /** Before 3.7, etcdctl prints only the member list with hexadecimal IDs, and only with these fields. */
-function hexMembers({ header: given, members }: MemberListResponse, style: OutputStyle): string {
+function formatHexMembers({ header: given, members }: MemberListResponse, style: OutputStyle): string {
   const head = {
-    cluster_id: hex(given?.clusterId),
-    member_id: hex(given?.memberId),
+    cluster_id: formatHexId(given?.clusterId),
+    member_id: formatHexId(given?.memberId),
     raft_term: given?.raftTerm ?? 0,
   };
   const all = members.map(({ id, name, peerUrls, clientUrls }) =>
-    object({
-      ID: hex(id),
-      name: goString(name),
-      peerURLs: list(peerUrls.map(goString)),
+    jsonObject({
+      ID: formatHexId(id),
+      name: toGoJsonString(name),
+      peerURLs: jsonList(peerUrls.map(toGoJsonString)),
       [printsAs36(style) ? "clientURLs" : "clientURLS"]:
-        clientUrls.length === 0 ? "null" : list(clientUrls.map(goString)),
+        clientUrls.length === 0 ? "null" : jsonList(clientUrls.map(toGoJsonString)),
     }),
   );
-  return object({ header: object(head), ...(all.length > 0 && { members: list(all) }) });
+  return jsonObject({ header: jsonObject(head), ...(all.length > 0 && { members: jsonList(all) }) });
 }

@@ -16,11 +16,11 @@ export type Column<T> = readonly [heading: string, cell: (row: T) => string | nu
 
 /** The simple and the table format of a list. The simple format has a comma-separated line for each row. */
 export function rowFormats<R, T>(
-  rowsOf: (result: R) => readonly T[],
+  getRows: (result: R) => readonly T[],
   columns: readonly Column<T>[],
 ): Formats<R> {
   const headings = columns.map(([heading]) => heading);
-  const cells = (result: R) => rowsOf(result).map((row) => columns.map(([, cell]) => String(cell(row))));
+  const cells = (result: R) => getRows(result).map((row) => columns.map(([, cell]) => String(cell(row))));
   return {
     simple: (result) =>
       cells(result)
@@ -36,9 +36,9 @@ function draw(
   rows: readonly (readonly string[])[],
   { top, middle, bottom, dash, bar }: typeof ASCII,
 ): string {
-  const broken = rows.map((row) => row.map(wrapped));
+  const wrappedRows = rows.map((row) => row.map(wrapCell));
   const widths = headings.map((heading, at) =>
-    Math.max(heading.length, ...broken.flatMap((row) => (row[at] ?? []).map(({ length }) => length))),
+    Math.max(heading.length, ...wrappedRows.flatMap((row) => (row[at] ?? []).map(({ length }) => length))),
   );
   const rule = ([left, joint, right]: string): string =>
     `${left}${widths.map((width) => dash.repeat(width + 2)).join(joint)}${right}`;
@@ -47,7 +47,7 @@ function draw(
     const width = widths[at] ?? 0;
     return heading.padStart(heading.length + Math.floor((width - heading.length) / 2)).padEnd(width);
   });
-  const body = broken.flatMap((row) => {
+  const body = wrappedRows.flatMap((row) => {
     const height = Math.max(...row.map(({ length }) => length));
     return Array.from({ length: height }, (_value, y) =>
       line(row.map((cell, at) => (cell[y] ?? "").padStart(widths[at] ?? 0))),
@@ -57,7 +57,7 @@ function draw(
 }
 
 /** Wraps a cell into lines of similar length by minimizing the sum of the squared unused widths. */
-function wrapped(cell: string): readonly string[] {
+function wrapCell(cell: string): readonly string[] {
   const words = cell.split(" ");
   const width = Math.max(Math.min(cell.length, CELL_WIDTH), ...words.map(({ length }) => length));
   const best: { cost: number; lines: readonly string[] }[] = Array.from({ length: words.length + 1 }, () => ({

@@ -3,7 +3,7 @@ import type { AgentNetwork } from "#agent/ports/network.ts";
 import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import type { AgentFacts } from "../judge/agents.ts";
-import { expectedFailure } from "../node-messages.ts";
+import { requireExpectedError } from "../node-messages.ts";
 
 interface AgentRoutes {
   readonly network: AgentNetwork;
@@ -15,7 +15,7 @@ interface AgentRoutes {
  * Finds the cluster's machines and queries their agents.
  * @param state Undefined if the token could not be read. The token's own section reports that.
  */
-export async function askAgents(
+export async function queryAgents(
   open: () => Promise<AgentRoutes>,
   state: VerifiedState | undefined,
 ): Promise<AgentFacts> {
@@ -31,6 +31,6 @@ export async function askAgents(
     });
     return { type: "asked", survey, hints };
   } catch (failure) {
-    return { type: "noAccess", failure: expectedFailure(failure) };
+    return { type: "noAccess", failure: requireExpectedError(failure) };
   }
 }

@@ -12,18 +12,18 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";
 import { listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
 import { RecordType } from "#etcd/wal/record.ts";
 
-import { codeOf, messageOf } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import type { ConfChange } from "#raft/conf.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
 import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import type { AdvertisedMember } from "../hosts.ts";
-import { expectedFailure } from "../node-messages.ts";
+import { requireExpectedError } from "../node-messages.ts";
 
 export interface DiskFacts {
   readonly dataDir: string;
@@ -56,22 +56,22 @@ const MEASURE_MS = 3000;
  * Inspects a data directory. This writes and removes a test file, and blocks for up to 3 s. A file system error is
  * returned as `problem`.
  */
-export function askDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
+export function inspectDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">): DiskFacts {
   const { dataDir, walDir } = directories;
   const facts: DiskFacts = { dataDir, kind: "absent", syncMs: [] };
   try {
     const syncMs = measureFsync(walDir === "" ? dataDir : walDir);
-    if (!existsSync(dataDir)) return { ...facts, syncMs, ...inspectLog(dataPaths(directories).wal) };
-    const kind = kindOf(readdirSync(dataDir));
+    if (!existsSync(dataDir)) return { ...facts, syncMs, ...inspectLog(getDataPaths(directories).wal) };
+    const kind = detectKind(readdirSync(dataDir));
     const mode = statSync(dataDir).mode & 0o777;
-    return { ...facts, syncMs, kind, mode, ...inspectLog(dataPaths(directories).wal) };
+    return { ...facts, syncMs, kind, mode, ...inspectLog(getDataPaths(directories).wal) };
   } catch (failure) {
-    const code = codeOf(failure);
-    return { ...facts, problem: { code, message: messageOf(failure) } };
+    const code = getErrorCode(failure);
+    return { ...facts, problem: { code, message: getErrorMessage(failure) } };
   }
 }
 
-function kindOf(names: readonly string[]): DiskFacts["kind"] {
+function detectKind(names: readonly string[]): DiskFacts["kind"] {
   if (names.includes("member")) return names.includes("proxy") ? "both" : "member";
   if (names.includes("proxy")) return "proxy";
   return names.every((name) => BEFORE_FIRST_START.test(name)) ? "empty" : "other";
@@ -100,16 +100,16 @@ function readLog(directory: string): LogFacts {
       last = entry.index;
       // An entry replaces an earlier one with the same index.
       changes.delete(last);
-      const change = confChangeIn(entry);
+      const change = decodeConfChangeEntry(entry);
       if (change !== undefined) changes.set(last, change);
     }
-    return { identity, ...(isWhole && last > 0 && { members: membersAfter(changes.values()) }) };
+    return { identity, ...(isWhole && last > 0 && { members: replayConfChanges(changes.values()) }) };
   } catch (failure) {
-    return { identity, damage: expectedFailure(failure).problem };
+    return { identity, damage: requireExpectedError(failure).problem };
   }
 }
 
-function membersAfter(changes: Iterable<ConfChange>): NonNullable<DiskFacts["members"]> {
+function replayConfChanges(changes: Iterable<ConfChange>): NonNullable<DiskFacts["members"]> {
   const members = new Map<bigint, AdvertisedMember>();
   const added = new Set<bigint>();
   for (const change of changes) {
@@ -125,7 +125,7 @@ function membersAfter(changes: Iterable<ConfChange>): NonNullable<DiskFacts["mem
 }
 
 /** Returns the path itself, or the closest directory above it that exists. */
-export function nearestExisting(path: string): string {
+export function findNearestExisting(path: string): string {
   let existing = resolve(path);
   while (!existsSync(existing)) existing = dirname(existing);
   return existing;
@@ -135,7 +135,7 @@ export function nearestExisting(path: string): string {
  * Times a series of small synced writes. If the folder does not exist yet, this measures the disk that would hold it.
  */
 function measureFsync(folder: string): readonly number[] {
-  const path = join(nearestExisting(folder), `quorate-doctor-${process.pid}`);
+  const path = join(findNearestExisting(folder), `quorate-doctor-${process.pid}`);
   const file = openSync(path, "wx", 0o600);
   try {
     const bytes = new Uint8Array(WRITE_BYTES);

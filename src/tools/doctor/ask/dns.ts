@@ -1,31 +1,31 @@
 /** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
 
 import type { Resolver } from "node:dns/promises";
-import { codeOf } from "#lib/errors.ts";
-import { lookupFailure } from "#lib/resolver.ts";
-import { addressesOf, resolverWithin } from "../dns-query.ts";
-import { type DnsFacts, recordsOf, type SrvAnswer, srvName } from "../judge/dns.ts";
-import { askZone } from "./zone.ts";
+import { getErrorCode } from "#lib/errors.ts";
+import { describeLookupFailure } from "#lib/resolver.ts";
+import { openTimedResolver, resolveHost } from "../dns-query.ts";
+import { type DnsFacts, formatSrvName, getSrvRecords, type SrvAnswer } from "../judge/dns.ts";
+import { queryZone } from "./zone.ts";
 
 /**
  * Looks up the SRV records and the addresses of their targets.
  * @param ownHosts The hosts of the URLs that the member advertises.
  */
-export async function askDns(
+export async function queryDns(
   question: Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">,
   ownHosts: readonly string[],
   timeoutMs: number,
 ): Promise<DnsFacts> {
-  const resolver = await resolverWithin(timeoutMs);
-  const names = { https: srvName("https", question), http: srvName("http", question) };
+  const resolver = await openTimedResolver(timeoutMs);
+  const names = { https: formatSrvName("https", question), http: formatSrvName("http", question) };
   const [https, http, zone] = await Promise.all([
     querySrv(resolver, names.https),
     querySrv(resolver, names.http),
-    question.nameServer ? undefined : askZone(question.domain, { names, resolver, timeoutMs }),
+    question.nameServer ? undefined : queryZone(question.domain, { names, resolver, timeoutMs }),
   ]);
-  const targets = [https, http].flatMap(recordsOf).map(({ target }) => target);
+  const targets = [https, http].flatMap(getSrvRecords).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];
-  const addresses = await Promise.all(hosts.map(async (host) => [host, await addressesOf(host)] as const));
+  const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
   return { ...question, answers: { https, http }, zone, addresses: new Map(addresses) };
 }
 
@@ -37,8 +37,8 @@ async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {
       records: records.map(({ name: target, port }) => ({ target: target.replace(/\.$/, ""), port })),
     };
   } catch (failure) {
-    const code = codeOf(failure);
+    const code = getErrorCode(failure);
     if (code === "ENOTFOUND" || code === "ENODATA") return { type: "none" };
-    return { type: "failed", reason: lookupFailure(name, failure) };
+    return { type: "failed", reason: describeLookupFailure(name, failure) };
   }
 }

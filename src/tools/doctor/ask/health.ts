@@ -9,7 +9,7 @@ import { type ProbeResult, probeConnection } from "#wire/client/probe-connection
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
-import { hostOf } from "../hosts.ts";
+import { getUrlHost } from "../hosts.ts";
 import type { ClockSample } from "../judge/clocks.ts";
 
 export interface EndpointFacts {
@@ -42,7 +42,7 @@ export interface HealthFacts {
 }
 
 /** A member that seems to lag gets this long to catch up. */
-const LATER_MS = 1000;
+const CATCH_UP_MS = 1000;
 /**
  * The timeout for connecting to a peer port. A timeout is not reported, because a firewall often hides peer ports from
  * clients.
@@ -50,19 +50,20 @@ const LATER_MS = 1000;
 const PEER_PORT_MS = 500;
 
 /** Queries the given endpoints, and then the members that they do not cover. */
-export async function askHealth(urls: readonly string[], probe: ServerProbe): Promise<HealthFacts> {
-  const askAll = (all: readonly string[]) => Promise.all(all.map((url) => askEndpoint(url, probe)));
-  const given = await askAll(urls);
+export async function queryHealth(urls: readonly string[], probe: ServerProbe): Promise<HealthFacts> {
+  const queryAll = (all: readonly string[]) => Promise.all(all.map((url) => queryEndpoint(url, probe)));
+  const given = await queryAll(urls);
   const members = await listMembers(given, probe);
   const known = new Set(given.map(({ status }) => status?.header?.memberId));
   const others = members
     .filter(({ id, clientUrls }) => !known.has(id) && clientUrls.every((url) => !urls.includes(url)))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const endpoints = [...given, ...(await askAll(others))];
+  const endpoints = [...given, ...(await queryAll(others))];
   const peerUrls = (members.length > 1 ? members : []).flatMap((member) =>
     member.peerUrls.filter((peerUrl) =>
       endpoints.some(
-        ({ url, status }) => status?.header?.memberId === member.id && hostOf(url) === hostOf(peerUrl),
+        ({ url, status }) =>
+          status?.header?.memberId === member.id && getUrlHost(url) === getUrlHost(peerUrl),
       ),
     ),
   );
@@ -78,7 +79,7 @@ export async function askHealth(urls: readonly string[], probe: ServerProbe): Pr
   };
 }
 
-async function askEndpoint(url: string, probe: ServerProbe): Promise<EndpointFacts> {
+async function queryEndpoint(url: string, probe: ServerProbe): Promise<EndpointFacts> {
   const connection = await probe.connect(url);
   const facts = {
     url,
@@ -150,7 +151,7 @@ async function recheckLagging(
   const isBehind = ({ status }: EndpointFacts): boolean =>
     status !== undefined && (status.raftIndex < newest || status.raftAppliedIndex < newest);
   if (!endpoints.some(isBehind)) return endpoints;
-  await pause(LATER_MS);
+  await pause(CATCH_UP_MS);
   return Promise.all(
     endpoints.map(async (endpoint) => {
       if (!isBehind(endpoint)) return endpoint;

@@ -7,8 +7,8 @@ import type { ServerProbe } from "#tools/server-probe.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
 import type { ProbeResult } from "#wire/client/probe-connection.ts";
-import { tlsErrorText } from "#wire/pki/tls-error.ts";
-import { textAt } from "../files/yaml-values.ts";
+import { describeTlsError } from "#wire/pki/tls-error.ts";
+import { getTextAt } from "../files/yaml-values.ts";
 
 export interface PeerAddress {
   /** Empty if only the URL is known. */
@@ -19,12 +19,12 @@ export interface PeerAddress {
 export interface PeerFacts extends PeerAddress {
   readonly connection: ProbeResult;
   /** Undefined if the peer gave no valid response, or was not queried. */
-  readonly answer: PeerAnswer | undefined;
+  readonly answer: PeerInfo | undefined;
   /** The error text if the query failed. */
   readonly reason: string;
 }
 
-export interface PeerAnswer extends RemoteCluster {
+export interface PeerInfo extends RemoteCluster {
   /** The peer's etcd version, such as `3.5.16`. */
   readonly version: string;
   /** The shortest of `PROBES` round trips. */
@@ -40,7 +40,11 @@ const PROBES = 5;
  * Queries one peer.
  * @param isWaiting Whether the peer is still bootstrapping. It cannot respond then, so only the connection is tested.
  */
-export async function askPeer(peer: PeerAddress, probe: ServerProbe, isWaiting: boolean): Promise<PeerFacts> {
+export async function queryPeer(
+  peer: PeerAddress,
+  probe: ServerProbe,
+  isWaiting: boolean,
+): Promise<PeerFacts> {
   const connection = await probe.connect(peer.url, !isWaiting);
   if (connection.type !== "connected" || isWaiting)
     return { ...peer, connection, answer: undefined, reason: "" };
@@ -50,30 +54,30 @@ export async function askPeer(peer: PeerAddress, probe: ServerProbe, isWaiting: 
   try {
     const cluster = await getMembers(peer.url, options);
     const { server: version } = await getVersion(peer.url, options);
-    let best = await askTime(peer.url, options);
+    let best = await queryTime(peer.url, options);
     for (let count = 1; count < PROBES; count++) {
-      const next = await askTime(peer.url, options);
+      const next = await queryTime(peer.url, options);
       if (next.roundTripMs < best.roundTripMs) best = next;
     }
     return { ...peer, connection, answer: { ...cluster, version, ...best }, reason: "" };
   } catch (failure) {
     if (!(failure instanceof EnvironmentError)) throw failure;
     // The underlying network error is more useful than the request that failed.
-    const reason = failure.cause instanceof Error ? tlsErrorText(failure.cause) : failure.message;
+    const reason = failure.cause instanceof Error ? describeTlsError(failure.cause) : failure.message;
     return { ...peer, connection, answer: undefined, reason };
   } finally {
     pool.close();
   }
 }
 
-async function askTime(
+async function queryTime(
   url: string,
   options: MemberRequestOptions,
-): Promise<Pick<PeerAnswer, "roundTripMs" | "aheadMs">> {
+): Promise<Pick<PeerInfo, "roundTripMs" | "aheadMs">> {
   const startedAt = performance.now();
   const { body } = await requestMember(url, { method: "GET", path: "/raft/probing" }, options);
   const roundTripMs = performance.now() - startedAt;
-  const aheadMs = Date.parse(textAt(parseJsonObject(body), "Now")) - (Date.now() - roundTripMs / 2);
+  const aheadMs = Date.parse(getTextAt(parseJsonObject(body), "Now")) - (Date.now() - roundTripMs / 2);
   if (!Number.isNaN(aheadMs)) return { roundTripMs, aheadMs };
   throw new EnvironmentError(
     "peer_answer",

@@ -9,9 +9,9 @@ import { requestStatus } from "#client/http/token-status.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
-import { formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { ServiceFacts } from "../judge/service.ts";
-import { expectedFailure } from "../node-messages.ts";
+import { requireExpectedError } from "../node-messages.ts";
 
 /** Longer texts, such as a proxy's error page, are cut to this length. */
 const REASON_LENGTH_MAX = 300;
@@ -20,13 +20,13 @@ const REASON_LENGTH_MAX = 300;
  * Requests the service's health and the token's status.
  * @param spelling The token exactly as the member has it, which is hashed into every member ID.
  */
-export async function askService(token: TokenService, spelling: string): Promise<ServiceFacts> {
+export async function queryServiceFacts(token: TokenService, spelling: string): Promise<ServiceFacts> {
   const healthUrl = token.url.origin + token.url.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
   try {
     const [health, parsed] = await Promise.all([
       send({ ...token, url: new ZonedUrl(healthUrl, token.url) }, { method: "GET" }),
       requestStatus(token).catch((failure: unknown) => {
-        if (expectedFailure(failure) instanceof UnreachableError) throw failure;
+        if (requireExpectedError(failure) instanceof UnreachableError) throw failure;
         return undefined;
       }),
     ]);
@@ -45,10 +45,10 @@ export async function askService(token: TokenService, spelling: string): Promise
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: status?.label ?? "",
       founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
-      refusals: status === undefined ? [] : openRefusals(status),
+      refusals: status === undefined ? [] : listOpenRefusals(status),
       // A declared member that has not started yet has no `from`, and its ID is provisional.
       otherSpelling: members
-        .filter(({ from, id, peer_urls }) => from && id !== formatId(memberId(peer_urls, spelling)))
+        .filter(({ from, id, peer_urls }) => from && id !== formatId(computeMemberId(peer_urls, spelling)))
         .map(({ name }) => name),
     };
   } catch (failure) {
@@ -61,7 +61,7 @@ export async function askService(token: TokenService, spelling: string): Promise
  * Returns the refusals that still matter. A refusal is left out if the same name has registered since, or if the
  * cluster has completed or reported since.
  */
-function openRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
+function listOpenRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
   const completedAt =
     state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";
   return refusals.filter(

@@ -5,14 +5,14 @@ import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Envelope } from "#wire/signed/messages.ts";
 import type { SignedFacts } from "../judge/signed-token.ts";
-import { expectedFailure } from "../node-messages.ts";
-import { askService } from "./service.ts";
+import { requireExpectedError } from "../node-messages.ts";
+import { queryServiceFacts } from "./service.ts";
 
 /**
  * Reads the token and checks this machine's clock.
  * @throws EnvironmentError if the service is unreachable or failing.
  */
-export async function askSignedToken(service: TokenService, token: string): Promise<SignedFacts> {
+export async function querySignedToken(service: TokenService, token: string): Promise<SignedFacts> {
   const reader = new SignedToken(service, {
     token,
     sign: () => must<Envelope>(undefined, () => "doctor signs nothing"),
@@ -25,12 +25,13 @@ export async function askSignedToken(service: TokenService, token: string): Prom
   try {
     reader.checkClock();
   } catch (failure) {
-    wrongClock = expectedFailure(failure);
+    wrongClock = requireExpectedError(failure);
   }
   // Do not follow redirects, which would let the service send this machine to any address in the machine's own network.
   const http: TokenService["http"] = {
     request: (url, request) => service.http.request(url, { ...request, redirect: "manual" }),
   };
-  const facts = state instanceof RefusedError ? undefined : await askService({ ...service, http }, token);
+  const facts =
+    state instanceof RefusedError ? undefined : await queryServiceFacts({ ...service, http }, token);
   return { type: "signed", state, wrongClock, service: facts, now: Date.now() };
 }

@@ -5,9 +5,9 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
 import { chooseTls } from "../choose-tls.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
-import type { Launch } from "../files/launch.ts";
-import { readWrapper, serviceTlsOf } from "../read-wrapper.ts";
-import { askToken } from "./token.ts";
+import type { InspectedLaunch } from "../files/launch.ts";
+import { findServiceTlsFiles, readWrapper } from "../read-wrapper.ts";
+import { queryToken } from "./token.ts";
 
 /** The system's CA bundle on Debian, Red Hat and Alpine. Naming it keeps doctor's own `SSL_CERT_FILE` from applying. */
 const SYSTEM_BUNDLES = [
@@ -18,30 +18,31 @@ const SYSTEM_BUNDLES = [
 const SYSTEM_FOLDER = "/etc/ssl/certs";
 
 /** Tries the member's CAs first. It uses doctor's own only if the member may have CAs that doctor cannot see. */
-export async function askTokenAsMember(
+export async function queryTokenAsMember(
   config: NodeConfig,
-  launch: Launch,
+  launch: InspectedLaunch,
   { tls, serviceTls, timeoutMs }: DiagnoseOptions,
-): ReturnType<typeof askToken> {
+): ReturnType<typeof queryToken> {
   const { discovery, discoveryProxy, discoveryTls } = config;
   const { site, environment, program, origin } = launch;
   // etcd itself uses the TLS files and the proxy variables only with --discovery-token.
   const isQuorate = program !== "etcd" || readWrapper(launch) !== undefined;
-  const ask = (files: TlsFiles): ReturnType<typeof askToken> =>
-    askToken(discovery, files, timeoutMs, discoveryProxy, isQuorate ? environment : {});
-  if (isQuorate && (discoveryTls.caFile || discoveryTls.certFile)) return ask(serviceTlsOf(config, launch));
+  const query = (files: TlsFiles): ReturnType<typeof queryToken> =>
+    queryToken(discovery, files, timeoutMs, discoveryProxy, isQuorate ? environment : {});
+  if (isQuorate && (discoveryTls.caFile || discoveryTls.certFile))
+    return query(findServiceTlsFiles(config, launch));
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
   const own = file ? site.localPath(file) : undefined;
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";
   // Go trusts the system's CAs in addition to `SSL_CERT_FILE`, and ignores a file that does not exist.
   for (const caFile of own !== undefined && existsSync(own) ? [own, system] : [system]) {
-    const facts = await ask({ ...NO_TLS, caFile });
+    const facts = await query({ ...NO_TLS, caFile });
     if (facts.type !== "unreachable" || facts.obstacle !== "authority") return facts;
   }
   // An image has its own CAs, and a file of settings does not show the whole environment.
   const seesAllAuthorities =
     site.localPath("/") === "/" && (program !== undefined || origin === "") && folders === SYSTEM_FOLDER;
   if (seesAllAuthorities) return { type: "unreachable", reason: "untrusted CA", obstacle: "memberAuthority" };
-  const facts = await ask(chooseTls(serviceTls, tls));
+  const facts = await query(chooseTls(serviceTls, tls));
   return facts.type === "found" ? { ...facts, isTrustUnknown: true } : facts;
 }

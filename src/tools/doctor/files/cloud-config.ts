@@ -2,17 +2,30 @@
 
 import { gunzipSync } from "node:zlib";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
-import { messageOf } from "#lib/errors.ts";
-import { variableName } from "#lib/flags/flags.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { toVariableName } from "#lib/flags/flags.ts";
 import { error } from "../finding.ts";
-import { embeddedFiles, FILE_BYTES_MAX } from "./file-tree.ts";
-import { HERE, invocationOf, type Launch, notUnderstood, SAMPLE_ADDRESS } from "./launch.ts";
+import { createFileTree, FILE_BYTES_MAX } from "./file-tree.ts";
+import {
+  type InspectedLaunch,
+  LOCAL_SITE,
+  notUnderstoodError,
+  parseInvocation,
+  SAMPLE_ADDRESS,
+} from "./launch.ts";
 import { addPackagedUnit } from "./packaged-unit.ts";
-import { launchOfSettings } from "./settings-file.ts";
-import { launchOfUnit } from "./unit.ts";
+import { readSettingsLaunch } from "./settings-file.ts";
+import { readUnitLaunch } from "./unit.ts";
 import { loadUnit, MEMBER_UNIT, UNIT_FOLDERS } from "./unit-file.ts";
 import { unknownValue } from "./unknown-value.ts";
-import { entriesOf, listAt, readDocuments, textAt, textsAt, valueAt } from "./yaml-values.ts";
+import {
+  getListAt,
+  getMappingEntries,
+  getTextAt,
+  getTextsAt,
+  getValueAt,
+  readDocuments,
+} from "./yaml-values.ts";
 
 /** CoreOS's address variables, and cloud-init's Jinja expressions. */
 const PLACEHOLDER = /\$(?:private|public)_ipv4|\{\{[^{}]*\}\}/g;
@@ -23,13 +36,13 @@ const PLACEHOLDER = /\$(?:private|public)_ipv4|\{\{[^{}]*\}\}/g;
 const OWN_NAME = /ipv[46]|_ip\b|address\b|hostname|instance.id/;
 
 /** Returns the members that a cloud-config starts. @throws RefusedError if a member's settings cannot be worked out. */
-export function readCloudConfig(path: string, text: string): readonly Launch[] {
+export function readCloudConfig(path: string, text: string): readonly InspectedLaunch[] {
   const [document] = readDocuments(
     text.replaceAll(PLACEHOLDER, (all) =>
       OWN_NAME.test(all) ? SAMPLE_ADDRESS : unknownValue(`cloud-init fills in ${all}`),
     ),
   );
-  const embedded = addPackagedUnit(filesOf(document));
+  const embedded = addPackagedUnit(collectFiles(document));
   const isTemplate = text.search(PLACEHOLDER) !== -1 || /%[Hlm]/.test(text);
   const header = /^(?:## *template: *jinja\s+)?#cloud-config\s/.test(text)
     ? []
@@ -40,7 +53,7 @@ export function readCloudConfig(path: string, text: string): readonly Launch[] {
           "add that line",
         ),
       ];
-  return launchesOf(document, embedded).map((launch) => ({
+  return findLaunches(document, embedded).map((launch) => ({
     ...launch,
     origin: path,
     site: { network: "remote", localPath: () => undefined, embedded, isTemplate },
@@ -48,8 +61,8 @@ export function readCloudConfig(path: string, text: string): readonly Launch[] {
   }));
 }
 
-function launchesOf(document: unknown, embedded: ReadonlyMap<string, string>): readonly Launch[] {
-  const files = embeddedFiles(embedded);
+function findLaunches(document: unknown, embedded: ReadonlyMap<string, string>): readonly InspectedLaunch[] {
+  const files = createFileTree(embedded);
   const names = new Set([...embedded.keys()].flatMap((path) => /[^/]+\.service\b/.exec(path) ?? []));
   const units = [...names]
     .filter((name) => MEMBER_UNIT.test(name))
@@ -57,36 +70,37 @@ function launchesOf(document: unknown, embedded: ReadonlyMap<string, string>): r
     .filter(({ directives }) =>
       ["ExecStart", "Environment", "EnvironmentFile"].some((key) => directives.has(key)),
     );
-  if (units.length > 0) return units.map((unit) => launchOfUnit(unit, files));
-  const commands = listAt(document, "runcmd").flatMap((command) => {
-    if (typeof command !== "string") return invocationOf(textsAt(command), {}) ?? [];
+  if (units.length > 0) return units.map((unit) => readUnitLaunch(unit, files));
+  const commands = getListAt(document, "runcmd").flatMap((command) => {
+    if (typeof command !== "string") return parseInvocation(getTextsAt(command), {}) ?? [];
     return /^(?:\w+=\S* +)*\S*(?:etcd|quorate (?:node|join))(?: |$)/.test(command)
-      ? (invocationOf(["sh", "-c", command.replace(/\s*&\s*$/, "")], {}) ?? [])
+      ? (parseInvocation(["sh", "-c", command.replace(/\s*&\s*$/, "")], {}) ?? [])
       : [];
   });
   if (commands.length > 0)
-    return commands.map((invocation) => ({ ...invocation, origin: "", site: HERE, findings: [] }));
+    return commands.map((invocation) => ({ ...invocation, origin: "", site: LOCAL_SITE, findings: [] }));
   return [...embedded]
     .filter(
       ([path, text]) => /etcd|quorate/.test(path) && !path.includes(".service") && !text.startsWith("#!"),
     )
-    .flatMap(([path, text]) => launchOfSettings(path, text) ?? []);
+    .flatMap(([path, text]) => readSettingsLaunch(path, text) ?? []);
 }
 
-function filesOf(document: unknown): ReadonlyMap<string, string> {
+function collectFiles(document: unknown): ReadonlyMap<string, string> {
   const files = new Map(
-    listAt(document, "write_files").map((file) => [textAt(file, "path"), contentOf(file)]),
+    getListAt(document, "write_files").map((file) => [getTextAt(file, "path"), decodeContent(file)]),
   );
-  for (const unit of listAt(document, "coreos", "units")) {
-    const path = `/etc/systemd/system/${textAt(unit, "name")}`;
-    if (valueAt(unit, "content") !== undefined) files.set(path, textAt(unit, "content"));
-    for (const dropIn of [...listAt(unit, "drop-ins"), ...listAt(unit, "drop_ins")])
-      files.set(`${path}.d/${textAt(dropIn, "name")}`, textAt(dropIn, "content"));
+  for (const unit of getListAt(document, "coreos", "units")) {
+    const path = `/etc/systemd/system/${getTextAt(unit, "name")}`;
+    if (getValueAt(unit, "content") !== undefined) files.set(path, getTextAt(unit, "content"));
+    for (const dropIn of [...getListAt(unit, "drop-ins"), ...getListAt(unit, "drop_ins")])
+      files.set(`${path}.d/${getTextAt(dropIn, "name")}`, getTextAt(dropIn, "content"));
   }
   // coreos-cloudinit turns these sections into a drop-in.
   for (const name of ["etcd", "etcd2"]) {
-    const lines = entriesOf(valueAt(document, "coreos", name)).map(
-      ([key, value]) => `Environment=${JSON.stringify(`${variableName(key, ETCD_PREFIX)}=${textAt(value)}`)}`,
+    const lines = getMappingEntries(getValueAt(document, "coreos", name)).map(
+      ([key, value]) =>
+        `Environment=${JSON.stringify(`${toVariableName(key, ETCD_PREFIX)}=${getTextAt(value)}`)}`,
     );
     if (lines.length > 0)
       files.set(
@@ -97,18 +111,20 @@ function filesOf(document: unknown): ReadonlyMap<string, string> {
   return files;
 }
 
-function contentOf(file: unknown): string {
-  const encoding = textAt(file, "encoding");
-  const content = valueAt(file, "content");
+function decodeContent(file: unknown): string {
+  const encoding = getTextAt(file, "encoding");
+  const content = getValueAt(file, "content");
   const bytes =
     content instanceof Uint8Array
       ? Buffer.from(content)
-      : Buffer.from(textAt(content), /b(?:ase)?64/.test(encoding) ? "base64" : "utf8");
+      : Buffer.from(getTextAt(content), /b(?:ase)?64/.test(encoding) ? "base64" : "utf8");
   try {
     return (
       encoding.startsWith("gz") ? gunzipSync(bytes, { maxOutputLength: FILE_BYTES_MAX }) : bytes
     ).toString();
   } catch (failure) {
-    throw notUnderstood(`the content of ${textAt(file, "path")} cannot be unpacked: ${messageOf(failure)}`);
+    throw notUnderstoodError(
+      `the content of ${getTextAt(file, "path")} cannot be unpacked: ${getErrorMessage(failure)}`,
+    );
   }
 }

@@ -19,7 +19,7 @@ const EXPANSION = /\$[\w{(]|`/;
  * Parses the variables, and reports lines that will not work as intended.
  * @param isReadByUnit True if a unit reads the file. Otherwise it may be read by a shell, which accepts `export`.
  */
-export function readEnvironmentFile(path: string, text: string, isOfUnit: boolean): EnvironmentFile {
+export function readEnvironmentFile(path: string, text: string, isReadByUnit: boolean): EnvironmentFile {
   const variables: Record<string, string> = {};
   const findings: Finding[] = [];
   if (/^\ufeff\w/.test(text))
@@ -45,7 +45,7 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
         );
       continue;
     }
-    const name = isOfUnit ? key.trim() : key.trim().replace(/^export\s+/, "");
+    const name = isReadByUnit ? key.trim() : key.trim().replace(/^export\s+/, "");
     hasExport ||= name !== key.trim();
     if (bare === undefined || !/^[a-z_]\w*$/i.test(name)) {
       // Guides often keep headings such as [Member], which do no harm.
@@ -67,7 +67,7 @@ export function readEnvironmentFile(path: string, text: string, isOfUnit: boolea
       findings.push(
         error("value_overruns", becomes, "close every quote, and put each comment on a line of its own"),
       );
-    else if (EXPANSION.test(value) && !isOfUnit)
+    else if (EXPANSION.test(value) && !isReadByUnit)
       variables[name] = unknownValue(`${becomes}, which a shell expands but systemd does not`);
     else if (EXPANSION.test(value))
       findings.push(

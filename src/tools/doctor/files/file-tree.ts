@@ -1,7 +1,7 @@
 /** The files that a configuration refers to: those of this machine, or those that a cloud-config will write. */
 import { globSync, readFileSync, statSync } from "node:fs";
 import { matchesGlob } from "node:path";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 
 export interface FileTree {
   /** Returns a file's text, or undefined if it does not exist. @throws EnvironmentError file_unreadable */
@@ -21,13 +21,15 @@ export const localFiles: FileTree = {
       if (stats.size > FILE_BYTES_MAX) throw new Error("it is too large for a configuration file");
       return readFileSync(path, "utf8");
     } catch (cause) {
-      throw new EnvironmentError("file_unreadable", `cannot read ${path}: ${messageOf(cause)}`, { cause });
+      throw new EnvironmentError("file_unreadable", `cannot read ${path}: ${getErrorMessage(cause)}`, {
+        cause,
+      });
     }
   },
   glob: (pattern) => globSync(pattern).toSorted(),
 };
 
-export function embeddedFiles(files: ReadonlyMap<string, string>): FileTree {
+export function createFileTree(files: ReadonlyMap<string, string>): FileTree {
   return {
     read: (path) => files.get(path),
     glob: (pattern) => [...files.keys()].filter((path) => matchesGlob(path, pattern)).toSorted(),

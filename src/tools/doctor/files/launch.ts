@@ -4,13 +4,13 @@ import { basename, join, relative, resolve } from "node:path";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { variableName } from "#lib/flags/flags.ts";
+import { toVariableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import type { Finding } from "../finding.ts";
 import { isUnknown, unknownValue } from "./unknown-value.ts";
-import { shellCommand } from "./words.ts";
+import { parseShellCommand } from "./words.ts";
 
-export interface Invocation {
+export interface MemberInvocation {
   /** Undefined for a file that does not name the program. */
   readonly program: "etcd" | "quorate" | undefined;
   /** The name or path of etcd in the command. */
@@ -21,7 +21,7 @@ export interface Invocation {
   readonly joinArgv?: readonly string[];
 }
 
-export interface Launch extends Invocation {
+export interface InspectedLaunch extends MemberInvocation {
   /** The file, and the part of it, that describes the member. Empty for a command line. */
   readonly origin: string;
   readonly site: LaunchSite;
@@ -65,16 +65,16 @@ export interface Mount {
 }
 
 /** The site of a member that runs directly on this machine. */
-export const HERE: LaunchSite = { network: "local", localPath: (path) => path };
+export const LOCAL_SITE: LaunchSite = { network: "local", localPath: (path) => path };
 
 /** Replaces an address that is assigned at boot. RFC 5737 reserves it for examples. */
 export const SAMPLE_ADDRESS = "192.0.2.1";
 
-export const notUnderstood = (reason: string): RefusedError =>
+export const notUnderstoodError = (reason: string): RefusedError =>
   new RefusedError("file_not_understood", reason);
 
 /** Describes a member that starts in a way that doctor cannot follow, so that none of its settings is certain. */
-export const unknownInvocation = (reason: string): Invocation => ({
+export const unknownInvocation = (reason: string): MemberInvocation => ({
   program: undefined,
   argv: [unknownValue(reason)],
   environment: {},
@@ -85,7 +85,7 @@ export const isInside = (path: string, folder: string): boolean =>
   relative(folder, path).split("/")[0] !== "..";
 
 /** Translates a container's path with the deepest mount that contains it. */
-export function mountedPath(
+export function resolveMountedPath(
   mounts: readonly Mount[],
   workingDirectory: string,
   path: string,
@@ -111,24 +111,27 @@ const KNOWN_IMAGE =
  * @returns undefined if the command starts something else.
  * @throws RefusedError for a quote that is not closed.
  */
-export function invocationOf(command: readonly string[], environment: Environment): Invocation | undefined {
+export function parseInvocation(
+  command: readonly string[],
+  environment: Environment,
+): MemberInvocation | undefined {
   const [first = "", ...rest] = command;
   const [, variable, value] = /^(\w+)=(.*)$/s.exec(first) ?? [];
-  if (variable !== undefined) return invocationOf(rest, { ...environment, [variable]: value });
+  if (variable !== undefined) return parseInvocation(rest, { ...environment, [variable]: value });
   const name = basename(first);
-  if (name === "env" || name === "exec") return invocationOf(rest, environment);
+  if (name === "env" || name === "exec") return parseInvocation(rest, environment);
   if (name === "quorate" && rest[0] === "node")
     return { program: "quorate", argv: rest.slice(1), environment };
-  if (name === "quorate" && rest[0] === "join") return wrappedBy(rest.slice(1), environment);
+  if (name === "quorate" && rest[0] === "join") return parseJoinInvocation(rest.slice(1), environment);
   if (ETCD_PROGRAM.test(name))
     return rest[0] === "gateway" || rest[0] === "grpc-proxy"
       ? undefined
       : { program: "etcd", executable: first, argv: rest, environment };
   const script = rest.find((word) => !word.startsWith("-")) ?? "";
   if (!/^(?:ba|da|a)?sh$/.test(name) || !MEMBER_IN_SCRIPT.test(script)) return undefined;
-  const words = shellCommand(script, environment);
+  const words = parseShellCommand(script, environment);
   return (
-    (words && invocationOf(words, environment)) ??
+    (words && parseInvocation(words, environment)) ??
     (words === undefined || words.some(isUnknown) ? unknownInvocation(IN_SCRIPT) : undefined)
   );
 }
@@ -137,13 +140,13 @@ export function invocationOf(command: readonly string[], environment: Environmen
  * Finds the member that `quorate join` wraps. The agent treats a program of any name as etcd, and by default runs the
  * etcd on the PATH.
  */
-function wrappedBy(joinArgv: readonly string[], environment: Environment): Invocation {
+function parseJoinInvocation(joinArgv: readonly string[], environment: Environment): MemberInvocation {
   const command = joinArgv.includes("--") ? joinArgv.slice(joinArgv.indexOf("--") + 1) : ["etcd"];
   return {
     program: "etcd",
     argv: command.slice(1),
     environment,
-    ...invocationOf(command, environment),
+    ...parseInvocation(command, environment),
     joinArgv,
   };
 }
@@ -162,10 +165,10 @@ export interface Container {
  * Finds the member that a container runs, or returns undefined if it runs something else.
  * @throws RefusedError for a quote that is not closed.
  */
-export function containerInvocation(container: Container): Invocation | undefined {
+export function parseContainerInvocation(container: Container): MemberInvocation | undefined {
   const { image, isBuilt = false, entryPoint, environment } = container;
-  const command = containerCommand(container);
-  const found = invocationOf(command, { ...imageDefaults(image, command), ...environment });
+  const command = getContainerCommand(container);
+  const found = parseInvocation(command, { ...getImageDefaults(image, command), ...environment });
   const isKnown =
     entryPoint.length > 0 || (KNOWN_IMAGE.test(image) && (!isBuilt || found?.program === "quorate"));
   if (found !== undefined && isKnown) return found;
@@ -179,7 +182,7 @@ export function containerInvocation(container: Container): Invocation | undefine
 }
 
 /** Without an entry point, the image's name decides which program runs. */
-function containerCommand({ image, entryPoint, args }: Container): readonly string[] {
+function getContainerCommand({ image, entryPoint, args }: Container): readonly string[] {
   if (entryPoint.length > 0) return [...entryPoint, ...args];
   const name = basename(image).replace(/[:@].*/, "");
   if (name === "quorate") return ["quorate", ...args];
@@ -189,7 +192,7 @@ function containerCommand({ image, entryPoint, args }: Container): readonly stri
 }
 
 /** Returns the defaults that an image sets. Bitnami's image listens on all addresses by default. */
-function imageDefaults(image: string, command: readonly string[]): Environment {
+function getImageDefaults(image: string, command: readonly string[]): Environment {
   return /bitnami\w*\/etcd/.test(image) && command.length === 1
     ? {
         ETCD_DATA_DIR: "/bitnami/etcd/data",
@@ -200,8 +203,8 @@ function imageDefaults(image: string, command: readonly string[]): Environment {
 }
 
 /** Drops the variables that are not settings and only serve to build `text`, such as `ETCD_OPTS`. */
-export function withoutHelpers(environment: Environment, text: string): Environment {
+export function dropHelperVariables(environment: Environment, text: string): Environment {
   const used = new Set(Array.from(text.matchAll(/\$[{(]?(\w+)/g), ([, name]) => name));
-  for (const flag of Object.keys(NODE_FLAGS)) used.delete(variableName(flag, ETCD_PREFIX));
+  for (const flag of Object.keys(NODE_FLAGS)) used.delete(toVariableName(flag, ETCD_PREFIX));
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !used.has(name)));
 }

@@ -2,35 +2,35 @@
 import { join } from "node:path";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import {
-  containerInvocation,
-  type Launch,
+  dropHelperVariables,
+  type InspectedLaunch,
   type Mount,
-  mountedPath,
+  parseContainerInvocation,
+  resolveMountedPath,
   SAMPLE_ADDRESS,
-  withoutHelpers,
 } from "./launch.ts";
 import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
-import { entriesOf, listAt, textAt, textsAt, valueAt } from "./yaml-values.ts";
+import { getListAt, getMappingEntries, getTextAt, getTextsAt, getValueAt } from "./yaml-values.ts";
 
 /** Returns the members that the manifests start. @throws RefusedError for a quote that is not closed. */
-export function readManifests(path: string, documents: readonly unknown[]): readonly Launch[] {
+export function readManifests(path: string, documents: readonly unknown[]): readonly InspectedLaunch[] {
   const objects = documents.flatMap((document) =>
-    textAt(document, "kind") === "List" ? listAt(document, "items") : [document],
+    getTextAt(document, "kind") === "List" ? getListAt(document, "items") : [document],
   );
   return objects.flatMap((object) => {
-    const pod = valueAt(object, "spec", "template", "spec") ?? valueAt(object, "spec");
-    return listAt(pod, "containers").flatMap((container): Launch[] => {
-      const variables = variablesOf(container, object, objects);
-      const wordsAt = (key: string): string[] =>
-        textsAt(container, key).map((word) => expand(word, variables));
-      const invocation = containerInvocation({
-        image: textAt(container, "image"),
-        entryPoint: wordsAt("command"),
-        args: wordsAt("args"),
+    const pod = getValueAt(object, "spec", "template", "spec") ?? getValueAt(object, "spec");
+    return getListAt(pod, "containers").flatMap((container): InspectedLaunch[] => {
+      const variables = readVariables(container, object, objects);
+      const readWords = (key: string): string[] =>
+        getTextsAt(container, key).map((word) => expand(word, variables));
+      const invocation = parseContainerInvocation({
+        image: getTextAt(container, "image"),
+        entryPoint: readWords("command"),
+        args: readWords("args"),
         environment: variables,
       });
       if (invocation === undefined) return [];
-      const environment = withoutHelpers(invocation.environment, JSON.stringify(container));
+      const environment = dropHelperVariables(invocation.environment, JSON.stringify(container));
       const settings = [
         ...(invocation.joinArgv ?? invocation.argv),
         ...Object.entries(environment)
@@ -38,16 +38,17 @@ export function readManifests(path: string, documents: readonly unknown[]): read
           .map(([, value]) => value),
       ].join(" ");
       const isTemplate = settings.includes(SAMPLE_ADDRESS);
-      const isLocal = textAt(object, "kind") === "Pod" && valueAt(pod, "hostNetwork") === true && !isTemplate;
-      const { mounts, embedded } = volumesOf(container, pod, objects);
+      const isLocal =
+        getTextAt(object, "kind") === "Pod" && getValueAt(pod, "hostNetwork") === true && !isTemplate;
+      const { mounts, embedded } = readVolumes(container, pod, objects);
       const localPath = (file: string): string | undefined =>
-        isLocal ? mountedPath(mounts, textAt(container, "workingDir"), file) : undefined;
+        isLocal ? resolveMountedPath(mounts, getTextAt(container, "workingDir"), file) : undefined;
       return [
         {
           ...invocation,
-          image: textAt(container, "image"),
+          image: getTextAt(container, "image"),
           environment,
-          origin: `${path}, container ${textAt(container, "name")}`,
+          origin: `${path}, container ${getTextAt(container, "name")}`,
           site: { network: isLocal ? "local" : "container", localPath, embedded, isTemplate },
           findings: [],
         },
@@ -70,65 +71,70 @@ function expand(text: string, variables: Readonly<Record<string, string>>): stri
   });
 }
 
-function configMap(objects: readonly unknown[], reference: unknown): unknown {
-  return valueAt(
+function findConfigMapData(objects: readonly unknown[], reference: unknown): unknown {
+  return getValueAt(
     objects.find(
       (each) =>
-        textAt(each, "kind") === "ConfigMap" &&
-        textAt(each, "metadata", "name") === textAt(reference, "name"),
+        getTextAt(each, "kind") === "ConfigMap" &&
+        getTextAt(each, "metadata", "name") === getTextAt(reference, "name"),
     ),
     "data",
   );
 }
 
 /** Returns the variables of a workload's first pod. */
-function variablesOf(
+function readVariables(
   container: unknown,
   object: unknown,
   objects: readonly unknown[],
 ): Record<string, string> {
-  const name = textAt(object, "metadata", "name") + (textAt(object, "kind") === "Pod" ? "" : "-0");
+  const name = getTextAt(object, "metadata", "name") + (getTextAt(object, "kind") === "Pod" ? "" : "-0");
   const fields: Readonly<Record<string, string>> = {
     "metadata.name": name,
-    "metadata.namespace": textAt(object, "metadata", "namespace") || "default",
+    "metadata.namespace": getTextAt(object, "metadata", "namespace") || "default",
     "status.podIP": SAMPLE_ADDRESS,
     "status.hostIP": SAMPLE_ADDRESS,
   };
   const variables: Record<string, string> = {};
-  for (const source of listAt(container, "envFrom")) {
-    const data = configMap(objects, valueAt(source, "configMapRef"));
-    const from = textAt(source, "configMapRef", "name") || textAt(source, "secretRef", "name");
+  for (const source of getListAt(container, "envFrom")) {
+    const data = findConfigMapData(objects, getValueAt(source, "configMapRef"));
+    const from = getTextAt(source, "configMapRef", "name") || getTextAt(source, "secretRef", "name");
     if (data === undefined) variables[ANY_VARIABLE] = unknownValue(`envFrom takes variables from ${from}`);
-    for (const [key, value] of entriesOf(data)) variables[textAt(source, "prefix") + key] = textAt(value);
+    for (const [key, value] of getMappingEntries(data))
+      variables[getTextAt(source, "prefix") + key] = getTextAt(value);
   }
-  for (const entry of listAt(container, "env")) {
-    const from = valueAt(entry, "valueFrom");
-    const reference = valueAt(from, "configMapKeyRef");
-    const variable = textAt(entry, "name");
-    const field = textAt(from, "fieldRef", "fieldPath");
-    const unknown = unknownValue(`${variable} comes from ${field || `a ${entriesOf(from)[0]?.[0]}`}`);
+  for (const entry of getListAt(container, "env")) {
+    const from = getValueAt(entry, "valueFrom");
+    const reference = getValueAt(from, "configMapKeyRef");
+    const variable = getTextAt(entry, "name");
+    const field = getTextAt(from, "fieldRef", "fieldPath");
+    const unknown = unknownValue(`${variable} comes from ${field || `a ${getMappingEntries(from)[0]?.[0]}`}`);
     variables[variable] =
       from === undefined
-        ? expand(textAt(entry, "value"), variables)
+        ? expand(getTextAt(entry, "value"), variables)
         : (fields[field] ??
-          textAt(valueAt(configMap(objects, reference), textAt(reference, "key")) ?? unknown));
+          getTextAt(
+            getValueAt(findConfigMapData(objects, reference), getTextAt(reference, "key")) ?? unknown,
+          ));
   }
   return variables;
 }
 
-function volumesOf(
+function readVolumes(
   container: unknown,
   pod: unknown,
   objects: readonly unknown[],
 ): { readonly mounts: readonly Mount[]; readonly embedded: ReadonlyMap<string, string> } {
   const embedded = new Map<string, string>();
-  const mounts = listAt(container, "volumeMounts").map((mount) => {
-    const volume = listAt(pod, "volumes").find((each) => textAt(each, "name") === textAt(mount, "name"));
-    const source = textAt(volume, "hostPath", "path");
-    const target = textAt(mount, "mountPath");
-    const subPath = textAt(mount, "subPath");
-    for (const [key, text] of entriesOf(configMap(objects, valueAt(volume, "configMap"))))
-      embedded.set(key === subPath ? target : join(target, key), textAt(text));
+  const mounts = getListAt(container, "volumeMounts").map((mount) => {
+    const volume = getListAt(pod, "volumes").find(
+      (each) => getTextAt(each, "name") === getTextAt(mount, "name"),
+    );
+    const source = getTextAt(volume, "hostPath", "path");
+    const target = getTextAt(mount, "mountPath");
+    const subPath = getTextAt(mount, "subPath");
+    for (const [key, text] of getMappingEntries(findConfigMapData(objects, getValueAt(volume, "configMap"))))
+      embedded.set(key === subPath ? target : join(target, key), getTextAt(text));
     return { source: source === "" ? undefined : join(source, subPath), target };
   });
   return { mounts, embedded };

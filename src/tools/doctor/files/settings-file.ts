@@ -4,31 +4,31 @@ import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import { unchecked } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
-import { embeddedFiles } from "./file-tree.ts";
-import { HERE, type Launch } from "./launch.ts";
+import { createFileTree } from "./file-tree.ts";
+import { type InspectedLaunch, LOCAL_SITE } from "./launch.ts";
 import { addPackagedUnit, PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
-import { launchOfUnit } from "./unit.ts";
+import { readUnitLaunch } from "./unit.ts";
 import { loadUnit, UNIT_FOLDERS } from "./unit-file.ts";
-import { entriesOf, readDocuments } from "./yaml-values.ts";
+import { getMappingEntries, readDocuments } from "./yaml-values.ts";
 
 /** Matches a text whose first line, after comments and headings, assigns a variable. */
 export const isEnvironmentFile = (text: string): boolean =>
   /^\s*(?:export\s+)?\w+\s*=/.test(text.replaceAll(/^[ \t]*[#;[].*/gm, ""));
 
 /** Reads a file of settings, or returns undefined for any other file. @throws RefusedError for invalid YAML. */
-export function launchOfSettings(path: string, text: string): Launch | undefined {
-  const launch: Launch = {
+export function readSettingsLaunch(path: string, text: string): InspectedLaunch | undefined {
+  const launch: InspectedLaunch = {
     program: undefined,
     argv: [],
     environment: {},
     origin: path,
-    site: HERE,
+    site: LOCAL_SITE,
     findings: [],
   };
   if (isEnvironmentFile(text)) {
     if (/^\s*(?:export\s+)?QUORATE_JOIN_URL=/m.test(text)) {
-      const files = embeddedFiles(addPackagedUnit(new Map([[MEMBER_ENV_FILE, text]])));
-      return { ...launchOfUnit(loadUnit(PACKAGED_UNIT_NAME, UNIT_FOLDERS, files), files), origin: path };
+      const files = createFileTree(addPackagedUnit(new Map([[MEMBER_ENV_FILE, text]])));
+      return { ...readUnitLaunch(loadUnit(PACKAGED_UNIT_NAME, UNIT_FOLDERS, files), files), origin: path };
     }
     if (!/^\s*(?:export\s+)?ETCD_/m.test(text)) return undefined;
     const { variables: environment, findings } = readEnvironmentFile(path, text, false);
@@ -44,10 +44,12 @@ export function launchOfSettings(path: string, text: string): Launch | undefined
     return { ...launch, environment, findings: [...findings, ...flags] };
   }
   const known = new Set([...FILE_KEYS].flatMap(([flag, key]) => [flag, key.split(":")[0]]));
-  const keys = entriesOf(readDocuments(text)[0]).map(([key]) => key.toLowerCase().replaceAll("_", "-"));
+  const keys = getMappingEntries(readDocuments(text)[0]).map(([key]) =>
+    key.toLowerCase().replaceAll("_", "-"),
+  );
   // Require at least half of the keys to be etcd's, because many other files have a key such as `name`.
-  const isEtcds = keys.length > 0 && keys.filter((key) => known.has(key)).length * 2 >= keys.length;
-  return isEtcds
-    ? { ...launch, argv: ["--config-file", path], site: { ...HERE, embedded: new Map([[path, text]]) } }
+  const isEtcdConfig = keys.length > 0 && keys.filter((key) => known.has(key)).length * 2 >= keys.length;
+  return isEtcdConfig
+    ? { ...launch, argv: ["--config-file", path], site: { ...LOCAL_SITE, embedded: new Map([[path, text]]) } }
     : undefined;
 }

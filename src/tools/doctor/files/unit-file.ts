@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { error, type Finding } from "../finding.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";
-import { notUnderstood } from "./launch.ts";
+import { notUnderstoodError } from "./launch.ts";
 
 /** In order of precedence. */
 export const UNIT_FOLDERS: readonly string[] = ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"].map(
@@ -33,7 +33,7 @@ export function loadUnitAt(given: string, text: string): Unit {
   const isDropIn = dirname(path).endsWith(".service.d");
   const main = isDropIn ? dirname(path).slice(0, -".d".length) : path;
   if (isDropIn && !path.endsWith(".conf"))
-    throw notUnderstood("systemd ignores a drop-in whose name does not end with .conf");
+    throw notUnderstoodError("systemd ignores a drop-in whose name does not end with .conf");
   if (!main.endsWith(".service"))
     return {
       name: "etcd.service",
@@ -94,7 +94,7 @@ function parse(
       .map((each) => each.trim())
       .filter(Boolean)) {
       const [, key, value = ""] = /^([A-Z][A-Za-z\d-]*)\s*=\s*(.*)$/.exec(line) ?? [];
-      const ignored = (fix: string): void =>
+      const reportIgnored = (fix: string): void =>
         void findings.push(
           error(
             "line_ignored",
@@ -104,14 +104,14 @@ function parse(
         );
       if (/^\[.*\]$/.test(line)) section = line;
       else if (key === undefined)
-        ignored(
+        reportIgnored(
           "end the previous line with a backslash and nothing after it, or write a variable as Environment=NAME=VALUE",
         );
       else if (key.startsWith("Env") && !/^Environment(?:File)?$/.test(key))
-        ignored("write Environment= or EnvironmentFile=");
+        reportIgnored("write Environment= or EnvironmentFile=");
       else if (section === "[Service]")
         directives.set(key, value === "" ? [] : [...(directives.get(key) ?? []), value]);
-      else if (/^(?:Environment|Exec)/.test(key)) ignored("put it after a [Service] line");
+      else if (/^(?:Environment|Exec)/.test(key)) reportIgnored("put it after a [Service] line");
     }
   }
   return { directives, findings };
@@ -140,8 +140,9 @@ export function expandSpecifiers({ name }: Unit, text: string): string {
   return text.replaceAll(/%([%a-z\d])/gi, (all, letter: string) => {
     const value =
       letter === "m" ? localFiles.read("/etc/machine-id")?.trim() || "machine-id" : values[letter];
-    if (value === "") throw notUnderstood(`it is a template; name an instance, such as ${prefix}@1.service`);
-    if (value === undefined) throw notUnderstood(`the value of the specifier ${all} is unknown`);
+    if (value === "")
+      throw notUnderstoodError(`it is a template; name an instance, such as ${prefix}@1.service`);
+    if (value === undefined) throw notUnderstoodError(`the value of the specifier ${all} is unknown`);
     return value;
   });
 }

@@ -7,48 +7,50 @@ import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type FileTree, localFiles } from "./file-tree.ts";
 import {
-  type Invocation,
-  invocationOf,
-  type Launch,
-  notUnderstood,
+  dropHelperVariables,
+  type InspectedLaunch,
+  type MemberInvocation,
+  notUnderstoodError,
+  parseInvocation,
   type SystemAccount,
-  withoutHelpers,
 } from "./launch.ts";
 import { PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
 import { expandSpecifiers, type Unit } from "./unit-file.ts";
 import { ANY_VARIABLE, lookUp, unknownValue } from "./unknown-value.ts";
-import { systemdWords } from "./words.ts";
+import { splitSystemdWords } from "./words.ts";
 
 /**
  * Returns the member that a unit starts.
  * @throws RefusedError if the unit starts no member; EnvironmentError for a file that cannot be read.
  */
-export function launchOfUnit(unit: Unit, files: FileTree): Launch {
-  const findings = [...unit.findings, ...judgeCommands(unit)];
-  const environment = environmentOf(unit, files, findings);
+export function readUnitLaunch(unit: Unit, files: FileTree): InspectedLaunch {
+  const findings = [...unit.findings, ...assessCommands(unit)];
+  const environment = readEnvironment(unit, files, findings);
   const line = unit.directives.get("ExecStart")?.at(-1);
-  const command = line === undefined ? [] : commandOf(unit, line, environment);
+  const command = line === undefined ? [] : parseCommand(unit, line, environment);
   const [executable = ""] = command;
-  const invocation: Invocation | undefined =
-    line === undefined ? { program: undefined, argv: [], environment } : invocationOf(command, environment);
+  const invocation: MemberInvocation | undefined =
+    line === undefined
+      ? { program: undefined, argv: [], environment }
+      : parseInvocation(command, environment);
   if (invocation === undefined)
-    throw notUnderstood(`it starts \`${command.slice(0, 2).join(" ")}\`, not etcd or \`quorate node\``);
+    throw notUnderstoodError(`it starts \`${command.slice(0, 2).join(" ")}\`, not etcd or \`quorate node\``);
   if (
     line === undefined &&
     findings.every(({ severity }) => severity !== "error") &&
     !Object.keys(environment).some((name) => name.startsWith("ETCD_"))
   )
-    throw notUnderstood("it has no command and no ETCD_ variables");
-  findings.push(...judgeReferences(line ?? "", invocation.joinArgv ?? invocation.argv, environment));
-  const account = accountOf(unit);
-  const directory = valuesOf(unit, "WorkingDirectory").at(-1) ?? "/";
+    throw notUnderstoodError("it has no command and no ETCD_ variables");
+  findings.push(...assessReferences(line ?? "", invocation.joinArgv ?? invocation.argv, environment));
+  const account = readAccount(unit);
+  const directory = getDirectiveValues(unit, "WorkingDirectory").at(-1) ?? "/";
   for (const path of files === localFiles ? [executable, directory] : []) {
     if (isAbsolute(path) && !existsSync(path) && !account.managed.includes(resolve(path)))
-      findings.push(missing(unit, path));
+      findings.push(describeMissingPath(unit, path));
   }
   return {
     ...invocation,
-    environment: withoutHelpers(invocation.environment, line ?? ""),
+    environment: dropHelperVariables(invocation.environment, line ?? ""),
     origin: unit.paths.join(", "),
     site: { network: "local", localPath: (path) => resolve(directory.replace(/^-/, ""), path), account },
     findings,
@@ -56,12 +58,13 @@ export function launchOfUnit(unit: Unit, files: FileTree): Launch {
 }
 
 /** Returns a directive's values with their specifiers expanded. @throws RefusedError for an unknown specifier. */
-export const valuesOf = (unit: Unit, key: string): readonly string[] =>
+export const getDirectiveValues = (unit: Unit, key: string): readonly string[] =>
   (unit.directives.get(key) ?? []).map((value) => expandSpecifiers(unit, value));
 
-const wordsOf = (unit: Unit, key: string): readonly string[] => valuesOf(unit, key).flatMap(systemdWords);
+const getDirectiveWords = (unit: Unit, key: string): readonly string[] =>
+  getDirectiveValues(unit, key).flatMap(splitSystemdWords);
 
-const missing = ({ name }: Unit, path: string): Finding =>
+const describeMissingPath = ({ name }: Unit, path: string): Finding =>
   error(
     "unit_path_missing",
     `systemd cannot start ${name}, because ${path} does not exist`,
@@ -77,7 +80,7 @@ function hasPreparation({ name, directives }: Unit): boolean {
   return commands.some((line) => name !== PACKAGED_UNIT_NAME || !line.startsWith("-+"));
 }
 
-function* judgeCommands(unit: Unit): Generator<Finding> {
+function* assessCommands(unit: Unit): Generator<Finding> {
   const { name, directives, isComplete } = unit;
   const count = directives.get("ExecStart")?.length ?? (isComplete ? 0 : 1);
   if (count !== 1 && directives.get("Type")?.at(-1) !== "oneshot") {
@@ -95,7 +98,7 @@ function* judgeCommands(unit: Unit): Generator<Finding> {
     );
 }
 
-function* judgeReferences(
+function* assessReferences(
   line: string,
   argv: readonly string[],
   environment: Environment,
@@ -117,7 +120,7 @@ function* judgeReferences(
 }
 
 /** Collects the unit's variables. Environment files override `Environment=`, regardless of the order of the lines. */
-function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Environment {
+function readEnvironment(unit: Unit, files: FileTree, findings: Finding[]): Environment {
   const variables = new Map<string, string>();
   // The unit for a cloud-config's drop-in comes with the image, and usually has no settings.
   if (!unit.isComplete && files === localFiles)
@@ -125,11 +128,11 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
       ANY_VARIABLE,
       unknownValue(`the unit ${unit.name}, which this drop-in extends, is not installed`),
     );
-  const states = wordsOf(unit, "StateDirectory").map((name) => join("/var/lib", name));
+  const states = getDirectiveWords(unit, "StateDirectory").map((name) => join("/var/lib", name));
   if (states.length > 0) variables.set("STATE_DIRECTORY", states.join(":"));
   if (unit.directives.has("LoadCredential") || unit.directives.has("LoadCredentialEncrypted"))
     variables.set("CREDENTIALS_DIRECTORY", expandSpecifiers(unit, "%d"));
-  for (const word of wordsOf(unit, "Environment")) {
+  for (const word of getDirectiveWords(unit, "Environment")) {
     const [, name, value = ""] = /^([a-z_]\w*)=(.*)$/is.exec(word) ?? [];
     if (name !== undefined) variables.set(name, value);
     else
@@ -141,7 +144,7 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
         ),
       );
   }
-  for (const given of valuesOf(unit, "EnvironmentFile")) {
+  for (const given of getDirectiveValues(unit, "EnvironmentFile")) {
     const pattern = given.replace(/^-/, "");
     const paths = /[*?[]/.test(pattern) ? files.glob(pattern) : [pattern];
     for (const path of paths) {
@@ -154,7 +157,7 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
       else if (text === undefined)
         findings.push(
           pattern === given
-            ? missing(unit, path)
+            ? describeMissingPath(unit, path)
             : warning(
                 "unit_path_missing",
                 `the optional environment file ${path} does not exist`,
@@ -166,7 +169,7 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
       for (const [name, value] of Object.entries(file.variables)) variables.set(name, value);
     }
   }
-  const unset = wordsOf(unit, "UnsetEnvironment");
+  const unset = getDirectiveWords(unit, "UnsetEnvironment");
   return Object.fromEntries(
     [...variables].filter(([name, value]) => !unset.includes(name) && !unset.includes(`${name}=${value}`)),
   );
@@ -176,33 +179,33 @@ function environmentOf(unit: Unit, files: FileTree, findings: Finding[]): Enviro
  * Splits and expands a command line as systemd does. `$NAME` is expanded only as a whole word, and its value is split.
  * `${NAME}` is expanded anywhere, and is not split.
  */
-function commandOf(unit: Unit, line: string, environment: Environment): readonly string[] {
+function parseCommand(unit: Unit, line: string, environment: Environment): readonly string[] {
   const [prefixes = ""] = /^[-@:+!]*/.exec(line) ?? [];
-  const all = systemdWords(line.slice(prefixes.length)).map((word) => expandSpecifiers(unit, word));
+  const all = splitSystemdWords(line.slice(prefixes.length)).map((word) => expandSpecifiers(unit, word));
   const words = prefixes.includes("@") ? all.toSpliced(1, 1) : all;
   if (prefixes.includes(":")) return words;
   return words.flatMap((word) =>
     /^\$[^{$]/.test(word)
-      ? systemdWords(lookUp(environment, word.slice(1)) ?? "")
+      ? splitSystemdWords(lookUp(environment, word.slice(1)) ?? "")
       : word.replaceAll(/\$\$|\$\{(\w+)\}/g, (_all, name?: string) =>
           name === undefined ? "$" : (lookUp(environment, name) ?? ""),
         ),
   );
 }
 
-function accountOf(unit: Unit): SystemAccount {
-  const last = (key: string): string => valuesOf(unit, key).at(-1) ?? "";
-  const isDynamic = /^(?:yes|true|on|1)$/.test(last("DynamicUser"));
+function readAccount(unit: Unit): SystemAccount {
+  const getLast = (key: string): string => getDirectiveValues(unit, key).at(-1) ?? "";
+  const isDynamic = /^(?:yes|true|on|1)$/.test(getLast("DynamicUser"));
   const roots = { StateDirectory: "/var/lib", RuntimeDirectory: "/run", LogsDirectory: "/var/log" };
   return {
-    user: isDynamic ? "nobody" : last("User"),
-    groups: [last("Group"), ...wordsOf(unit, "SupplementaryGroups")].filter(Boolean),
+    user: isDynamic ? "nobody" : getLast("User"),
+    groups: [getLast("Group"), ...getDirectiveWords(unit, "SupplementaryGroups")].filter(Boolean),
     managed: Object.entries(roots).flatMap(([key, root]) =>
-      wordsOf(unit, key).map((name) => resolve(root, name)),
+      getDirectiveWords(unit, key).map((name) => resolve(root, name)),
     ),
     writable:
-      isDynamic || last("ProtectSystem") === "strict"
-        ? wordsOf(unit, "ReadWritePaths").map((path) => path.replace(/^[-+]+/, ""))
+      isDynamic || getLast("ProtectSystem") === "strict"
+        ? getDirectiveWords(unit, "ReadWritePaths").map((path) => path.replace(/^[-+]+/, ""))
         : undefined,
   };
 }

@@ -6,7 +6,7 @@
 
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
-import { variableName } from "#lib/flags/flags.ts";
+import { toVariableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 
 /**
@@ -28,7 +28,7 @@ export const isUnknown = (text = ""): boolean => text.search(MARKER) !== -1;
 export const lookUp = (environment: Environment, name: string): string | undefined =>
   environment[name] ?? environment[ANY_VARIABLE];
 
-const SETTINGS = new Set(Object.keys(NODE_FLAGS).map((flag) => variableName(flag, ETCD_PREFIX)));
+const SETTINGS = new Set(Object.keys(NODE_FLAGS).map((flag) => toVariableName(flag, ETCD_PREFIX)));
 
 interface Settings {
   readonly argv: readonly string[];
@@ -40,7 +40,7 @@ interface Settings {
  * Drops the flags and empties the variables that have unknown values. `reasons` explains the unknown values that affect
  * the member's settings.
  */
-export function withoutUnknown({
+export function dropUnknownValues({
   argv,
   joinArgv,
   environment,

@@ -22,7 +22,7 @@ const BREAK = "\0";
  * Splits a line as systemd does. Source: systemd.syntax(7), "Quoting".
  * @throws RefusedError for a quote that is not closed.
  */
-export function systemdWords(text: string): readonly string[] {
+export function splitSystemdWords(text: string): readonly string[] {
   return split(text, SYSTEMD_PART, (part) =>
     part.replaceAll(/\\(x[\da-f]{2}|.)/gis, (all, code: string) =>
       code.length > 1 ? String.fromCharCode(Number.parseInt(code.slice(1), 16)) : (ESCAPES[code] ?? all),
@@ -34,7 +34,7 @@ export function systemdWords(text: string): readonly string[] {
  * Splits a line as a shell does. `$NAME` and `${NAME}` are expanded only if `variables` is given.
  * @throws RefusedError for a quote that is not closed.
  */
-export function shellWords(text: string, variables?: Environment): readonly string[] {
+export function splitShellWords(text: string, variables?: Environment): readonly string[] {
   return split(text, SHELL_PART, (part, quote) => {
     if (quote === "'") return part;
     return part.replaceAll(/\\(.)|\$(\w+|\{\w+\})/gs, (all, escaped?: string, name: string = "") => {
@@ -47,7 +47,7 @@ export function shellWords(text: string, variables?: Environment): readonly stri
 }
 
 /** Returns the words of a script that is a single command, or undefined if only a shell can tell what it does. */
-export function shellCommand(script: string, variables: Environment): readonly string[] | undefined {
+export function parseShellCommand(script: string, variables: Environment): readonly string[] | undefined {
   // The units of several distributions begin with this assignment, which does not affect the settings.
   const line = script
     .replace("GOMAXPROCS=$(nproc)", "")
@@ -57,7 +57,7 @@ export function shellCommand(script: string, variables: Environment): readonly s
     )
     .trim();
   // A "#" inside a word starts no comment.
-  return /[\n;&|<>`(]|(?<!\S)#|\$(?!\w|\{\w+\})/.test(line) ? undefined : shellWords(line, variables);
+  return /[\n;&|<>`(]|(?<!\S)#|\$(?!\w|\{\w+\})/.test(line) ? undefined : splitShellWords(line, variables);
 }
 
 function split(

@@ -1,6 +1,6 @@
 /** Adds the agents' view of a cluster to what doctor has seen from outside. */
-import type { Hints } from "#agent/recovery/find-machines.ts";
-import { judgeCluster } from "#agent/rules/judge-cluster.ts";
+import type { MachineHints } from "#agent/recovery/find-machines.ts";
+import { assessCluster } from "#agent/rules/assess-cluster.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
 import type { StatusCode } from "#agent/rules/status/status-finding.ts";
 import type { Problem } from "#lib/errors.ts";
@@ -8,7 +8,7 @@ import { type Finding, type ReportSection, unchecked } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 
 export type AgentFacts =
-  | { readonly type: "asked"; readonly survey: MachineSurvey; readonly hints: Hints }
+  | { readonly type: "asked"; readonly survey: MachineSurvey; readonly hints: MachineHints }
   | { readonly type: "noAccess"; readonly failure: Problem };
 
 const USE_CERTIFICATE =
@@ -40,15 +40,15 @@ export function addAgentSection(
   sections: readonly ReportSection[],
   facts: AgentFacts,
 ): readonly ReportSection[] {
-  if (facts.type === "noAccess") return [...sections, describeUnasked(facts.failure)];
+  if (facts.type === "noAccess") return [...sections, describeUncheckedAgents(facts.failure)];
   const { survey, hints } = facts;
   if (survey.machines.length === 0) {
     // A new token has no agents yet, and neither has a cluster that was just adopted.
     const hasAgents = hints.contacts.some(({ agentPort }) => agentPort !== undefined);
-    return hasAgents ? [...sections, describeUnasked(explainSilence(survey))] : sections;
+    return hasAgents ? [...sections, describeUncheckedAgents(explainSilence(survey))] : sections;
   }
   const known = new Set(sections.flatMap((section) => section.findings).map(({ code }) => code));
-  const findings = judgeCluster(survey, hints)
+  const findings = assessCluster(survey, hints)
     .findings.filter(({ code }) => !EQUIVALENTS[code]?.some((own) => known.has(own)))
     .map(({ code, severity, problem, advice }): Finding => ({ code, severity, what: problem, fix: advice }));
   const replaced = new Set([...GUESSES, ...findings.map(({ code }) => code)]);
@@ -70,7 +70,7 @@ function explainSilence({ failures }: MachineSurvey): Problem {
   return { problem: answers.toSorted().join("; "), advice: isRejected ? USE_CERTIFICATE : REACH_AGENTS };
 }
 
-function describeUnasked({ problem, advice = USE_CERTIFICATE }: Problem): ReportSection {
+function describeUncheckedAgents({ problem, advice = USE_CERTIFICATE }: Problem): ReportSection {
   const what = `doctor cannot ask the agents, so it may miss a split or an unfinished recovery: ${problem}`;
   return { name: "agents", seen: "not checked", findings: [unchecked("agents_unknown", what, advice)] };
 }

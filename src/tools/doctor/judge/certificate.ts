@@ -1,8 +1,8 @@
 /** Checks the certificate that a server presents. */
 
 import type { PresentedCertificate } from "#wire/client/probe-connection.ts";
-import { certificateFaults } from "#wire/pki/certificate-faults.ts";
-import { oneLine } from "#wire/pki/key-pair.ts";
+import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
+import { formatDistinguishedName } from "#wire/pki/key-pair.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import { error, type Finding } from "../finding.ts";
 
@@ -19,17 +19,17 @@ export interface CertificateInput {
 }
 
 /** Returns the certificate's problems, with an untrusted CA first. Their codes begin with `certificate_`. */
-export function judgeCertificate(input: CertificateInput): readonly Finding[] {
+export function assessPresentedCertificate(input: CertificateInput): readonly Finding[] {
   const { shown, label, host, usages, trustFlag, now } = input;
   const { certificate, refusal } = shown;
-  const faults = certificateFaults(certificate, { now, usages, hosts: [host] }).map(({ code, what, fix }) =>
-    error(`certificate_${code}`, `the certificate of ${label} ${what}`, fix),
+  const faults = findCertificateFaults(certificate, { now, usages, hosts: [host] }).map(
+    ({ code, what, fix }) => error(`certificate_${code}`, `the certificate of ${label} ${what}`, fix),
   );
   if (!isUnknownAuthority(refusal)) return faults;
   return [
     error(
       "certificate_authority",
-      `the certificate of ${label} is signed by an untrusted CA, ${oneLine(certificate.issuer)}`,
+      `the certificate of ${label} is signed by an untrusted CA, ${formatDistinguishedName(certificate.issuer)}`,
       `add that CA to the ${trustFlag} file, or issue all certificates from one CA`,
     ),
     ...faults,

@@ -20,7 +20,7 @@ const FIX = "enable NTP on every machine (`timedatectl set-ntp true`, or chrony)
  * Reports clocks that differ from this machine's. If several members agree with each other, it reports this machine's
  * clock as the wrong one.
  */
-export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[] {
+export function assessClocks(readings: readonly ClockSample[]): readonly Finding[] {
   const wrong = readings.filter(({ aheadMs, uncertainMs }) => Math.abs(aheadMs) > SKEW_MAX_MS + uncertainMs);
   const [best] = wrong.toSorted((a, b) => a.uncertainMs - b.uncertainMs);
   if (best === undefined) return [];
@@ -30,15 +30,15 @@ export function judgeClocks(readings: readonly ClockSample[]): readonly Finding[
   );
   if (readings.length > 1 && agree) {
     return [
-      error("clock_skew", `the clock of this machine is ${distance(best, -1)} the members' clocks`, FIX),
+      error("clock_skew", `the clock of this machine is ${describeSkew(best, -1)} the members' clocks`, FIX),
     ];
   }
   return wrong.map((reading) =>
-    error("clock_skew", `the clock of ${reading.label} is ${distance(reading, 1)} this machine's`, FIX),
+    error("clock_skew", `the clock of ${reading.label} is ${describeSkew(reading, 1)} this machine's`, FIX),
   );
 }
 
-function distance({ aheadMs, uncertainMs }: ClockSample, sign: 1 | -1): string {
+function describeSkew({ aheadMs, uncertainMs }: ClockSample, sign: 1 | -1): string {
   const skewMs = Math.abs(aheadMs);
   const seconds =
     uncertainMs < PRECISE_MS

@@ -1,7 +1,7 @@
 /** Checks that resolvers can find a discovery service's zone. Pure. */
-import { delegationRecords, type ServedZone } from "#wire/discovery/about.ts";
+import { formatDelegationRecords, type ServedZone } from "#wire/discovery/about.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
-import { nameOf, type ObservedZone } from "./zone.ts";
+import { formatNameServer, type ObservedZone } from "./zone.ts";
 
 export interface DelegationFacts {
   readonly zone: ServedZone;
@@ -20,23 +20,23 @@ export interface DelegationFacts {
  * @param isPublic Whether the service is public. A private service's zone needs no delegation, because it may be
  * forwarded or unused.
  */
-export function judgeDelegation(facts: DelegationFacts, isPublic: boolean): ReportSection {
+export function assessDelegation(facts: DelegationFacts, isPublic: boolean): ReportSection {
   const { zone, observed, resolverFailure, servers } = facts;
   const parent = observed?.name === zone.name ? observed.parent : undefined;
   const good = servers.filter(({ udp, tcp }) => udp && tcp);
   const state = [
     parent === undefined ? "no delegation found" : `delegated by ${parent}`,
     resolverFailure === undefined ? "resolves here" : "does not resolve here",
-    ...(good.length > 0 ? [`served over UDP and TCP by ${good.map(nameOf).join(", ")}`] : []),
+    ...(good.length > 0 ? [`served over UDP and TCP by ${good.map(formatNameServer).join(", ")}`] : []),
   ];
   const findings =
-    isPublic || parent !== undefined ? [...judgePath(facts, parent), ...judgeServers(facts)] : [];
+    isPublic || parent !== undefined ? [...assessPath(facts, parent), ...assessServers(facts)] : [];
   return { name: "dns", seen: `zone ${zone.name}, ${state.join(", ")}`, findings };
 }
 
-function* judgePath(facts: DelegationFacts, parent: string | undefined): Generator<Finding> {
+function* assessPath(facts: DelegationFacts, parent: string | undefined): Generator<Finding> {
   const { zone, observed, resolverFailure, servers } = facts;
-  const records = delegationRecords(zone)
+  const records = formatDelegationRecords(zone)
     .map((record) => `\`${record}\``)
     .join(", ");
   const hasAnswer = observed?.servers.some(({ problem }) => problem === undefined) === true;
@@ -67,7 +67,7 @@ function* judgePath(facts: DelegationFacts, parent: string | undefined): Generat
     );
 }
 
-function* judgeServers({ zone, servers }: DelegationFacts): Generator<Finding> {
+function* assessServers({ zone, servers }: DelegationFacts): Generator<Finding> {
   for (const server of servers) {
     const { name, address, udp, tcp } = server;
     // This machine may lack IPv6, so do not report a silent IPv6 address if the same server answers at another address.
@@ -84,7 +84,7 @@ function* judgeServers({ zone, servers }: DelegationFacts): Generator<Finding> {
         )
       : report(
           "name_server_lame",
-          `${nameOf(server)} does not answer for ${zone.name} over ${failed}`,
+          `${formatNameServer(server)} does not answer for ${zone.name} over ${failed}`,
           `allow ${failed} port 53 in the firewall, and check --listen-dns; test with \`dig +norecurse ${udp ? "+tcp " : ""}@${address} ${zone.name} SOA\``,
         );
   }

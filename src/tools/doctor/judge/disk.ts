@@ -13,10 +13,10 @@ const SYNCS_PER_ELECTION = 10;
 const STEP_MS = 100;
 
 /** Assesses a data directory and its disk. @param electionMs The value of `--election-timeout`. */
-export function judgeDisk(facts: DiskFacts, electionMs: number): ReportSection {
+export function assessDisk(facts: DiskFacts, electionMs: number): ReportSection {
   const { dataDir, kind, syncMs } = facts;
   const typicalMs = syncMs[Math.floor((syncMs.length - 1) * SYNC_QUANTILE)];
-  const findings = [...judgeDirectory(facts)];
+  const findings = [...assessDirectory(facts)];
   const neededMs =
     typicalMs === undefined ? 0 : Math.ceil((typicalMs * SYNCS_PER_ELECTION) / STEP_MS) * STEP_MS;
   if (typicalMs !== undefined && neededMs > electionMs) {
@@ -35,9 +35,9 @@ export function judgeDisk(facts: DiskFacts, electionMs: number): ReportSection {
   return { name: "disk", seen: `${dataDir} (${KIND_LABELS[kind]})${speed}`, findings };
 }
 
-function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
+function* assessDirectory(facts: DiskFacts): Generator<Finding> {
   const { dataDir, kind, mode, problem, damage } = facts;
-  if (problem !== undefined) yield judgeProblem(dataDir, problem);
+  if (problem !== undefined) yield assessProblem(dataDir, problem);
   if (damage !== undefined) {
     const id = facts.identity === undefined ? "ID" : formatId(facts.identity.nodeId);
     yield error(
@@ -63,7 +63,7 @@ function* judgeDirectory(facts: DiskFacts): Generator<Finding> {
 }
 
 /** Reports a directory that the user passed to doctor, but that is not a data directory. */
-export function* judgeNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Finding> {
+export function* assessNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Finding> {
   if (kind !== "other") return;
   yield error(
     "not_a_data_dir",
@@ -72,7 +72,7 @@ export function* judgeNamedDirectory({ dataDir, kind }: DiskFacts): Generator<Fi
   );
 }
 
-function judgeProblem(dataDir: string, { code, message }: NonNullable<DiskFacts["problem"]>): Finding {
+function assessProblem(dataDir: string, { code, message }: NonNullable<DiskFacts["problem"]>): Finding {
   if (code === "ENOSPC" || code === "EDQUOT") {
     return error(
       "disk_full",

@@ -2,9 +2,9 @@
 
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
-import { error, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
+import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
-import { describeZone, judgeZone, type ObservedZone } from "./zone.ts";
+import { assessZone, describeZone, type ObservedZone } from "./zone.ts";
 
 export interface SrvRecord {
   readonly target: string;
@@ -39,58 +39,64 @@ const SCHEMES = ["https", "http"] as const;
 const SERVICES = { https: "etcd-server-ssl", http: "etcd-server" } as const;
 
 /** Returns a name such as `_etcd-server-ssl-SUFFIX._tcp.DOMAIN`. */
-export function srvName(
+export function formatSrvName(
   scheme: "https" | "http",
   { domain, suffix }: Pick<DnsFacts, "domain" | "suffix">,
 ): string {
   return `_${SERVICES[scheme]}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
 }
 
-export const recordsOf = (answer: SrvAnswer): readonly SrvRecord[] =>
+export const getSrvRecords = (answer: SrvAnswer): readonly SrvRecord[] =>
   answer.type === "records" ? answer.records : [];
 
-const urlsOf = (answers: SrvAnswers): readonly string[] =>
+const listUrls = (answers: SrvAnswers): readonly string[] =>
   SCHEMES.flatMap((scheme) =>
-    recordsOf(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
+    getSrvRecords(answers[scheme]).map(({ target, port }) => `${scheme}://${target.toLowerCase()}:${port}`),
   ).toSorted();
 
 /** Assesses a domain's SRV records and their zone. @param self The examined member, if any. */
-export function judgeDns(facts: DnsFacts, self: AdvertisedMember | undefined): ReportSection {
+export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): ReportSection {
   const { answers, domain, addresses, zone } = facts;
-  const scheme = SCHEMES.find((each) => recordsOf(answers[each]).length > 0);
-  const urls = urlsOf(answers);
+  const scheme = SCHEMES.find((each) => getSrvRecords(answers[each]).length > 0);
+  const urls = listUrls(answers);
   const isSecure = [...urls, ...(zone?.servers ?? []).flatMap((server) => server.urls)].some((url) =>
     url.startsWith("https:"),
   );
   const failure = Object.values(answers).find((answer) => answer.type === "failed")?.reason;
-  const resolver = { domain, srvName: srvName(isSecure ? "https" : "http", facts), urls, addresses, failure };
-  const zoneFindings = facts.nameServer ? judgeReader(facts) : [...judgeZone(zone, resolver)];
+  const resolver = {
+    domain,
+    srvName: formatSrvName(isSecure ? "https" : "http", facts),
+    urls,
+    addresses,
+    failure,
+  };
+  const zoneFindings = facts.nameServer ? assessReader(facts) : [...assessZone(zone, resolver)];
   const source = zone === undefined ? "" : `; ${describeZone(zone)}`;
   if (scheme === undefined) {
     const isExplained = zoneFindings.some(({ severity }) => severity === "error");
     return {
       name: "dns",
       seen: domain + source,
-      findings: [...zoneFindings, ...(isExplained ? [] : [judgeAbsence(facts, failure)])],
+      findings: [...zoneFindings, ...(isExplained ? [] : [assessAbsence(facts, failure)])],
     };
   }
-  const records = recordsOf(answers[scheme]);
-  const mixture = judgeMixture(facts);
+  const records = getSrvRecords(answers[scheme]);
+  const mixture = assessMixture(facts);
   const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
   return {
     name: "dns",
-    seen: `${srvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
+    seen: `${formatSrvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
     findings: [
       ...zoneFindings,
       ...mixture,
-      ...judgeTargets(records, facts),
-      ...(self === undefined || mixture.length > 0 ? [] : judgeSelf(self, scheme, records, facts)),
-      ...judgeSize(records.length),
+      ...assessTargets(records, facts),
+      ...(self === undefined || mixture.length > 0 ? [] : assessSelf(self, scheme, records, facts)),
+      ...assessSize(records.length),
     ],
   };
 }
 
-function judgeReader({ reader, nameServer }: DnsFacts): readonly Finding[] {
+function assessReader({ reader, nameServer }: DnsFacts): readonly Finding[] {
   if (reader !== "etcd") return [];
   const fix = `start it with \`quorate join --name-server ${nameServer} -- etcd …\`, or run doctor without that setting`;
   return [
@@ -103,8 +109,8 @@ function judgeReader({ reader, nameServer }: DnsFacts): readonly Finding[] {
 }
 
 /** Explains why the resolver returned no records. */
-function judgeAbsence(facts: DnsFacts, failure: string | undefined): Finding {
-  const names = SCHEMES.map((scheme) => srvName(scheme, facts));
+function assessAbsence(facts: DnsFacts, failure: string | undefined): Finding {
+  const names = SCHEMES.map((scheme) => formatSrvName(scheme, facts));
   const direct =
     facts.nameServer &&
     `check that --name-server ${facts.nameServer} is the discovery service's DNS address, and that \`curl "$URL?domain"\` prints this domain`;
@@ -125,9 +131,9 @@ function judgeAbsence(facts: DnsFacts, failure: string | undefined): Finding {
   );
 }
 
-function judgeMixture(facts: DnsFacts): readonly Finding[] {
-  if (!SCHEMES.every((scheme) => recordsOf(facts.answers[scheme]).length > 0)) return [];
-  const [tls, plain] = SCHEMES.map((scheme) => srvName(scheme, facts));
+function assessMixture(facts: DnsFacts): readonly Finding[] {
+  if (!SCHEMES.every((scheme) => getSrvRecords(facts.answers[scheme]).length > 0)) return [];
+  const [tls, plain] = SCHEMES.map((scheme) => formatSrvName(scheme, facts));
   return [
     error(
       "srv_mixed",
@@ -137,7 +143,7 @@ function judgeMixture(facts: DnsFacts): readonly Finding[] {
   ];
 }
 
-function* judgeTargets(records: readonly SrvRecord[], { addresses, reader }: DnsFacts): Generator<Finding> {
+function* assessTargets(records: readonly SrvRecord[], { addresses, reader }: DnsFacts): Generator<Finding> {
   for (const { target } of records) {
     // Go's resolver rejects the whole answer if one target is an IP address. quorate accepts such targets.
     if (/^[\d.]+$|:/.test(target))
@@ -155,7 +161,7 @@ function* judgeTargets(records: readonly SrvRecord[], { addresses, reader }: Dns
   }
 }
 
-function judgeSelf(
+function assessSelf(
   { name, urls }: AdvertisedMember,
   scheme: "https" | "http",
   records: readonly SrvRecord[],
@@ -173,15 +179,20 @@ function judgeSelf(
       ),
     ];
   }
-  const endpointsOf = ({ host, port }: { readonly host: string; readonly port: number }): readonly string[] =>
-    (facts.addresses.get(host) ?? [host]).map((address) => `${address} port ${port}`);
-  const endpoints = records.flatMap(({ target, port }) => endpointsOf({ host: target, port }));
-  const matching = own.filter((url) => endpointsOf(url).some((each) => endpoints.includes(each)));
+  const listEndpoints = ({
+    host,
+    port,
+  }: {
+    readonly host: string;
+    readonly port: number;
+  }): readonly string[] => (facts.addresses.get(host) ?? [host]).map((address) => `${address} port ${port}`);
+  const endpoints = records.flatMap(({ target, port }) => listEndpoints({ host: target, port }));
+  const matching = own.filter((url) => listEndpoints(url).some((each) => endpoints.includes(each)));
   if (matching.length === 0) {
     return [
       error(
         "srv_without_self",
-        `no SRV record matches ${name} ("cannot find local etcd member"): ${given} resolves to ${own.flatMap(endpointsOf).join(", ")}, but the records point to ${endpoints.join(", ")}`,
+        `no SRV record matches ${name} ("cannot find local etcd member"): ${given} resolves to ${own.flatMap(listEndpoints).join(", ")}, but the records point to ${endpoints.join(", ")}`,
         "use the same host and port in the flag and the record; if the host resolves to a loopback address, check /etc/hosts",
       ),
     ];
@@ -191,8 +202,8 @@ function judgeSelf(
   return [
     error(
       "srv_scheme",
-      `the records are for ${scheme} (${srvName(scheme, facts)}), but ${name} advertises ${other}: ${given}`,
-      `advertise ${scheme}:// URLs, or publish the records as ${srvName(other, facts)}`,
+      `the records are for ${scheme} (${formatSrvName(scheme, facts)}), but ${name} advertises ${other}: ${given}`,
+      `advertise ${scheme}:// URLs, or publish the records as ${formatSrvName(other, facts)}`,
     ),
   ];
 }

@@ -1,14 +1,14 @@
 /** Explains why a member does not respond at its client URL. */
 
 import { plural } from "#lib/plural.ts";
-import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
+import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "../ask/health.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
-import { hostOf } from "../hosts.ts";
-import { judgeCertificate } from "./certificate.ts";
+import { getUrlHost } from "../hosts.ts";
+import { assessPresentedCertificate } from "./certificate.ts";
 
 export interface EndpointInput {
   readonly endpoint: EndpointFacts;
@@ -23,16 +23,23 @@ export interface EndpointInput {
 
 const TLS_FLAGS = "--cacert, --cert and --key (`quorate pki client` creates a client certificate)";
 
-export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
+export function assessEndpoint(input: EndpointInput): readonly Finding[] {
   const { endpoint, member, isAutoTls, now } = input;
   const { url, connection, status, reason, other } = endpoint;
   const label = member === undefined || member.name === "" ? url : `${member.name} (${url})`;
-  if (connection.type !== "connected") return [connectionFailure(connection, label, input)];
+  if (connection.type !== "connected") return [explainConnectionFailure(connection, label, input)];
   const { shown } = connection;
   const certificate =
     shown === undefined || isAutoTls
       ? []
-      : judgeCertificate({ shown, label, host: hostOf(url), usages: ["server"], trustFlag: "--cacert", now });
+      : assessPresentedCertificate({
+          shown,
+          label,
+          host: getUrlHost(url),
+          usages: ["server"],
+          trustFlag: "--cacert",
+          now,
+        });
   if (status !== undefined || certificate.length > 0) return certificate;
   if (reason === RPC_ERRORS.userEmpty.message)
     return [
@@ -58,7 +65,7 @@ export function judgeEndpoint(input: EndpointInput): readonly Finding[] {
   ];
 }
 
-function connectionFailure(
+function explainConnectionFailure(
   connection: ProbeFailure,
   label: string,
   { endpoint: { url }, member, voters }: EndpointInput,
@@ -90,6 +97,6 @@ function connectionFailure(
   const [code, fix] = remedies[connection.type];
   const tolerance = `; ${voters} members tolerate ${plural(Math.floor((voters - 1) / 2), "failure")}`;
   const isDown = connection.type === "refused" && member !== undefined;
-  const what = isDown ? `${label} is down: connection refused` : describeFailure(connection, label);
+  const what = isDown ? `${label} is down: connection refused` : describeProbeFailure(connection, label);
   return error(code, code === "member_down" && voters > 1 ? what + tolerance : what, fix);
 }

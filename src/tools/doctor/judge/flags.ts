@@ -2,10 +2,10 @@
 
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { plural } from "#lib/plural.ts";
-import { certificateFaults } from "#wire/pki/certificate-faults.ts";
-import { isSignedBy, oneLine } from "#wire/pki/key-pair.ts";
-import { error, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
-import { hostOf, judgeReach, listedMembers } from "../hosts.ts";
+import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
+import { formatDistinguishedName, isSignedBy } from "#wire/pki/key-pair.ts";
+import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
+import { assessReach, getUrlHost, parseListedMembers } from "../hosts.ts";
 import type { OwnCertificate } from "../try/files.ts";
 
 export interface FlagsInput {
@@ -18,7 +18,7 @@ export interface FlagsInput {
   readonly now: Date;
 }
 
-export function judgeFlags({
+export function assessFlags({
   config,
   hasLog,
   hasJoinUrl,
@@ -26,31 +26,31 @@ export function judgeFlags({
   certificates,
   now,
 }: FlagsInput): ReportSection {
-  const members = hasLog ? [] : listedMembers(config.initialCluster);
+  const members = hasLog ? [] : parseListedMembers(config.initialCluster);
   const isJoining = config.initialClusterState === "existing";
   const firstStart = hasJoinUrl
     ? "founds or joins the cluster of its join URL"
-    : `${isJoining ? "joins" : "forms"} a cluster ${bootstrapText(config, members.length)}`;
+    : `${isJoining ? "joins" : "forms"} a cluster ${describeBootstrap(config, members.length)}`;
   return {
     name: "flags",
     seen: `${config.name} ${isProxy ? "is a proxy" : hasLog ? "uses its existing data" : firstStart}`,
     findings: [
-      ...judgeReach(members, members.length, false),
-      ...judgeSize(isJoining ? 0 : members.length),
-      ...certificates.flatMap((own) => judgeOwnCertificate(own, config, now)),
-      ...judgeRisks(config),
+      ...assessReach(members, members.length, false),
+      ...assessSize(isJoining ? 0 : members.length),
+      ...certificates.flatMap((own) => assessOwnCertificate(own, config, now)),
+      ...assessRisks(config),
     ],
   };
 }
 
-function bootstrapText(config: NodeConfig, size: number): string {
+function describeBootstrap(config: NodeConfig, size: number): string {
   if (config.discovery !== "") return "using a discovery URL";
   if (config.discoverySrv !== "") return `using DNS (${config.discoverySrv})`;
   if (config.discoveryV3 !== undefined) return "using a v3 discovery token";
   return size === 0 ? "from --initial-cluster" : `of ${plural(size, "member")}`;
 }
 
-function* judgeRisks({ forceNewCluster, unsafeNoFsync }: NodeConfig): Generator<Finding> {
+function* assessRisks({ forceNewCluster, unsafeNoFsync }: NodeConfig): Generator<Finding> {
   if (forceNewCluster)
     yield warning(
       "force_new_cluster",
@@ -65,17 +65,17 @@ function* judgeRisks({ forceNewCluster, unsafeNoFsync }: NodeConfig): Generator<
     );
 }
 
-function judgeOwnCertificate(
+function assessOwnCertificate(
   { side, file, certificate, authorities }: OwnCertificate,
   config: NodeConfig,
   now: Date,
 ): readonly Finding[] {
   const flag = side === "peer" ? "--peer-cert-file" : "--cert-file";
   const urls = side === "peer" ? config.advertisePeerUrls : config.advertiseClientUrls;
-  const hosts = urls.filter((url) => url.startsWith("https:")).map(hostOf);
+  const hosts = urls.filter((url) => url.startsWith("https:")).map(getUrlHost);
   const needsClientUsage =
     (side === "peer" || config.clientTls.clientCertAuth) && config[`${side}Tls`].clientCertFile === "";
-  const faults = certificateFaults(certificate, {
+  const faults = findCertificateFaults(certificate, {
     now,
     usages: needsClientUsage ? ["server", "client"] : ["server"],
     hosts,
@@ -88,7 +88,7 @@ function judgeOwnCertificate(
   return [
     (side === "peer" ? error : warning)(
       "certificate_authority",
-      `${file} (${flag}) is signed by ${oneLine(certificate.issuer)}, which is not in ${trusted}; members that use this CA file reject the certificate`,
+      `${file} (${flag}) is signed by ${formatDistinguishedName(certificate.issuer)}, which is not in ${trusted}; members that use this CA file reject the certificate`,
       `add that CA to the ${trusted} file on all members, or issue all certificates from one CA`,
     ),
     ...faults,

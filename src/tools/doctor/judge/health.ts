@@ -1,16 +1,23 @@
 /** Finds the problems of a running cluster. */
 
 import { plural } from "#lib/plural.ts";
-import { isAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { Member, StatusResponse } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "../ask/health.ts";
-import { answering, error, type Finding, judgeSize, type ReportSection, unchecked } from "../finding.ts";
-import { judgeClocks } from "./clocks.ts";
-import { judgeEndpoint } from "./endpoint.ts";
-import { joiningMember, judgeJoin } from "./join.ts";
-import { judgeVersions } from "./peers.ts";
+import {
+  assessSize,
+  describeResponding,
+  error,
+  type Finding,
+  type ReportSection,
+  unchecked,
+} from "../finding.ts";
+import { assessClocks } from "./clocks.ts";
+import { assessEndpoint } from "./endpoint.ts";
+import { assessJoinProgress, findJoiningMember } from "./join.ts";
+import { assessVersions } from "./peers.ts";
 import { ETCD_37_HINT } from "./token.ts";
 
 export interface HealthInput extends HealthFacts {
@@ -33,19 +40,21 @@ const HOUR_S = 3600;
 const RECOVER =
   "if that is impossible, recover the cluster as described in `quorate docs cluster/lost-quorum`";
 
-type NameOf = (endpoint: EndpointFacts) => string;
-type Answered = EndpointFacts & { readonly status: StatusResponse };
+type GetName = (endpoint: EndpointFacts) => string;
+type RespondingEndpoint = EndpointFacts & { readonly status: StatusResponse };
 
-export function judgeHealth(input: HealthInput): ReportSection {
+export function assessRunningCluster(input: HealthInput): ReportSection {
   const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = input;
-  const answered = endpoints.filter((endpoint): endpoint is Answered => endpoint.status !== undefined);
+  const responding = endpoints.filter(
+    (endpoint): endpoint is RespondingEndpoint => endpoint.status !== undefined,
+  );
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const memberOf = ({ url, status }: EndpointFacts): Member | undefined =>
+  const findMember = ({ url, status }: EndpointFacts): Member | undefined =>
     members.find(({ id, clientUrls }) =>
       status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
     );
-  const nameOf = (endpoint: EndpointFacts): string => memberOf(endpoint)?.name || endpoint.url;
-  const leaderId = answered.map(({ status }) => status.leader).find((id) => id !== 0n);
+  const getName = (endpoint: EndpointFacts): string => findMember(endpoint)?.name || endpoint.url;
+  const leaderId = responding.map(({ status }) => status.leader).find((id) => id !== 0n);
   // Fall back to the ID, because etcd may reject the request for its member list if authentication is enabled.
   const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
   // Having a leader does not prove a quorum: a leader only steps down one election timeout after it has lost its
@@ -53,7 +62,7 @@ export function judgeHealth(input: HealthInput): ReportSection {
   const absent = voters.filter(
     (voter) =>
       voter.clientUrls.length === 0 ||
-      endpoints.some((each) => memberOf(each) === voter && each.connection.type === "refused"),
+      endpoints.some((each) => findMember(each) === voter && each.connection.type === "refused"),
   );
   const hasQuorum = leaderId !== undefined && absent.length * 2 < Math.max(voters.length, 1);
   const neverStarted = members.filter(
@@ -68,36 +77,38 @@ export function judgeHealth(input: HealthInput): ReportSection {
   return {
     name: "health",
     seen:
-      answered.length === 0
+      responding.length === 0
         ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
-        : `${answering(answered.length, Math.max(members.length, answered.length), members.length === 0 ? "endpoint" : "member")}, ` +
-          `${leaderId === undefined ? "no leader" : `leader: ${leader}`}, etcd ${[...new Set(answered.map(({ status }) => status.version))].join(", ")}`,
+        : `${describeResponding(responding.length, Math.max(members.length, responding.length), members.length === 0 ? "endpoint" : "member")}, ` +
+          `${leaderId === undefined ? "no leader" : `leader: ${leader}`}, etcd ${[...new Set(responding.map(({ status }) => status.version))].join(", ")}`,
     findings: [
-      ...endpoints.flatMap((endpoint) => judgeEndpoint({ ...cluster, endpoint, member: memberOf(endpoint) })),
+      ...endpoints.flatMap((endpoint) =>
+        assessEndpoint({ ...cluster, endpoint, member: findMember(endpoint) }),
+      ),
       ...neverStarted
-        .filter((member) => member !== joiningMember(input) || !hasQuorum)
-        .filter((member) => answered.every((each) => memberOf(each) !== member))
-        .map((member) => unstarted(member, hasQuorum, recovery)),
-      ...judgeJoin(input),
-      ...judgeLeader(answered, voters.length, nameOf, recovery),
-      ...judgeClusters(answered),
-      ...judgeUnseen(input, answered),
-      ...answered.flatMap((endpoint) => [...judgeProgress(endpoint, answered, nameOf(endpoint))]),
-      ...judgeAlarms(answered, members),
-      ...judgeQuota(answered, nameOf),
-      ...judgeLeaderChanges(answered, now),
-      ...judgeVersions(answered.map((each) => ({ label: nameOf(each), version: each.status.version }))),
-      ...judgeClocks(
-        answered.flatMap((each) =>
-          each.clock === undefined ? [] : [{ ...each.clock, label: nameOf(each) }],
+        .filter((member) => member !== findJoiningMember(input) || !hasQuorum)
+        .filter((member) => responding.every((each) => findMember(each) !== member))
+        .map((member) => describeUnstarted(member, hasQuorum, recovery)),
+      ...assessJoinProgress(input),
+      ...assessLeader(responding, voters.length, getName, recovery),
+      ...assessClusters(responding),
+      ...assessUnseen(input, responding),
+      ...responding.flatMap((endpoint) => [...assessProgress(endpoint, responding, getName(endpoint))]),
+      ...assessAlarms(responding, members),
+      ...assessQuota(responding, getName),
+      ...assessLeaderChanges(responding, now),
+      ...assessVersions(responding.map((each) => ({ label: getName(each), version: each.status.version }))),
+      ...assessClocks(
+        responding.flatMap((each) =>
+          each.clock === undefined ? [] : [{ ...each.clock, label: getName(each) }],
         ),
       ),
-      ...judgeSize(hasQuorum ? voters.length : 0),
+      ...assessSize(hasQuorum ? voters.length : 0),
     ],
   };
 }
 
-const unstarted = (
+const describeUnstarted = (
   { id, name, peerUrls, isLearner }: Member,
   hasQuorum: boolean,
   recovery: string,
@@ -108,17 +119,17 @@ const unstarted = (
     `start the member${name === "" ? " with the settings that `etcdctl member add` printed" : ""}${hasQuorum ? `, or run \`etcdctl member remove ${formatId(id)}\`` : recovery}`,
   );
 
-function* judgeUnseen(
+function* assessUnseen(
   { members, closedPeerUrls = [] }: HealthFacts,
-  answered: readonly Answered[],
+  responding: readonly RespondingEndpoint[],
 ): Generator<Finding> {
-  if (answered.length > 0 && members.length === 0)
+  if (responding.length > 0 && members.length === 0)
     yield unchecked(
       "members_unknown",
       "the cluster did not list its members, so only the given endpoints were checked",
       "run `etcdctl --user root member list`, and pass every client URL to doctor; a gRPC proxy lists only itself",
     );
-  const silent = answered.filter(({ metrics }) => metrics.size === 0).map(({ url }) => url);
+  const silent = responding.filter(({ metrics }) => metrics.size === 0).map(({ url }) => url);
   if (silent.length > 0)
     yield unchecked(
       "metrics_unknown",
@@ -133,19 +144,19 @@ function* judgeUnseen(
     );
 }
 
-function judgeLeader(
-  answered: readonly Answered[],
+function assessLeader(
+  responding: readonly RespondingEndpoint[],
   voters: number,
-  nameOf: NameOf,
+  getName: GetName,
   recovery: string,
 ): readonly Finding[] {
-  const leaderless = answered.filter(({ status }) => status.leader === 0n);
+  const leaderless = responding.filter(({ status }) => status.leader === 0n);
   if (leaderless.length === 0) return [];
-  if (leaderless.length < answered.length) {
+  if (leaderless.length < responding.length) {
     return leaderless.map((endpoint) =>
       error(
         "member_cut_off",
-        `${nameOf(endpoint)} is cut off from the leader`,
+        `${getName(endpoint)} is cut off from the leader`,
         "check that the peer URLs are reachable in both directions: run `quorate doctor -- etcd …` on that member's machine",
       ),
     );
@@ -154,7 +165,7 @@ function judgeLeader(
   return [
     error(
       "no_leader",
-      `the cluster has no leader and cannot accept writes${voters === 0 ? "" : `: ${answering(answered.length, voters, "member")}, and the quorum is ${needed}`}`,
+      `the cluster has no leader and cannot accept writes${voters === 0 ? "" : `: ${describeResponding(responding.length, voters, "member")}, and the quorum is ${needed}`}`,
       recovery !== ""
         ? `start the other members${recovery}`
         : "check that the members are running and can reach each other's peer URLs: run `quorate doctor -- etcd …` on one of their machines",
@@ -162,27 +173,27 @@ function judgeLeader(
   ];
 }
 
-function* judgeClusters(answered: readonly Answered[]): Generator<Finding> {
-  const [first] = answered;
-  const other = answered.find(({ status }) => status.header?.clusterId !== first?.status.header?.clusterId);
+function* assessClusters(responding: readonly RespondingEndpoint[]): Generator<Finding> {
+  const [first] = responding;
+  const other = responding.find(({ status }) => status.header?.clusterId !== first?.status.header?.clusterId);
   if (first === undefined || other === undefined) return;
   yield error(
     "clusters_differ",
     `${first.url} and ${other.url} are members of different clusters`,
     "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`" +
-      (answered.some(({ status }) => isAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
+      (responding.some(({ status }) => isVersionAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
   );
 }
 
 /** Reports a member that has still not applied the entries that the others had at the first request. */
-function* judgeProgress(
-  { status, laterIndex }: Answered,
-  answered: readonly Answered[],
+function* assessProgress(
+  { status, laterIndex }: RespondingEndpoint,
+  responding: readonly RespondingEndpoint[],
   name: string,
 ): Generator<Finding> {
   const cluster = status.header?.clusterId;
   const newest = Math.max(
-    ...answered
+    ...responding
       .filter((each) => each.status.header?.clusterId === cluster)
       .map((each) => each.status.raftIndex),
   );
@@ -195,8 +206,11 @@ function* judgeProgress(
 }
 
 /** Parses status errors such as `memberID:8630161756594109333 alarm:NOSPACE `. A CORRUPT alarm may lack the member. */
-function judgeAlarms(answered: readonly Answered[], members: readonly Member[]): readonly Finding[] {
-  const texts = answered.flatMap(({ status }) => status.errors);
+function assessAlarms(
+  responding: readonly RespondingEndpoint[],
+  members: readonly Member[],
+): readonly Finding[] {
+  const texts = responding.flatMap(({ status }) => status.errors);
   const alarms = new Set(texts.flatMap((text) => /(?:memberID:\d+ )?alarm:[A-Z]+/.exec(text) ?? []));
   return [...alarms].map((text) => {
     const [, id = "", alarm = ""] = /(?:memberID:(\d+) )?alarm:([A-Z]+)/.exec(text) ?? [];
@@ -207,7 +221,7 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
       ? error(
           "alarm_nospace",
           `the database of ${name} is full (alarm NOSPACE), so the cluster rejects writes`,
-          `${freeSpaceAdvice(answered)}, then \`etcdctl alarm disarm\`; if that frees too little space, raise --quota-backend-bytes on all members`,
+          `${adviseFreeingSpace(responding)}, then \`etcdctl alarm disarm\`; if that frees too little space, raise --quota-backend-bytes on all members`,
         )
       : error(
           "alarm_corrupt",
@@ -218,32 +232,32 @@ function judgeAlarms(answered: readonly Answered[], members: readonly Member[]):
 }
 
 /** Advises both steps: compaction frees old revisions, but the files shrink only with defragmentation. */
-function freeSpaceAdvice(answered: readonly Answered[]): string {
-  const revision = Math.max(...answered.map(({ status }) => status.header?.revision ?? 0));
+function adviseFreeingSpace(responding: readonly RespondingEndpoint[]): string {
+  const revision = Math.max(...responding.map(({ status }) => status.header?.revision ?? 0));
   return `run \`etcdctl compact ${revision}\` and \`etcdctl defrag --cluster\``;
 }
 
-function* judgeQuota(answered: readonly Answered[], nameOf: NameOf): Generator<Finding> {
-  for (const endpoint of answered) {
+function* assessQuota(responding: readonly RespondingEndpoint[], getName: GetName): Generator<Finding> {
+  for (const endpoint of responding) {
     const quota = endpoint.metrics.get("etcd_server_quota_backend_bytes") ?? 0;
     const { dbSize } = endpoint.status;
     if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) continue;
     yield error(
       "quota_near",
-      `the database of ${nameOf(endpoint)} uses ${Math.round((dbSize / quota) * 100)}% of its quota (${dbSize} of ${quota} bytes); at 100% the cluster rejects writes`,
-      `${freeSpaceAdvice(answered)}, or raise --quota-backend-bytes on all members`,
+      `the database of ${getName(endpoint)} uses ${Math.round((dbSize / quota) * 100)}% of its quota (${dbSize} of ${quota} bytes); at 100% the cluster rejects writes`,
+      `${adviseFreeingSpace(responding)}, or raise --quota-backend-bytes on all members`,
     );
   }
 }
 
-function* judgeLeaderChanges(answered: readonly Answered[], now: Date): Generator<Finding> {
+function* assessLeaderChanges(responding: readonly RespondingEndpoint[], now: Date): Generator<Finding> {
   // Discount one leader change for each defragmentation, because an agent transfers the leadership before it
   // defragments the leader.
-  const planned = answered.reduce(
+  const planned = responding.reduce(
     (sum, { metrics }) => sum + (metrics.get("etcd_disk_backend_defrag_duration_seconds_count") ?? 0),
     0,
   );
-  const rates = answered.flatMap(({ metrics }) => {
+  const rates = responding.flatMap(({ metrics }) => {
     const seen = metrics.get("etcd_server_leader_changes_seen_total");
     const start = metrics.get("process_start_time_seconds");
     if (seen === undefined || start === undefined) return [];

@@ -1,5 +1,5 @@
 /** Reports how far a machine has come in replacing a member or filling a vacancy. */
-import { labelOf, sharesUrl } from "#agent/rules/decide-join.ts";
+import { formatMemberLabel, sharesUrl } from "#agent/rules/decide-join.ts";
 import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/join-record.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import type { HealthFacts } from "../ask/health.ts";
@@ -12,11 +12,12 @@ const STEPS = {
   promote: "4 of 4: catching up as a learner, before its promotion",
 };
 
-export function* judgeJoin(facts: Pick<HealthFacts, "members" | "joinRecord">): Generator<Finding> {
+export function* assessJoinProgress(facts: Pick<HealthFacts, "members" | "joinRecord">): Generator<Finding> {
   const { members, joinRecord: record } = facts;
-  if (record === "unreadable") yield* members.filter(({ isLearner }) => isLearner).map(unknownLearner);
+  if (record === "unreadable")
+    yield* members.filter(({ isLearner }) => isLearner).map(describeUnknownLearner);
   if (typeof record !== "object") return;
-  const step = stepOf(record, joiningMember(facts));
+  const step = getStep(record, findJoiningMember(facts));
   if (step === undefined) return;
   const what = `the joining machine ${record.name} is at step ${STEPS[step]}`;
   const fix = `wait, or read the log of ${record.name}; if that machine is gone, boot another with the same command`;
@@ -34,7 +35,7 @@ export function* judgeJoin(facts: Pick<HealthFacts, "members" | "joinRecord">): 
  * Returns the member that a joining machine has added. During the `remove` step there is none, even though the dead
  * member may have the same URL.
  */
-export function joiningMember({
+export function findJoiningMember({
   members,
   joinRecord: record,
 }: Pick<HealthFacts, "members" | "joinRecord">): Member | undefined {
@@ -46,16 +47,16 @@ export function joiningMember({
  * Returns the current step. It looks at the member too, because the record is written before each change and the member
  * list may be ahead of it.
  */
-function stepOf({ step }: JoinRecord, member: Member | undefined): keyof typeof STEPS | undefined {
+function getStep({ step }: JoinRecord, member: Member | undefined): keyof typeof STEPS | undefined {
   if (member === undefined) return step === "remove" || step === "add" ? step : undefined;
   if (member.name === "") return "start";
   return member.isLearner ? "promote" : undefined;
 }
 
-function unknownLearner(member: Member): Finding {
+function describeUnknownLearner(member: Member): Finding {
   return unchecked(
     "join_unknown",
-    `${labelOf(member)} is a learner; if it joins by itself, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
+    `${formatMemberLabel(member)} is a learner; if it joins by itself, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
     `run \`etcdctl --user root get ${JOIN_RECORD_KEY}\`, which doctor could not read; if the key is missing, promote the learner yourself`,
   );
 }

@@ -1,12 +1,12 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
-import { labelOf, sharesUrl, votersOf } from "#agent/rules/decide-join.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/decide-join.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { error, type Finding, warning } from "../finding.ts";
 
-export interface Listing {
+export interface TokenListing {
   /**
    * In lower-case hex, like the members' IDs. The IDs are unknown if the members were declared, or if the service is
    * not quorate's.
@@ -28,8 +28,8 @@ const ADOPT =
   "an open token and its DNS records keep the founders; for a token that follows the cluster, run `quorate adopt --endpoints CLIENT_URL`";
 
 /** Reports how the token differs from the running cluster. @param answering The peer URLs that respond. */
-export function* judgeListing(
-  listing: Listing,
+export function* assessListing(
+  listing: TokenListing,
   cluster: { readonly clusterId: bigint; readonly members: readonly Member[] },
   answering: ReadonlySet<string>,
 ): Generator<Finding> {
@@ -42,17 +42,17 @@ export function* judgeListing(
     yield isSigned ? error("token_other_cluster", what, move) : warning("token_other_cluster", what, ADOPT);
     return;
   }
-  const changes = [...differences(listing, cluster.members, answering)];
+  const changes = [...listDifferences(listing, cluster.members, answering)];
   if (changes.length > 0) {
     const what = `the token differs from its cluster: ${changes.join("; ")}`;
     const report = `members that run with the join URL report a change within seconds, or log "cannot report"; to report now, ${ADOPT_AGAIN}`;
     yield isSigned ? error("token_outdated", what, report) : warning("token_outdated", what, ADOPT);
   }
-  if (isSigned) yield* judgeVoters(cluster.members, size);
+  if (isSigned) yield* assessVoters(cluster.members, size);
 }
 
-function* differences(
-  { members: listed }: Listing,
+function* listDifferences(
+  { members: listed }: TokenListing,
   members: readonly Member[],
   answering: ReadonlySet<string>,
 ): Generator<string> {
@@ -73,25 +73,26 @@ function* differences(
     if (member.name !== old.name && !/^\d*$/.test(member.name)) yield `${label} is now named ${member.name}`;
     // A declared member may have another name for the same address.
     const isAlias = old.id === undefined && old.peerUrls.some((url) => answering.has(url));
-    if (!isAlias && tcp(member.peerUrls) !== tcp(old.peerUrls))
-      yield `${label} has moved from ${tcp(old.peerUrls)} to ${tcp(member.peerUrls)}`;
-    if (old.clientUrls !== undefined && tcp(member.clientUrls) !== tcp(old.clientUrls))
-      yield `${label} now serves clients at ${tcp(member.clientUrls)}`;
+    if (!isAlias && formatTcpUrls(member.peerUrls) !== formatTcpUrls(old.peerUrls))
+      yield `${label} has moved from ${formatTcpUrls(old.peerUrls)} to ${formatTcpUrls(member.peerUrls)}`;
+    if (old.clientUrls !== undefined && formatTcpUrls(member.clientUrls) !== formatTcpUrls(old.clientUrls))
+      yield `${label} now serves clients at ${formatTcpUrls(member.clientUrls)}`;
     if (member.isLearner !== (old.isLearner ?? false))
       yield `${label} is now a ${member.isLearner ? "learner" : "voting member"}`;
   }
-  for (const member of added) yield `${member.isLearner ? "learner " : ""}${labelOf(member)} was added`;
+  for (const member of added)
+    yield `${member.isLearner ? "learner " : ""}${formatMemberLabel(member)} was added`;
 }
 
 /** Formats URLs for comparison. Unix sockets are left out, because reports do not list them. */
-const tcp = (urls: readonly string[]): string =>
+const formatTcpUrls = (urls: readonly string[]): string =>
   urls
     .filter((url) => url.startsWith("http"))
     .toSorted()
     .join(",");
 
-function* judgeVoters(members: readonly Member[], size: number): Generator<Finding> {
-  const voters = votersOf({ members }).length;
+function* assessVoters(members: readonly Member[], size: number): Generator<Finding> {
+  const voters = listVoters({ members }).length;
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
   const resize = `run \`quorate token resize ${voters}\``;
   const learners = members.filter(({ isLearner }) => isLearner);
@@ -107,7 +108,7 @@ function* judgeVoters(members: readonly Member[], size: number): Generator<Findi
   for (const learner of learners)
     yield warning(
       "token_learner",
-      `${labelOf(learner)} is a learner, and no other machine joins while it runs`,
+      `${formatMemberLabel(learner)} is a learner, and no other machine joins while it runs`,
       `wait if it joins by itself; if you added it, run \`etcdctl member promote ${formatId(learner.id)}\` or remove it`,
     );
 }

@@ -1,37 +1,37 @@
 /** Assesses a discovery service as its users reach it: certificate, health, protocols and exposed endpoints. */
 
 import { excerpt } from "#client/http/excerpt.ts";
-import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
+import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#wire/client/probe-connection.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
-import { dayOf, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
+import { formatUtcDay, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { isLoopback } from "../hosts.ts";
-import { judgeCertificate } from "./certificate.ts";
+import { assessPresentedCertificate } from "./certificate.ts";
 
 /** Undefined if the request failed or was not sent. */
-type Reply = Pick<HttpResponse, "status" | "headers" | "body"> | undefined;
+type OptionalResponse = Pick<HttpResponse, "status" | "headers" | "body"> | undefined;
 
 export interface OutsideFacts {
   readonly url: string;
   readonly host: string;
   readonly addresses: readonly string[];
   readonly connection: ProbeResult;
-  readonly health: Reply;
+  readonly health: OptionalResponse;
   /** Undefined if `/about` gave no valid description. */
   readonly about: About | undefined;
-  readonly metrics: Reply;
+  readonly metrics: OptionalResponse;
   /** The error text if the gRPC call failed. */
   readonly grpcFailure: string | undefined;
   /**
    * The responses on port 80 to an unknown ACME challenge and to `/health`. They are requested only from a public
    * service.
    */
-  readonly challenge: Reply;
-  readonly plainHealth: Reply;
+  readonly challenge: OptionalResponse;
+  readonly plainHealth: OptionalResponse;
 }
 
 /** Part of the message with which a public service rejects requests on port 80. */
@@ -39,38 +39,38 @@ export const NEEDS_HTTPS = "plain HTTP would expose your token";
 
 const LOG = "`journalctl -u quorate-discovery`";
 
-export function judgeOutside(facts: OutsideFacts, now: Date): ReportSection {
+export function assessServiceFromOutside(facts: OutsideFacts, now: Date): ReportSection {
   const { url, connection, health, grpcFailure } = facts;
   if (connection.type !== "connected")
     return {
       name: "service",
       seen: `${url} is unreachable`,
-      findings: [connectionFailure(connection, facts)],
+      findings: [explainConnectionFailure(connection, facts)],
     };
   if (health?.body.includes(NEEDS_HTTPS))
     return {
       name: "service",
       seen: `${url} only redirects`,
-      findings: [connectionFailure({ type: "tls" }, facts)],
+      findings: [explainConnectionFailure({ type: "tls" }, facts)],
     };
   const { shown } = connection;
   const seen = [
     `${url} is ${health?.status === 200 ? "healthy" : "not healthy"}`,
     ...(grpcFailure === undefined ? ["serves gRPC"] : []),
-    ...(shown === undefined ? [] : [`certificate until ${dayOf(shown.certificate.validToDate)}`]),
+    ...(shown === undefined ? [] : [`certificate until ${formatUtcDay(shown.certificate.validToDate)}`]),
   ];
   return {
     name: "service",
     seen: seen.join(", "),
     findings: [
-      ...(shown === undefined ? [] : judgeTls(shown, facts, now)),
-      ...judgeApi(facts),
-      ...judgeExposure(facts),
+      ...(shown === undefined ? [] : assessTls(shown, facts, now)),
+      ...assessApi(facts),
+      ...assessExposure(facts),
     ],
   };
 }
 
-function connectionFailure(connection: ProbeFailure, { url, host, addresses }: OutsideFacts): Finding {
+function explainConnectionFailure(connection: ProbeFailure, { url, host, addresses }: OutsideFacts): Finding {
   const firewall = "check that this is the server's address, and that its firewall allows the port";
   const handshake = `if the service has no certificate yet, ${LOG} says why; with --client-cert-auth, pass --cert and --key`;
   const fix = {
@@ -90,11 +90,11 @@ function connectionFailure(connection: ProbeFailure, { url, host, addresses }: O
   const what =
     connection.type === "wantsCertificate"
       ? `the TLS handshake with ${server} failed`
-      : describeFailure(connection, server);
+      : describeProbeFailure(connection, server);
   return error("service_unreachable", what, fix);
 }
 
-function judgeTls(
+function assessTls(
   shown: PresentedCertificate,
   { url, host, about }: OutsideFacts,
   now: Date,
@@ -110,7 +110,14 @@ function judgeTls(
     certificate_expires_soon: renew,
   };
   const isOverdue = isRenewalOverdue(shown.certificate, now);
-  const found = judgeCertificate({ shown, label: url, host, usages: ["server"], trustFlag: "--cacert", now })
+  const found = assessPresentedCertificate({
+    shown,
+    label: url,
+    host,
+    usages: ["server"],
+    trustFlag: "--cacert",
+    now,
+  })
     .filter(({ code }) => code !== "certificate_expires_soon" || isOverdue)
     .map((each) => ({ ...each, fix: fixes[each.code] ?? each.fix }));
   return found.length > 0 || shown.refusal === undefined
@@ -118,7 +125,7 @@ function judgeTls(
     : [error("certificate_rejected", `the certificate chain of ${url} is invalid: ${shown.refusal}`, renew)];
 }
 
-function* judgeApi({ url, host, health, about, grpcFailure }: OutsideFacts): Generator<Finding> {
+function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Generator<Finding> {
   if (health?.status !== 200)
     yield error(
       "service_unhealthy",
@@ -152,7 +159,7 @@ function* judgeApi({ url, host, health, about, grpcFailure }: OutsideFacts): Gen
     );
 }
 
-function* judgeExposure(facts: OutsideFacts): Generator<Finding> {
+function* assessExposure(facts: OutsideFacts): Generator<Finding> {
   const { url, host, addresses, about, metrics, challenge, plainHealth } = facts;
   if (about?.public !== true) return;
   // Skip loopback addresses, because the service always serves its metrics to its own machine.

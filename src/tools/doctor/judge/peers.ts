@@ -2,15 +2,15 @@
 
 import { plural } from "#lib/plural.ts";
 import { parseVersion } from "#node/membership/version.ts";
-import { describeFailure, type ProbeFailure } from "#tools/server-probe.ts";
+import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
-import type { PeerAnswer, PeerFacts } from "../ask/peers.ts";
-import { answering, error, type Finding, type ReportSection } from "../finding.ts";
+import type { PeerFacts, PeerInfo } from "../ask/peers.ts";
+import { describeResponding, error, type Finding, type ReportSection } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
-import { hostOf } from "../hosts.ts";
-import { judgeCertificate } from "./certificate.ts";
-import { judgeClocks } from "./clocks.ts";
+import { getUrlHost } from "../hosts.ts";
+import { assessPresentedCertificate } from "./certificate.ts";
+import { assessClocks } from "./clocks.ts";
 
 export interface PeersInput {
   readonly peers: readonly PeerFacts[];
@@ -30,32 +30,32 @@ export interface PeersInput {
 /** etcd's tuning guide recommends an election timeout of ten round trips. */
 const ROUND_TRIPS_PER_ELECTION = 10;
 
-type Answered = PeerFacts & { readonly answer: PeerAnswer };
+type RespondingPeer = PeerFacts & { readonly answer: PeerInfo };
 
-export function judgePeers(input: PeersInput): ReportSection {
+export function assessPeers(input: PeersInput): ReportSection {
   const { peers, isIncomplete } = input;
-  const answered = peers.filter((peer): peer is Answered => peer.answer !== undefined);
+  const responding = peers.filter((peer): peer is RespondingPeer => peer.answer !== undefined);
   const waiting = isIncomplete ? peers.filter(isWaiting) : [];
   return {
     name: "peers",
     seen:
       waiting.length > 0
         ? `${plural(waiting.length, "peer is", "peers are")} waiting for the remaining members`
-        : answering(answered.length, peers.length, "peer URL") +
-          (answered.length === 0 ? "" : `; ${versionsOf(answered)}`),
+        : describeResponding(responding.length, peers.length, "peer URL") +
+          (responding.length === 0 ? "" : `; ${formatVersions(responding)}`),
     findings: [
-      ...peers.flatMap((peer) => judgePeer(peer, input)),
-      ...judgeClusters(answered, input),
-      ...judgeVersions(
-        answered.map(({ name, url, answer }) => ({ label: name || url, version: answer.version })),
+      ...peers.flatMap((peer) => assessPeer(peer, input)),
+      ...assessClusters(responding, input),
+      ...assessVersions(
+        responding.map(({ name, url, answer }) => ({ label: name || url, version: answer.version })),
       ),
-      ...judgeClocks(
-        answered.map((peer) => {
+      ...assessClocks(
+        responding.map((peer) => {
           const { aheadMs, roundTripMs } = peer.answer;
-          return { label: nameOf(peer), aheadMs, uncertainMs: roundTripMs / 2 };
+          return { label: formatPeer(peer), aheadMs, uncertainMs: roundTripMs / 2 };
         }),
       ),
-      ...judgeRoundTrip(answered, input.electionMs),
+      ...assessRoundTrip(responding, input.electionMs),
     ],
   };
 }
@@ -67,23 +67,23 @@ const isWaiting = ({ connection, answer }: PeerFacts): boolean =>
  * Names a peer in the report. A numeric name is left out, because etcd numbers the members that it finds in DNS until
  * they have published their names.
  */
-const nameOf = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url : `${name} (${url})`);
+const formatPeer = ({ name, url }: PeerFacts): string => (/^\d*$/.test(name) ? url : `${name} (${url})`);
 
-const versionsOf = (answered: readonly Answered[]): string =>
-  `etcd ${[...new Set(answered.map(({ answer }) => answer.version))].toSorted().join(", ")}`;
+const formatVersions = (responding: readonly RespondingPeer[]): string =>
+  `etcd ${[...new Set(responding.map(({ answer }) => answer.version))].toSorted().join(", ")}`;
 
-function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
+function assessPeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
   const { connection, answer, reason, url } = peer;
-  const label = nameOf(peer);
-  if (connection.type !== "connected") return [connectionFailure(connection, peer)];
+  const label = formatPeer(peer);
+  if (connection.type !== "connected") return [explainConnectionFailure(connection, peer)];
   const { shown } = connection;
   const certificate =
     shown === undefined || input.isAutoTls
       ? []
-      : judgeCertificate({
+      : assessPresentedCertificate({
           shown,
           label,
-          host: input.srvDomain ?? hostOf(url),
+          host: input.srvDomain ?? getUrlHost(url),
           usages: ["server", "client"],
           trustFlag: "--peer-trusted-ca-file",
           now: input.now,
@@ -100,8 +100,8 @@ function judgePeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
   ];
 }
 
-function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
-  const host = hostOf(peer.url);
+function explainConnectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
+  const host = getUrlHost(peer.url);
   const remedies: Record<ProbeFailure["type"], readonly [code: FindingCode, fix: string]> = {
     refused: [
       "peer_refused",
@@ -134,18 +134,18 @@ function connectionFailure(connection: ProbeFailure, peer: PeerFacts): Finding {
     failed: ["peer_failed", "check the member's log for a rejected connection"],
   };
   const [code, fix] = remedies[connection.type];
-  return error(code, describeFailure(connection, nameOf(peer)), fix);
+  return error(code, describeProbeFailure(connection, formatPeer(peer)), fix);
 }
 
-function judgeClusters(answered: readonly Answered[], { identity }: PeersInput): readonly Finding[] {
-  const [first] = answered;
+function assessClusters(responding: readonly RespondingPeer[], { identity }: PeersInput): readonly Finding[] {
+  const [first] = responding;
   if (first === undefined) return [];
-  const other = answered.find(({ answer }) => answer.clusterId !== first.answer.clusterId);
+  const other = responding.find(({ answer }) => answer.clusterId !== first.answer.clusterId);
   if (other !== undefined) {
     return [
       error(
         "clusters_differ",
-        `${nameOf(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${nameOf(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
+        `${formatPeer(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${formatPeer(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
         "check the peer URLs, and which cluster has your data; to move a member, stop it, move its data directory aside and run `etcdctl member add`",
       ),
     ];
@@ -172,7 +172,7 @@ function judgeClusters(answered: readonly Answered[], { identity }: PeersInput):
 }
 
 /** Reports members that are more than one minor version apart. etcd supports a difference of one, for upgrades. */
-export function* judgeVersions(members: readonly { label: string; version: string }[]): Generator<Finding> {
+export function* assessVersions(members: readonly { label: string; version: string }[]): Generator<Finding> {
   const minors = members
     .flatMap(({ label, version: text }) => {
       const version = parseVersion(text);
@@ -189,14 +189,17 @@ export function* judgeVersions(members: readonly { label: string; version: strin
   );
 }
 
-function* judgeRoundTrip(answered: readonly Answered[], electionMs: number | undefined): Generator<Finding> {
-  const farthest = answered.toSorted((a, b) => b.answer.roundTripMs - a.answer.roundTripMs)[0];
+function* assessRoundTrip(
+  responding: readonly RespondingPeer[],
+  electionMs: number | undefined,
+): Generator<Finding> {
+  const farthest = responding.toSorted((a, b) => b.answer.roundTripMs - a.answer.roundTripMs)[0];
   if (farthest === undefined || electionMs === undefined) return;
   const needed = Math.ceil((farthest.answer.roundTripMs * ROUND_TRIPS_PER_ELECTION) / 100) * 100;
   if (needed <= Math.max(electionMs, 100)) return;
   yield error(
     "election_timeout_short",
-    `a round trip to ${nameOf(farthest)} takes ${Math.round(farthest.answer.roundTripMs)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
+    `a round trip to ${formatPeer(farthest)} takes ${Math.round(farthest.answer.roundTripMs)} ms, which is too long for an --election-timeout of ${electionMs} ms`,
     `set --election-timeout=${needed} and --heartbeat-interval=${Math.round(needed / ROUND_TRIPS_PER_ELECTION)} on all members to avoid needless elections`,
   );
 }

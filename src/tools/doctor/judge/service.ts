@@ -1,7 +1,7 @@
 /** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
 import type { StatusRefusal } from "#wire/discovery/token-status.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
-import type { Listing } from "./listing.ts";
+import type { TokenListing } from "./listing.ts";
 
 export interface ServiceFacts {
   readonly healthUrl: string;
@@ -12,7 +12,7 @@ export interface ServiceFacts {
   readonly fullness?: string | undefined;
   readonly label?: string;
   /** The founders, with the IDs under which they registered. Undefined until all of them have registered. */
-  readonly founders?: Listing | undefined;
+  readonly founders?: TokenListing | undefined;
   readonly refusals: readonly StatusRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
@@ -22,7 +22,7 @@ export interface ServiceFacts {
  * Reports the service's health and the registrations that it rejected.
  * @param isWaiting True while the token is incomplete. After that, a rejection affects only the rejected machine.
  */
-export function* judgeService(
+export function* assessTokenService(
   { healthUrl, state, reason, fullness, refusals }: ServiceFacts,
   isWaiting: boolean,
 ): Generator<Finding> {

@@ -1,21 +1,21 @@
 /** Finds the reasons why machines cannot found or join a cluster with a signed token. */
 
-import { memberValue } from "#client/registration/initial-cluster.ts";
+import { formatMemberValue } from "#client/registration/initial-cluster.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import {
+  assessClusterHealth,
   dropCutOff,
   type HealthProblem,
-  judgeHealth,
   listAnnouncedFaults,
-} from "#wire/signed/judge-health.ts";
+} from "#wire/signed/assess-health.ts";
 import { isLive } from "#wire/signed/messages.ts";
-import { error, errorFrom, type Finding, judgeSize, type ReportSection, warning } from "../finding.ts";
+import { assessSize, error, type Finding, type ReportSection, toErrorFinding, warning } from "../finding.ts";
 import { ADOPT_AGAIN } from "./listing.ts";
-import { judgeService, type ServiceFacts } from "./service.ts";
-import { type ExaminedMember, judgeToken } from "./token.ts";
+import { assessTokenService, type ServiceFacts } from "./service.ts";
+import { assessToken, type ExaminedMember } from "./token.ts";
 
 export interface SignedFacts {
   readonly type: "signed";
@@ -43,7 +43,7 @@ const REMEDIES: Readonly<Record<Exclude<HealthProblem["kind"], "vacancy">, strin
     "run `quorate status` to see why; if you want no backups, start the members with `--backup-to none`",
 };
 
-export function judgeSignedToken(
+export function assessSignedToken(
   url: string,
   facts: SignedFacts,
   self: ExaminedMember | undefined,
@@ -51,10 +51,10 @@ export function judgeSignedToken(
   const { state, wrongClock } = facts;
   const { seen, findings } =
     state instanceof RefusedError
-      ? { seen: url, findings: [readFailure(state)] }
-      : judgeState(state, facts, self);
-  const clock = wrongClock === undefined ? [] : [errorFrom("token_clock", wrongClock)];
-  const announced = state instanceof RefusedError ? [] : judgeAnnouncements(state, facts.now);
+      ? { seen: url, findings: [explainReadFailure(state)] }
+      : assessState(state, facts, self);
+  const clock = wrongClock === undefined ? [] : [toErrorFinding("token_clock", wrongClock)];
+  const announced = state instanceof RefusedError ? [] : assessAnnouncements(state, facts.now);
   return { name: "token", seen, findings: [...clock, ...announced, ...findings] };
 }
 
@@ -62,9 +62,9 @@ export function judgeSignedToken(
  * Reports the problems that machines have announced at the service. Reading them needs neither the secret nor a route
  * to the agents. The findings have the same codes as if the agents had been queried.
  */
-function judgeAnnouncements({ announcements = [], report }: VerifiedState, now: number): readonly Finding[] {
+function assessAnnouncements({ announcements = [], report }: VerifiedState, now: number): readonly Finding[] {
   const live = announcements.filter((each) => isLive(each, now));
-  const relevant = report ? dropCutOff(live, report, judgeHealth(report, now, now)) : live;
+  const relevant = report ? dropCutOff(live, report, assessClusterHealth(report, now, now)) : live;
   return listAnnouncedFaults(relevant).map(({ kind, text }) =>
     error(kind === "quorum" ? "no-quorum" : kind, text, REMEDIES[kind]),
   );
@@ -74,7 +74,7 @@ function judgeAnnouncements({ announcements = [], report }: VerifiedState, now: 
  * Advises how to recover if most members are unreachable.
  * @param peers One entry for each peer URL. The examined member is left out if it is stopped.
  */
-export function judgeMajority(
+export function assessMajority(
   peers: readonly { readonly connection: { readonly type: string } }[],
   hasReported: boolean,
 ): readonly Finding[] {
@@ -94,28 +94,28 @@ export function judgeMajority(
   ];
 }
 
-function readFailure({ code, problem, advice }: RefusedError): Finding {
+function explainReadFailure({ code, problem, advice }: RefusedError): Finding {
   if (code === "token_unknown")
     return error(
       "token_unknown",
       "the service does not know the token: it was lost, has expired, or is mistyped",
       `a running cluster restores it within a minute, unless the service needs a key; otherwise ${ADOPT_AGAIN}; ${NEW_TOKEN}`,
     );
-  if (code === "token_retired")
+  if (code === "token_deleted")
     return error("token_deleted", "the token was deleted", `to bring it back, ${ADOPT_AGAIN}; ${NEW_TOKEN}`);
-  return errorFrom(code === "bad_signature" ? "token_forged" : "token_foreign", { problem, advice });
+  return toErrorFinding(code === "bad_signature" ? "token_forged" : "token_foreign", { problem, advice });
 }
 
-function judgeState(
+function assessState(
   { descriptor, registrations, report }: VerifiedState,
   { service, now }: SignedFacts,
   self: ExaminedMember | undefined,
 ): Omit<ReportSection, "name"> {
-  const health = service === undefined ? [] : [...judgeService(service, false)];
+  const health = service === undefined ? [] : [...assessTokenService(service, false)];
   if (report !== undefined) {
     const { clusterId, members, size, time, label } = report;
     const names = members.map(({ name, id }) => name || id).toSorted();
-    const { state, checkedAt, problems } = judgeHealth(report, now, now);
+    const { state, checkedAt, problems } = assessClusterHealth(report, now, now);
     const age =
       checkedAt === undefined
         ? ""
@@ -128,7 +128,7 @@ function judgeState(
       .flatMap(({ kind, text }) => (kind === "vacancy" || checkedAt === undefined ? [] : [{ kind, text }]));
     const fault = report.health?.healingFault;
     return {
-      seen: `signed, size ${size}; cluster ${clusterId} reported ${names.join(", ")} at ${iso(time)}${label ? ` (label ${label})` : ""}; ${state}${age}`,
+      seen: `signed, size ${size}; cluster ${clusterId} reported ${names.join(", ")} at ${formatTime(time)}${label ? ` (label ${label})` : ""}; ${state}${age}`,
       findings: [
         ...health,
         ...(fault === undefined
@@ -147,7 +147,7 @@ function judgeState(
             REMEDIES[kind],
           ),
         ),
-        ...judgeSize(size),
+        ...assessSize(size),
       ],
     };
   }
@@ -160,23 +160,23 @@ function judgeState(
     return { seen: "signed, without founders", findings: [...health, unreported] };
   const { size, foundUntil } = descriptor;
   const missing = size - registrations.length;
-  const values = registrations.map(({ name, peerUrls }) => memberValue(name, peerUrls));
+  const values = registrations.map(({ name, peerUrls }) => formatMemberValue(name, peerUrls));
   // Reuse the checks for open tokens, except for two that do not apply: with a signed token, a member may register
   // again, and the token's spelling does not matter.
-  const { seen, findings } = judgeToken(
+  const { seen, findings } = assessToken(
     "",
     { type: "found", size: `${size}`, values, service: service && { ...service, otherSpelling: [] } },
     missing > 0 ? self : undefined,
   );
   const ended = error(
     "founding_ended",
-    `the founding window ended at ${iso(foundUntil)}, and no cluster has reported`,
+    `the founding window ended at ${formatTime(foundUntil)}, and no cluster has reported`,
     `if the cluster runs, ${ADOPT_AGAIN}; ${NEW_TOKEN}`,
   );
   const incomplete = error(
     "token_incomplete",
     `the cluster is waiting for ${plural(missing, "founder")}`,
-    `start each with \`quorate join\` before ${iso(foundUntil)}; if it already runs, its log says why it waits`,
+    `start each with \`quorate join\` before ${formatTime(foundUntil)}; if it already runs, its log says why it waits`,
   );
   return {
     seen: `signed, ${seen}`,
@@ -187,4 +187,4 @@ function judgeState(
   };
 }
 
-const iso = (ms: number): string => new Date(ms).toISOString();
+const formatTime = (ms: number): string => new Date(ms).toISOString();

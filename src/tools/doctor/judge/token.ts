@@ -1,14 +1,21 @@
 /** Finds the reasons why a discovery token cannot form a cluster. Pure. */
 
-import { initialCluster } from "#client/registration/initial-cluster.ts";
+import { buildInitialCluster } from "#client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { error, type Finding, judgeSize, moveAway, type ReportSection, unchecked } from "../finding.ts";
-import { type AdvertisedMember, judgeReach, listedMembers } from "../hosts.ts";
-import { judgeService, type ServiceFacts } from "./service.ts";
+import {
+  adviseMovingData,
+  assessSize,
+  error,
+  type Finding,
+  type ReportSection,
+  unchecked,
+} from "../finding.ts";
+import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
+import { assessTokenService, type ServiceFacts } from "./service.ts";
 
 export type TokenFacts =
-  | { readonly type: "unreachable"; readonly reason: string; readonly obstacle?: Obstacle | undefined }
+  | { readonly type: "unreachable"; readonly reason: string; readonly obstacle?: ServiceObstacle | undefined }
   /** The settings do not name a token. */
   | { readonly type: "invalid"; readonly reason: string }
   /** The service does not know the token. */
@@ -32,7 +39,13 @@ export type TokenFacts =
     };
 
 /** The reason why a listening service cannot be used: a scheme mismatch, a certificate problem or an HTTP proxy. */
-export type Obstacle = "tls" | "noTls" | "wantsCertificate" | "authority" | "memberAuthority" | "proxy";
+export type ServiceObstacle =
+  | "tls"
+  | "noTls"
+  | "wantsCertificate"
+  | "authority"
+  | "memberAuthority"
+  | "proxy";
 
 const TRUST_CA = "set SSL_CERT_FILE to the CA's file in the member's environment";
 const TRUST_UNKNOWN = unchecked(
@@ -41,7 +54,7 @@ const TRUST_UNKNOWN = unchecked(
   TRUST_CA,
 );
 
-const OBSTACLES: Readonly<Record<Obstacle, readonly [what: string, fix: string]>> = {
+const OBSTACLES: Readonly<Record<ServiceObstacle, readonly [what: string, fix: string]>> = {
   proxy: [
     "the discovery service answers directly, but not through the proxy in https_proxy",
     "add the service's host to no_proxy",
@@ -88,19 +101,23 @@ const NEW_TOKEN = "create a new token (`quorate new`) and start all members with
  * @param url Shown if the token cannot be read.
  * @param self The examined member, if any.
  */
-export function judgeToken(
+export function assessToken(
   url: string,
   facts: TokenFacts,
   self: ExaminedMember | undefined,
   use: TokenUse = {},
 ): ReportSection {
-  if (facts.type === "found") return judgeFound(facts, self, use);
-  return section(url, readFailure(facts));
+  if (facts.type === "found") return assessFound(facts, self, use);
+  return tokenSection(url, explainReadFailure(facts));
 }
 
-const section = (seen: string, ...findings: Finding[]): ReportSection => ({ name: "token", seen, findings });
+const tokenSection = (seen: string, ...findings: Finding[]): ReportSection => ({
+  name: "token",
+  seen,
+  findings,
+});
 
-function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
+function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
   switch (facts.type) {
     case "unreachable":
       if (facts.obstacle !== undefined) return error("token_unreachable", ...OBSTACLES[facts.obstacle]);
@@ -134,19 +151,19 @@ function readFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
   }
 }
 
-function judgeFound(
+function assessFound(
   { size: written, values, service, isTrustUnknown }: Extract<TokenFacts, { readonly type: "found" }>,
   self: ExaminedMember | undefined,
   use: TokenUse,
 ): ReportSection {
   const size = /^\d{1,9}$/.test(written) ? Number(written) : 0;
   if (size === 0) {
-    return section(
+    return tokenSection(
       "",
       error("token_size", `the token has an invalid cluster size: ${JSON.stringify(written)}`, NEW_TOKEN),
     );
   }
-  const members = values.slice(0, size).flatMap(listedMembers);
+  const members = values.slice(0, size).flatMap(parseListedMembers);
   const missing = size - Math.min(size, values.length);
   const names = members.map(({ name }) => name).toSorted();
   const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
@@ -155,21 +172,21 @@ function judgeFound(
   const seen =
     `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
     `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
-  return section(
+  return tokenSection(
     service?.label ? `${seen} (label ${service.label})` : seen,
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
-    ...judgeUse(use, missing),
-    ...(service === undefined ? [] : judgeService(service, missing > 0)),
-    ...judgeRegistrations(values.slice(0, size)),
-    ...judgeReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
-    ...(newcomer === undefined ? [] : judgeSpelling(newcomer, service?.otherSpelling ?? [])),
-    ...judgeSelf(members, missing, self),
-    ...(missing > 0 && !isUnused ? [incomplete(names, missing, self)] : []),
-    ...judgeSize(size),
+    ...assessUse(use, missing),
+    ...(service === undefined ? [] : assessTokenService(service, missing > 0)),
+    ...assessRegistrations(values.slice(0, size)),
+    ...assessReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
+    ...(newcomer === undefined ? [] : assessSpelling(newcomer, service?.otherSpelling ?? [])),
+    ...assessSelf(members, missing, self),
+    ...(missing > 0 && !isUnused ? [describeIncomplete(names, missing, self)] : []),
+    ...assessSize(size),
   );
 }
 
-function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Generator<Finding> {
+function* assessSpelling({ name }: ExaminedMember, others: readonly string[]): Generator<Finding> {
   if (others.length === 0) return;
   yield error(
     "token_spelling",
@@ -178,7 +195,7 @@ function* judgeSpelling({ name }: ExaminedMember, others: readonly string[]): Ge
   );
 }
 
-function judgeUse(
+function assessUse(
   { usedDataDirs = [], isForNewMachines = false }: TokenUse,
   missing: number,
 ): readonly Finding[] {
@@ -192,12 +209,16 @@ function judgeUse(
     error(
       "data_dir_old",
       `${dataDir} belongs to an earlier cluster, so its member ignores this token and never registers`,
-      moveAway(dataDir),
+      adviseMovingData(dataDir),
     ),
   );
 }
 
-function incomplete(names: readonly string[], missing: number, self: ExaminedMember | undefined): Finding {
+function describeIncomplete(
+  names: readonly string[],
+  missing: number,
+  self: ExaminedMember | undefined,
+): Finding {
   const isSelfMissing = self !== undefined && !names.includes(self.name);
   return error(
     "token_incomplete",
@@ -212,9 +233,9 @@ function incomplete(names: readonly string[], missing: number, self: ExaminedMem
  * Builds the member list as each member does. A malformed value, or a duplicate name or URL, keeps every member from
  * starting.
  */
-function* judgeRegistrations(values: readonly string[]): Generator<Finding> {
+function* assessRegistrations(values: readonly string[]): Generator<Finding> {
   try {
-    initialCluster(values, "");
+    buildInitialCluster(values, "");
   } catch (failure) {
     if (!(failure instanceof RefusedError)) throw failure;
     const code = failure.code === "value_malformed" ? "token_value" : failure.code;
@@ -222,7 +243,7 @@ function* judgeRegistrations(values: readonly string[]): Generator<Finding> {
   }
 }
 
-function judgeSelf(
+function assessSelf(
   members: readonly AdvertisedMember[],
   missing: number,
   self: ExaminedMember | undefined,

@@ -37,22 +37,22 @@ export interface ResolverView extends DnsView {
   readonly failure: string | undefined;
 }
 
-export const nameOf = ({ name, address }: Pick<NameServer, "name" | "address">): string =>
+export const formatNameServer = ({ name, address }: Pick<NameServer, "name" | "address">): string =>
   address === "" ? name : `${name} (${address})`;
-const listOf = (texts: readonly string[] = []): string => texts.join(", ") || "none";
+const formatList = (texts: readonly string[] = []): string => texts.join(", ") || "none";
 
 export function describeZone({ name, parent, servers }: ObservedZone): string {
   const good = servers.filter(({ problem }) => problem === undefined);
-  return `zone ${name}, ${parent === undefined ? "no delegation found" : `delegated by ${parent}`}, authoritative servers: ${listOf(good.map(nameOf))}`;
+  return `zone ${name}, ${parent === undefined ? "no delegation found" : `delegated by ${parent}`}, authoritative servers: ${formatList(good.map(formatNameServer))}`;
 }
 
 /**
  * Reports name servers that fail or disagree, and a resolver that differs from them.
  * @param zone Undefined if no name servers are known.
  */
-export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverView): Generator<Finding> {
+export function* assessZone(zone: ObservedZone | undefined, resolver: ResolverView): Generator<Finding> {
   const { domain, srvName, urls } = resolver;
-  const dig = (server?: NameServer): string =>
+  const formatDig = (server?: NameServer): string =>
     `\`dig +norecurse @${server?.address || "SERVER"} ${srvName} SRV\``;
   const servers = zone?.servers ?? [];
   const good = servers.filter(({ problem }) => problem === undefined);
@@ -61,8 +61,8 @@ export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverVie
     ({ name, problem }) =>
       problem !== undefined && (problem !== "does not answer" || good.every((each) => each.name !== name)),
   );
-  const problems = bad.map((server) => `${nameOf(server)} ${server.problem}`).join("; ");
-  const repair = `make each server serve the zone on port 53, or correct its NS and address records; check with ${dig(bad[0])}`;
+  const problems = bad.map((server) => `${formatNameServer(server)} ${server.problem}`).join("; ");
+  const repair = `make each server serve the zone on port 53, or correct its NS and address records; check with ${formatDig(bad[0])}`;
   const [first] = good;
   if (zone === undefined || first === undefined) {
     if (zone?.parent !== undefined && urls.length === 0)
@@ -75,26 +75,26 @@ export function* judgeZone(zone: ObservedZone | undefined, resolver: ResolverVie
       yield unchecked(
         "name_servers_unknown",
         `cannot compare the resolver's answer for ${domain} with an authoritative one: ${problems || "there are no NS records"}`,
-        `run ${dig(bad[0])} from a machine that can reach the name server`,
+        `run ${formatDig(bad[0])} from a machine that can reach the name server`,
       );
     return;
   }
   if (bad.length > 0)
     yield warning("name_server_lame", `not every name server of ${zone.name} works: ${problems}`, repair);
   for (const other of good) {
-    const difference = differenceOf(first, other);
+    const difference = findDifference(first, other);
     if (difference === undefined) continue;
     yield error(
       "name_servers_differ",
-      `the name servers of ${zone.name} disagree: ${nameOf(first)} returns ${difference[0]}, but ${nameOf(other)} returns ${difference[1]}`,
+      `the name servers of ${zone.name} disagree: ${formatNameServer(first)} returns ${difference[0]}, but ${formatNameServer(other)} returns ${difference[1]}`,
       `compare their serials with \`dig +nssearch ${zone.name}\`; raise the primary's serial, or run \`rndc retransfer ${zone.name}\` or \`knotc zone-retransfer ${zone.name}\` on the secondary`,
     );
     return;
   }
-  yield* judgeResolver(zone.name, first, resolver);
+  yield* assessResolver(zone.name, first, resolver);
 }
 
-function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView): Generator<Finding> {
+function* assessResolver(zone: string, server: NameServer, resolver: ResolverView): Generator<Finding> {
   const { domain, srvName, failure, urls } = resolver;
   const flush = `flush the resolver's cache (\`resolvectl flush-caches\`, \`unbound-control flush_zone ${zone}\` or \`rndc flushtree ${zone}\`)`;
   if (server.urls.length === 0) {
@@ -104,13 +104,13 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
     if (urls.length > 0)
       yield unchecked(
         "records_private",
-        `the resolver has records for ${domain}, but ${nameOf(server)} has none: they are either private, or deleted and still cached`,
+        `the resolver has records for ${domain}, but ${formatNameServer(server)} has none: they are either private, or deleted and still cached`,
         `${flush}; any records that remain are private`,
       );
     else if (tokenZone !== zone && tokenZone.endsWith(`.${zone}`))
       yield error(
         "zone_not_delegated",
-        `${zone} does not delegate ${tokenZone}, so queries stop at ${nameOf(server)} and never reach the discovery service`,
+        `${zone} does not delegate ${tokenZone}, so queries stop at ${formatNameServer(server)} and never reach the discovery service`,
         `add an NS record for ${tokenZone} to ${zone}, or forward the zone in the resolver (see \`quorate docs reference/dns forwarding\`); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
       );
     return;
@@ -118,12 +118,12 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
   if (failure !== undefined && urls.length === 0) {
     yield error(
       "resolver_failing",
-      `${nameOf(server)} has the records for ${domain}, but this machine's resolver fails: ${failure}`,
+      `${formatNameServer(server)} has the records for ${domain}, but this machine's resolver fails: ${failure}`,
       `if \`dig +cd ${srvName} SRV\` works, repair DNSSEC for the zone; otherwise check that the resolver can reach ${server.address}, and ${flush}`,
     );
     return;
   }
-  const difference = differenceOf(resolver, server);
+  const difference = findDifference(resolver, server);
   if (difference === undefined) return;
   const alternative =
     urls.join() === server.urls.join()
@@ -131,18 +131,18 @@ function* judgeResolver(zone: string, server: NameServer, resolver: ResolverView
       : `or wait for the TTL that \`dig ${srvName} SRV\` shows`;
   yield error(
     "resolver_stale",
-    `this machine's resolver has stale records for ${domain}: it returns ${difference[0]}, but the name server ${nameOf(server)} returns ${difference[1]}`,
+    `this machine's resolver has stale records for ${domain}: it returns ${difference[0]}, but the name server ${formatNameServer(server)} returns ${difference[1]}`,
     `${flush}; ${alternative}`,
   );
 }
 
-function differenceOf(one: DnsView, other: DnsView): readonly [string, string] | undefined {
-  if (one.urls.join() !== other.urls.join()) return [listOf(one.urls), listOf(other.urls)];
+function findDifference(one: DnsView, other: DnsView): readonly [string, string] | undefined {
+  if (one.urls.join() !== other.urls.join()) return [formatList(one.urls), formatList(other.urls)];
   for (const [host, theirs] of other.addresses) {
     const ours = one.addresses.get(host);
     // /etc/hosts often maps the machine's own name to a loopback address.
     if (ours !== undefined && !ours.some((address) => theirs.includes(address) || isLoopback(address)))
-      return [`${listOf(ours)} for ${host}`, listOf(theirs)];
+      return [`${formatList(ours)} for ${host}`, formatList(theirs)];
   }
   return undefined;
 }

@@ -2,14 +2,14 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
-import { nearestExisting } from "../ask/disk.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { findNearestExisting } from "../ask/disk.ts";
 import { isInside, type SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { TLS_FILES } from "./files.ts";
 
 /**
- * Tests the permissions by running `id` and `setpriv`. Unless doctor runs as root, the result for another user is
+ * Tests the permissions by running `runId` and `setpriv`. Unless doctor runs as root, the result for another user is
  * `unchecked`.
  */
 export function* tryAccount(
@@ -27,16 +27,16 @@ export function* tryAccount(
       );
   }
   if (user === "") return;
-  const id = (option: string): string =>
+  const runId = (option: string): string =>
     spawnSync("id", [option, "--", user], { encoding: "utf8" }).stdout?.trim() ?? "";
-  const uid = /^\d+$/.test(user) ? user : id("-u");
+  const uid = /^\d+$/.test(user) ? user : runId("-u");
   if (uid === "") {
     yield error("user_unknown", `the unit's user ${user} does not exist`, `run \`useradd --system ${user}\``);
     return;
   }
   if (Number(uid) === process.getuid?.()) return;
-  const all = [...groups, ...id("-G").split(" ")].filter(Boolean);
-  const may = (test: string, path: string): boolean =>
+  const all = [...groups, ...runId("-G").split(" ")].filter(Boolean);
+  const canAccess = (test: string, path: string): boolean =>
     spawnSync("setpriv", [
       `--reuid=${uid}`,
       `--regid=${all[0]}`,
@@ -45,7 +45,7 @@ export function* tryAccount(
       test,
       path,
     ]).status === 0;
-  if (!may("-e", "/")) {
+  if (!canAccess("-e", "/")) {
     yield unchecked(
       "user_differs",
       `doctor cannot test file permissions as the user ${user}`,
@@ -53,12 +53,12 @@ export function* tryAccount(
     );
     return;
   }
-  const { member, wal, snapshots } = dataPaths(config);
+  const { member, wal, snapshots } = getDataPaths(config);
   for (const folder of folders) {
     const inside = [member, wal, snapshots, `${snapshots}/db`].filter(
       (path) => isInside(path, folder) && existsSync(path),
     );
-    const denied = [nearestExisting(folder), ...inside].find((path) => !may("-w", path));
+    const denied = [findNearestExisting(folder), ...inside].find((path) => !canAccess("-w", path));
     if (denied !== undefined)
       yield error(
         "data_dir_unusable",
@@ -67,7 +67,7 @@ export function* tryAccount(
       );
   }
   for (const path of new Set(TLS_FILES.flatMap((key) => [config.clientTls[key], config.peerTls[key]]))) {
-    if (existsSync(path) && !isManaged(path) && !may("-r", path))
+    if (existsSync(path) && !isManaged(path) && !canAccess("-r", path))
       yield error(
         "certificate_unusable",
         `the unit's user ${user} cannot read ${path}`,

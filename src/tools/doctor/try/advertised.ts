@@ -7,10 +7,10 @@ import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
-import { addressesOf } from "../dns-query.ts";
+import { resolveHost } from "../dns-query.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
-import { isLoopback, isWildcard, listedMembers } from "../hosts.ts";
+import { isLoopback, isWildcard, parseListedMembers } from "../hosts.ts";
 
 interface Side {
   readonly flag: string;
@@ -45,7 +45,7 @@ export async function tryAdvertised(
     }),
   ]);
   // A single member works without a usable peer URL, until a second one is added.
-  const isAlone = listedMembers(config.initialCluster).length === 1;
+  const isAlone = parseListedMembers(config.initialCluster).length === 1;
   return [...(isAlone ? peers.map(({ code, what, fix }) => warning(code, what, fix)) : peers), ...clients];
 }
 
@@ -70,11 +70,11 @@ async function tryUrl(
         ...mismatch,
         what: `port ${url.port} is published, but the member listens only on the container's loopback address`,
       };
-    const isShutIn = !isLoopback(url.host) && listeners.every(({ host }) => isLoopback(host));
-    return isShutIn || (fitting.length === 0 && hosts?.has(url.host) === true) ? mismatch : undefined;
+    const isLoopbackOnly = !isLoopback(url.host) && listeners.every(({ host }) => isLoopback(host));
+    return isLoopbackOnly || (fitting.length === 0 && hosts?.has(url.host) === true) ? mismatch : undefined;
   }
   if (fitting.some(({ host }) => host === url.host)) return undefined;
-  const addresses = await addressesOf(url.host);
+  const addresses = await resolveHost(url.host);
   if (addresses.length === 0)
     return error(
       "own_host_unknown",

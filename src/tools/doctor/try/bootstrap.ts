@@ -5,16 +5,16 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AddressResolver, systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
-import { checkAdvertised, checkUnique, staticCluster } from "#node/bootstrap/cluster-checks.ts";
+import { checkAdvertised, checkUnique, parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
-import { differenceOfUrls } from "#node/bootstrap/same-urls.ts";
+import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
-import { clusterId, formatId, memberId } from "#wire/proto/member-id.ts";
+import { computeClusterId, computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
-import { hostOf, listedMembers } from "../hosts.ts";
-import { expectedFailure } from "../node-messages.ts";
+import { getUrlHost, parseListedMembers } from "../hosts.ts";
+import { requireExpectedError } from "../node-messages.ts";
 
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
 
@@ -33,8 +33,10 @@ const FINDINGS: Partial<Record<ErrorCode, readonly [code: FindingCode, fix: stri
 };
 
 /** Returns the ID of the cluster that `--initial-cluster` and its token would create. */
-export function listedClusterId({ initialCluster, initialClusterToken }: NodeConfig): bigint {
-  return clusterId(listedMembers(initialCluster).map(({ urls }) => memberId(urls, initialClusterToken)));
+export function computeListedClusterId({ initialCluster, initialClusterToken }: NodeConfig): bigint {
+  return computeClusterId(
+    parseListedMembers(initialCluster).map(({ urls }) => computeMemberId(urls, initialClusterToken)),
+  );
 }
 
 export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
@@ -49,11 +51,11 @@ export function tryFirstStart(
   return attempt(async () => {
     if (!isProxy) checkJoinsWithoutToken(config);
     if (usesDiscovery(config)) return;
-    const cluster = staticCluster(config.initialCluster, config.initialClusterToken);
+    const cluster = parseStaticCluster(config.initialCluster, config.initialClusterToken);
     checkUnique(cluster);
     if (isProxy || site.isTemplate === true) return;
     const urls = [...config.advertisePeerUrls, ...(cluster.members.get(config.name) ?? [])];
-    await checkAdvertised(cluster, config.name, config.advertisePeerUrls, resolverFor(site, urls));
+    await checkAdvertised(cluster, config.name, config.advertisePeerUrls, chooseResolver(site, urls));
   });
 }
 
@@ -62,10 +64,10 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
   const { name, initialCluster, initialClusterToken, initialClusterState } = config;
   const urls = usesDiscovery(config)
     ? config.advertisePeerUrls
-    : listedMembers(initialCluster).find((each) => each.name === name)?.urls;
+    : parseListedMembers(initialCluster).find((each) => each.name === name)?.urls;
   if (urls === undefined) return [];
   const differences = await Promise.all(
-    running.members.map(({ peerUrls }) => differenceOfUrls(urls, peerUrls, systemResolver)),
+    running.members.map(({ peerUrls }) => findUrlDifference(urls, peerUrls, systemResolver)),
   );
   const own = running.members[differences.indexOf(undefined)];
   const add = `\`etcdctl member add ${name} --peer-urls=${urls.join(",")}\`, and start the member with the settings that it prints`;
@@ -96,15 +98,15 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
   if (usesDiscovery(config)) return [];
   if (initialClusterState === "existing")
     return attempt(() =>
-      matchMembers(running.members, staticCluster(initialCluster, initialClusterToken), systemResolver),
+      matchMembers(running.members, parseStaticCluster(initialCluster, initialClusterToken), systemResolver),
     );
-  if (listedClusterId(config) === running.clusterId) return [];
+  if (computeListedClusterId(config) === running.clusterId) return [];
   const flag =
-    memberId(urls, initialClusterToken) === own.id ? "--initial-cluster" : "--initial-cluster-token";
+    computeMemberId(urls, initialClusterToken) === own.id ? "--initial-cluster" : "--initial-cluster-token";
   return [
     error(
       "clusters_differ",
-      `${name} would create cluster ${formatId(listedClusterId(config))}, but the others are in ${formatId(running.clusterId)} ("cluster ID mismatch")`,
+      `${name} would create cluster ${formatId(computeListedClusterId(config))}, but the others are in ${formatId(running.clusterId)} ("cluster ID mismatch")`,
       `use the same ${flag} as the other members`,
     ),
   ];
@@ -114,10 +116,10 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
  * Returns a resolver for the member's network. Names in another network cannot be resolved here, so they are assumed to
  * match, and only scheme and port can differ.
  */
-function resolverFor({ network, hosts }: LaunchSite, urls: readonly string[]): AddressResolver {
+function chooseResolver({ network, hosts }: LaunchSite, urls: readonly string[]): AddressResolver {
   if (network === "local") return systemResolver;
   const isKnown = urls
-    .map(hostOf)
+    .map(getUrlHost)
     .every((host) => host !== SAMPLE_ADDRESS && (isIP(host) !== 0 || hosts?.has(host) === true));
   return { addresses: (host) => Promise.resolve([isKnown ? (hosts?.get(host) ?? host) : "HOST"]) };
 }
@@ -127,7 +129,7 @@ async function attempt(check: () => Promise<unknown>): Promise<readonly Finding[
     await check();
     return [];
   } catch (failure) {
-    const { code, message } = expectedFailure(failure);
+    const { code, message } = requireExpectedError(failure);
     const [ownCode, fix] = FINDINGS[code] ?? [code, AS_PRINTED];
     return [error(ownCode, message, fix)];
   }

@@ -5,8 +5,8 @@ import type { JoinCommand } from "#agent/member/read-join-command.ts";
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { errorFrom, unchecked } from "../finding.ts";
-import { expectedFailure } from "../node-messages.ts";
+import { toErrorFinding, unchecked } from "../finding.ts";
+import { requireExpectedError } from "../node-messages.ts";
 import { type InspectedSettings, readNode } from "../read-node.ts";
 import { toLocalCommand } from "./joiner.ts";
 import { tryMemberSecret } from "./secret.ts";
@@ -18,7 +18,7 @@ export async function tryDefaults(
   const { join, launch } = given;
   if (!join?.hasJoinUrl) return given;
   const { url, key, findings } = tryMemberSecret(join.settings.token, launch);
-  const node = await placeMachine(given, join);
+  const node = await applyMachineDefaults(given, join);
   return {
     ...node,
     config: node.config && { ...node.config, discovery: url },
@@ -27,7 +27,7 @@ export async function tryDefaults(
   };
 }
 
-async function placeMachine(given: InspectedSettings, join: JoinCommand): Promise<InspectedSettings> {
+async function applyMachineDefaults(given: InspectedSettings, join: JoinCommand): Promise<InspectedSettings> {
   const { launch } = given;
   const { site } = launch;
   if (site.network !== "local")
@@ -40,10 +40,10 @@ async function placeMachine(given: InspectedSettings, join: JoinCommand): Promis
     const { command } = await prepareMachine(toLocalCommand(join, launch), context);
     return readNode(launch, command);
   } catch (thrown) {
-    const failure = expectedFailure(thrown);
+    const failure = requireExpectedError(thrown);
     const finding =
       failure.code === "no_address" || thrown instanceof UsageError
-        ? errorFrom("flags_refused", failure)
+        ? toErrorFinding("flags_refused", failure)
         : unchecked(
             "settings_not_visible",
             `doctor cannot tell which name and address the machine would choose: ${failure.problem}`,

@@ -5,8 +5,8 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { deriveClientTls } from "#agent/operator/derived-client-tls.ts";
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
-import { warnOfIgnoredTls } from "#node/member/listeners.ts";
-import { isEmpty, openTlsSide } from "#node/member/node-tls.ts";
+import { warnAboutIgnoredTls } from "#node/member/listeners.ts";
+import { hasNoCertificate, openTlsSide } from "#node/member/node-tls.ts";
 import { openAuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
@@ -14,7 +14,7 @@ import { type ClientTls, NO_TLS } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
-import { expectedFailure, nodeWarning, warningsTo } from "../node-messages.ts";
+import { createWarningLogger, requireExpectedError, toWarningFinding } from "../node-messages.ts";
 
 export const TLS_FILES = [
   "certFile",
@@ -77,19 +77,19 @@ export async function tryFiles(
   const config = withLocalPaths(given, site);
   const findings = [...tryOtherFiles(given, site)];
   const certificates: OwnCertificate[] = [];
-  const logger = warningsTo((message, fields) => findings.push(nodeWarning(message, fields)));
+  const logger = createWarningLogger((message, fields) => findings.push(toWarningFinding(message, fields)));
   const open = async (side: "client" | "peer", urls: NodeConfig["listenPeerUrls"]): Promise<ClientTls> => {
     const flags: TlsFlags = given[`${side}Tls`];
-    warnOfIgnoredTls(
+    warnAboutIgnoredTls(
       side,
       urls,
-      { certificate: !isEmpty(flags), clientCertAuth: flags.clientCertAuth },
+      { certificate: !hasNoCertificate(flags), clientCertAuth: flags.clientCertAuth },
       logger,
     );
     if (derived[side])
       return derived.key === undefined ? openTlsFiles(NO_TLS) : deriveClientTls(derived.key, `${side} CA`);
     // Do not open a side with auto TLS, because that would write a certificate.
-    if (flags.autoTls && isEmpty(flags)) return openTlsFiles(NO_TLS, true);
+    if (flags.autoTls && hasNoCertificate(flags)) return openTlsFiles(NO_TLS, true);
     const hidden = TLS_FILES.map((key) => flags[key]).filter(
       (path) => path !== "" && site.localPath(path) === undefined,
     );
@@ -114,7 +114,7 @@ export async function tryFiles(
       findings.push(
         error(
           "certificate_unusable",
-          expectedFailure(failure).message,
+          requireExpectedError(failure).message,
           "use a certificate and its matching key, both in PEM format; `quorate pki` creates them",
         ),
       );
@@ -159,6 +159,6 @@ function* tryOtherFiles(
       () => {},
     );
   } catch (failure) {
-    yield error("flags_refused", expectedFailure(failure).message, "correct --auth-token");
+    yield error("flags_refused", requireExpectedError(failure).message, "correct --auth-token");
   }
 }

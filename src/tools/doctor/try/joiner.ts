@@ -6,24 +6,29 @@ import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settin
 import type { JoinCommand } from "#agent/member/read-join-command.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Launch } from "../files/launch.ts";
+import type { InspectedLaunch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
-import { expectedFailure } from "../node-messages.ts";
-import { serviceTlsOf } from "../read-wrapper.ts";
+import { requireExpectedError } from "../node-messages.ts";
+import { findServiceTlsFiles } from "../read-wrapper.ts";
 import { withLocalPaths } from "./files.ts";
 
 const IF_IT_FAILS = "see `quorate docs cluster/replace if-it-fails`";
 
 /** Translates the member's paths to those on this machine. */
-export function toLocalCommand(join: JoinCommand, launch: Launch): JoinCommand {
-  const local = (path: string): string => path && (launch.site.localPath(path) ?? path);
+export function toLocalCommand(join: JoinCommand, launch: InspectedLaunch): JoinCommand {
+  const toLocalPath = (path: string): string => path && (launch.site.localPath(path) ?? path);
   const config = withLocalPaths(join.config, launch.site);
   const { credentials: given, token } = join.settings;
   const settings: AgentSettings = {
     ...join.settings,
     member: toMemberSettings(config),
-    credentials: { ...given, cacert: local(given.cacert), cert: local(given.cert), key: local(given.key) },
-    token: { ...token, secretFile: local(token.secretFile), tls: serviceTlsOf(config, launch) },
+    credentials: {
+      ...given,
+      cacert: toLocalPath(given.cacert),
+      cert: toLocalPath(given.cert),
+      key: toLocalPath(given.key),
+    },
+    token: { ...token, secretFile: toLocalPath(token.secretFile), tls: findServiceTlsFiles(config, launch) },
   };
   return { ...join, config, settings };
 }
@@ -31,17 +36,17 @@ export function toLocalCommand(join: JoinCommand, launch: Launch): JoinCommand {
 export async function tryJoiner(
   join: JoinCommand,
   config: NodeConfig,
-  launch: Launch,
+  launch: InspectedLaunch,
 ): Promise<ReportSection> {
   try {
     const explanation = await explainJoin(toLocalCommand(join, launch), silentLogger);
     return {
       name: "join",
       seen: explanation.lines.slice(1).join("; "),
-      findings: [findingOf(config.name, explanation)],
+      findings: [toFinding(config.name, explanation)],
     };
   } catch (failure) {
-    const what = `${config.name} cannot join now: ${expectedFailure(failure).message}`;
+    const what = `${config.name} cannot join now: ${requireExpectedError(failure).message}`;
     return {
       name: "join",
       seen: "",
@@ -50,7 +55,7 @@ export async function tryJoiner(
   }
 }
 
-function findingOf(name: string, { type, lines: [decision] }: Explanation): Finding {
+function toFinding(name: string, { type, lines: [decision] }: Explanation): Finding {
   const what = `${name} has no data, and its decision is: ${decision}`;
   if (type === "full")
     return error(

@@ -2,12 +2,12 @@
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { addressOf, type ListenerPlan, planClientListeners } from "#node/member/listeners.ts";
+import { type ListenerPlan, planClientListeners, toListenAddress } from "#node/member/listeners.ts";
 import { listen } from "#wire/server/listen.ts";
 import type { DiskFacts } from "../ask/disk.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
-import { expectedFailure } from "../node-messages.ts";
-import { listensOn, listProcesses, type Process } from "../processes.ts";
+import { requireExpectedError } from "../node-messages.ts";
+import { isListeningOn, listProcesses, type Process } from "../processes.ts";
 
 export interface ListenResult {
   /** The member's process, if the member already runs. */
@@ -31,11 +31,11 @@ export async function tryListen(
 ): Promise<ListenResult> {
   let listeners: readonly Listener[];
   try {
-    listeners = listenersOf(config, isProxy);
+    listeners = planListeners(config, isProxy);
   } catch (failure) {
     return {
       pid: undefined,
-      findings: [error("listen_failed", expectedFailure(failure).message, OWN_PORTS)],
+      findings: [error("listen_failed", requireExpectedError(failure).message, OWN_PORTS)],
     };
   }
   const failures = await bindAll(listeners);
@@ -47,7 +47,7 @@ export async function tryListen(
     (isRegistered && each.isQuorateNode) ||
     ((disk?.kind === "proxy" || disk?.kind === "both") && isEtcd(each));
   const own = processes.find(
-    (each) => isMember(each) && listeners.some(({ address }) => listensOn(each, address)),
+    (each) => isMember(each) && listeners.some(({ address }) => isListeningOn(each, address)),
   );
   const findings = failures.flatMap(({ listener, code, message }): Finding[] => {
     const { address, namedBy } = listener;
@@ -61,9 +61,9 @@ export async function tryListen(
             : "correct the URL",
         ),
       ];
-    const holders = processes.filter((each) => listensOn(each, address));
+    const holders = processes.filter((each) => isListeningOn(each, address));
     if (own !== undefined && holders.includes(own)) return [];
-    const twin = listeners.find(
+    const overlapping = listeners.find(
       (other) =>
         other !== listener &&
         "port" in other.address &&
@@ -71,8 +71,8 @@ export async function tryListen(
         other.address.port === address.port &&
         failures.every((each) => each.listener !== other),
     );
-    if (twin !== undefined && holders.length === 0)
-      return [error("port_in_use", `${namedBy} overlaps with ${twin.namedBy}`, OWN_PORTS)];
+    if (overlapping !== undefined && holders.length === 0)
+      return [error("port_in_use", `${namedBy} overlaps with ${overlapping.namedBy}`, OWN_PORTS)];
     // A start replaces a socket file that nothing listens on.
     if ("path" in address && holders.length === 0) return [];
     const show = "port" in address ? `\`sudo ss -ltnp 'sport = :${address.port}'\`` : "`sudo ss -lxp`";
@@ -114,13 +114,13 @@ const OWN_PORTS = "give each listen URL its own port; 0.0.0.0 already includes 1
 const describe = ({ name, pid }: Process): string => `${name} (process ${pid})`;
 const isEtcd = ({ name, isQuorateNode }: Process): boolean => isQuorateNode || name.startsWith("etcd");
 
-function listenersOf(config: NodeConfig, isProxy: boolean): readonly Listener[] {
-  const named = (flag: string, urls: NodeConfig["listenPeerUrls"]): Listener[] =>
-    urls.map((url) => ({ address: addressOf(url), namedBy: `${flag} ${url.text}` }));
+function planListeners(config: NodeConfig, isProxy: boolean): readonly Listener[] {
+  const toListeners = (flag: string, urls: NodeConfig["listenPeerUrls"]): Listener[] =>
+    urls.map((url) => ({ address: toListenAddress(url), namedBy: `${flag} ${url.text}` }));
   return [
-    ...named("--listen-peer-urls", isProxy ? [] : config.listenPeerUrls),
+    ...toListeners("--listen-peer-urls", isProxy ? [] : config.listenPeerUrls),
     ...planClientListeners(config, true),
-    ...named("--listen-metrics-urls", config.listenMetricsUrls),
+    ...toListeners("--listen-metrics-urls", config.listenMetricsUrls),
   ];
 }
 
@@ -150,7 +150,7 @@ async function bindAll(listeners: readonly Listener[]): Promise<readonly BindFai
       await listen(server, listener);
       servers.push(server);
     } catch (failure) {
-      const { cause, message } = expectedFailure(failure);
+      const { cause, message } = requireExpectedError(failure);
       failures.push({ listener, code: (cause as NodeJS.ErrnoException).code, message });
     }
   }

@@ -1,14 +1,14 @@
 /** Reads a join URL. Findings never quote it, because it contains the secret. */
 
 import { accessSync, constants } from "node:fs";
-import type { TokenSettings } from "#agent/member/agent-settings.ts";
+import type { AgentTokenSettings } from "#agent/member/agent-settings.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
-import { codeOf } from "#lib/errors.ts";
+import { getErrorCode } from "#lib/errors.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { Launch } from "../files/launch.ts";
-import { errorFrom, type Finding, unchecked } from "../finding.ts";
-import { expectedFailure } from "../node-messages.ts";
+import type { InspectedLaunch } from "../files/launch.ts";
+import { type Finding, toErrorFinding, unchecked } from "../finding.ts";
+import { requireExpectedError } from "../node-messages.ts";
 
 export interface TriedSecret {
   /** The URL of the token's page. Empty if there is no key. */
@@ -26,7 +26,7 @@ export function trySecret(readText: () => string, previous: string | undefined):
   try {
     return { ...requireJoinUrl(readText(), previous), findings: [] };
   } catch (failure) {
-    return { url: "", findings: [errorFrom("token_secret", expectedFailure(failure))] };
+    return { url: "", findings: [toErrorFinding("token_secret", requireExpectedError(failure))] };
   }
 }
 
@@ -35,8 +35,8 @@ export function trySecret(readText: () => string, previous: string | undefined):
  * translated to this machine's.
  */
 export function tryMemberSecret(
-  { joinUrl, previousJoinUrl, secretFile }: TokenSettings,
-  { site }: Launch,
+  { joinUrl, previousJoinUrl, secretFile }: AgentTokenSettings,
+  { site }: InspectedLaunch,
 ): TriedSecret {
   const text = joinUrl ?? site.embedded?.get(secretFile);
   if (text !== undefined) return trySecret(() => text, previousJoinUrl);
@@ -58,6 +58,6 @@ function isHidden(path: string): boolean {
     accessSync(path, constants.R_OK);
     return false;
   } catch (failure) {
-    return codeOf(failure) === "EACCES" || path.startsWith("/run/credentials/");
+    return getErrorCode(failure) === "EACCES" || path.startsWith("/run/credentials/");
   }
 }

@@ -3,12 +3,12 @@
  * reverse DNS name of the connecting address.
  */
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { alternativeNames } from "#wire/pki/host-name.ts";
+import { parseAlternativeNames } from "#wire/pki/host-name.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";
-import { addressesOf } from "../dns-query.ts";
+import { resolveHost } from "../dns-query.ts";
 import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
-import { hostOf } from "../hosts.ts";
+import { getUrlHost } from "../hosts.ts";
 import type { OwnCertificate } from "./files.ts";
 
 const FIX =
@@ -20,15 +20,15 @@ export async function tryWildcard(
   { network }: Pick<LaunchSite, "network">,
 ): Promise<readonly Finding[]> {
   const own = certificates.find(({ side }) => side === "peer");
-  const hosts = advertisePeerUrls.filter((url) => url.startsWith("https:")).map(hostOf);
+  const hosts = advertisePeerUrls.filter((url) => url.startsWith("https:")).map(getUrlHost);
   const isChecked =
     (peerTls.clientCertAuth || peerTls.trustedCaFile !== "") && !peerTls.skipClientSanVerification;
   if (own === undefined || hosts.length === 0 || !isChecked || peerTls.clientCertFile !== "") return [];
-  const { dns, ip } = alternativeNames(own.certificate);
+  const { dns, ip } = parseAlternativeNames(own.certificate);
   const wildcard = dns.find((name) => name.startsWith("*."));
   if (wildcard === undefined || hosts.some((host) => dns.includes(host) || ip.includes(host))) return [];
   const what = `${own.file} (--peer-cert-file) names this member only as ${JSON.stringify(wildcard)}`;
-  const addresses = network === "local" ? (await Promise.all(hosts.map(addressesOf))).flat() : [];
+  const addresses = network === "local" ? (await Promise.all(hosts.map(resolveHost))).flat() : [];
   if (addresses.length === 0)
     return ip.length > 0
       ? []

@@ -4,7 +4,7 @@ import { RefusedError } from "#lib/errors.ts";
 import type { Child } from "../child.ts";
 import type { ClusterFolder } from "../folder.ts";
 import type { LocalCluster } from "../local-cluster.ts";
-import { clientUrl } from "../plan.ts";
+import { formatClientUrl } from "../plan.ts";
 import { checkSurvivors } from "./check-survivors.ts";
 import { describeProgress } from "./describe-progress.ts";
 import type { SignedAccess } from "./signed-access.ts";
@@ -29,7 +29,7 @@ export class Destroyer {
   /**
    * Replaces a machine, and resolves to its name once the replacement is a voter. The replacement has the same name and
    * ports, so that clients keep their endpoints.
-   * @param given A machine's name, or `leader`.
+   * @param given A machine's name, or `findLeader`.
    * @throws RefusedError if nothing was destroyed; EnvironmentError cannot_form, folder, timeout.
    */
   async destroy(given: string, note?: Note): Promise<string> {
@@ -41,7 +41,7 @@ export class Destroyer {
     }
     this.#isBusy = true;
     try {
-      const name = given === "leader" ? await this.#cluster.leader() : given;
+      const name = given === "leader" ? await this.#cluster.findLeader() : given;
       await this.#replace(name, note);
       return name;
     } finally {
@@ -60,22 +60,25 @@ export class Destroyer {
     const child = supervisor.children.get(name);
     if (child === undefined) throw new RefusedError("wrong_state", `${name} has not started yet`);
     const others = plan.members.filter((each) => each !== member);
-    checkSurvivors(name, await Promise.all(others.map((each) => this.#access.countVoters(clientUrl(each)))));
+    checkSurvivors(
+      name,
+      await Promise.all(others.map((each) => this.#access.countVoters(formatClientUrl(each)))),
+    );
 
-    supervisor.refuseIfStopped();
+    supervisor.checkNotStopped();
     await child.end("SIGKILL");
-    supervisor.refuseIfStopped();
+    supervisor.checkNotStopped();
     this.#folder.removeData(name);
     child.start();
     note?.(`${name} was destroyed with its disk; a blank machine starts in its place`);
-    await this.#untilJoined(child, clientUrl(member), note);
+    await this.#waitUntilJoined(child, formatClientUrl(member), note);
   }
 
-  async #untilJoined(child: Child, url: string, note: Note | undefined): Promise<void> {
+  async #waitUntilJoined(child: Child, url: string, note: Note | undefined): Promise<void> {
     const { supervisor } = this.#cluster;
     const began = performance.now();
     const noted = new Set<string>();
-    await supervisor.until(`the new ${child.name} did not join`, [child], async () => {
+    await supervisor.waitFor(`the new ${child.name} did not join`, [child], async () => {
       if (child.state.type === "ended") throw supervisor.exitError(child);
       await pause(POLL_MS);
       const hasJoined = child.isListening() ? await this.#access.probeRead(url) : undefined;

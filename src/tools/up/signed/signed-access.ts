@@ -3,15 +3,15 @@ import { readFileSync } from "node:fs";
 import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { EnvironmentError, messageOf } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { CertificateAccess } from "../certificate-access.ts";
-import type { ClusterAccess } from "../cluster-access.ts";
 import type { ClusterFolder } from "../folder.ts";
-import { type Plan, serviceUrl } from "../plan.ts";
+import type { LocalClusterAccess } from "../local-cluster-access.ts";
+import { formatServiceUrl, type Plan } from "../plan.ts";
 
-export class SignedAccess extends CertificateAccess implements ClusterAccess {
+export class SignedAccess extends CertificateAccess implements LocalClusterAccess {
   readonly #folder: ClusterFolder;
   #joinUrl = "";
 
@@ -33,7 +33,10 @@ export class SignedAccess extends CertificateAccess implements ClusterAccess {
   async openToken(plan: Plan): Promise<string> {
     const folder = this.#folder;
     if (plan.discoveryUrl === "") {
-      const created = await new DiscoveryClient(serviceUrl(plan)).create({ size: plan.size, signed: true });
+      const created = await new DiscoveryClient(formatServiceUrl(plan)).create({
+        size: plan.size,
+        signed: true,
+      });
       folder.writeCredential("join-url", `${created.url}\n`);
     }
     const { text, url, key } = loadJoinUrl(folder, plan);
@@ -55,7 +58,7 @@ function loadJoinUrl(folder: ClusterFolder, plan: Plan): { text: string; url: st
     const { url, key } = requireJoinUrl(text);
     if (plan.discoveryUrl === "" || plan.discoveryUrl === url) return { text, url, key };
   } catch (error) {
-    problem = messageOf(error);
+    problem = getErrorMessage(error);
   }
   throw new EnvironmentError("folder", `cannot use ${file}: ${problem}`, {
     advice: `put the cluster's join URL back into that file, or delete ${folder.path} to start over`,

@@ -1,8 +1,8 @@
 /** The address and certificate name of a connection's client, computed on first use. */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { remoteOf } from "#lib/host-port.ts";
-import { commonNameOf } from "#wire/pki/common-name.ts";
+import { formatRemoteAddress } from "#lib/host-port.ts";
+import { getCommonName } from "#wire/pki/common-name.ts";
 
 export class ClientIdentity {
   readonly #socket: Socket;
@@ -16,18 +16,18 @@ export class ClientIdentity {
 
   /** For example `127.0.0.1:51234`. Empty for a Unix socket, or if the socket closed before the first use. */
   get address(): string {
-    this.#address ??= remoteOf(this.#socket);
+    this.#address ??= formatRemoteAddress(this.#socket);
     return this.#address;
   }
 
   /** The certificate's common name, or the last one if it has several. */
   get commonName(): string | undefined {
-    if (this.#commonName === undefined) this.#commonName = verifiedNameOf(this.#socket) ?? null;
+    if (this.#commonName === undefined) this.#commonName = getVerifiedCommonName(this.#socket) ?? null;
     return this.#commonName ?? undefined;
   }
 }
 
-function verifiedNameOf(socket: Socket | TLSSocket): string | undefined {
+function getVerifiedCommonName(socket: Socket | TLSSocket): string | undefined {
   if (!("getPeerX509Certificate" in socket) || !socket.authorized) return undefined;
-  return commonNameOf(socket.getPeerCertificate());
+  return getCommonName(socket.getPeerCertificate());
 }

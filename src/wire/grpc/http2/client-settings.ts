@@ -1,5 +1,5 @@
 /** Parses and validates a client's SETTINGS frame. Pure. Source: RFC 9113 §6.5. */
-import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, Setting, WINDOW_MAX } from "./http2.ts";
+import { ConnectionError, FRAME_BYTES_MAX, Http2ErrorCode, Setting, WINDOW_MAX } from "./http2.ts";
 
 const SETTING_BYTES = 6;
 const LARGEST_FRAME_BYTES_MAX = 0xff_ffff;
@@ -14,7 +14,7 @@ interface ClientSettings {
 /** Parses the payload of a SETTINGS frame. @throws ConnectionError */
 export function readSettings(payload: Uint8Array): ClientSettings {
   if (payload.length % SETTING_BYTES !== 0) {
-    throw new ConnectionError(ErrorCode.frameSizeError, `SETTINGS of ${payload.length} bytes`);
+    throw new ConnectionError(Http2ErrorCode.frameSizeError, `SETTINGS of ${payload.length} bytes`);
   }
   const settings: ClientSettings = {};
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
@@ -25,17 +25,20 @@ export function readSettings(payload: Uint8Array): ClientSettings {
         settings.headerTableSize = value;
         break;
       case Setting.enablePush:
-        if (value > 1) throw badValue("SETTINGS_ENABLE_PUSH", value);
+        if (value > 1) throw invalidSettingError("SETTINGS_ENABLE_PUSH", value);
         break;
       case Setting.initialWindowSize:
         if (value > WINDOW_MAX) {
-          throw new ConnectionError(ErrorCode.flowControlError, `SETTINGS_INITIAL_WINDOW_SIZE is ${value}`);
+          throw new ConnectionError(
+            Http2ErrorCode.flowControlError,
+            `SETTINGS_INITIAL_WINDOW_SIZE is ${value}`,
+          );
         }
         settings.initialWindowSize = value;
         break;
       case Setting.maxFrameSize:
         if (value < FRAME_BYTES_MAX || value > LARGEST_FRAME_BYTES_MAX) {
-          throw badValue("SETTINGS_MAX_FRAME_SIZE", value);
+          throw invalidSettingError("SETTINGS_MAX_FRAME_SIZE", value);
         }
         settings.maxFrameSize = value;
         break;
@@ -46,6 +49,6 @@ export function readSettings(payload: Uint8Array): ClientSettings {
   return settings;
 }
 
-function badValue(name: string, value: number): ConnectionError {
-  return new ConnectionError(ErrorCode.protocolError, `${name} is ${value}`);
+function invalidSettingError(name: string, value: number): ConnectionError {
+  return new ConnectionError(Http2ErrorCode.protocolError, `${name} is ${value}`);
 }

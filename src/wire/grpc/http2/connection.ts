@@ -6,14 +6,14 @@
 import type { Socket } from "node:net";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
-import { type Lane, laneOf } from "#lib/limits/scheduler.ts";
-import { type Account, accountOf, type Meter } from "#lib/limits/slow-client-budget.ts";
+import { getLane, type Lane } from "#lib/limits/scheduler.ts";
+import { type BudgetAccount, getBudgetAccount, type Meter } from "#lib/limits/slow-client-budget.ts";
 import type { RequestHead } from "../request-head.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import { type FrameContext, FrameHandler } from "./frame-handler.ts";
 import { FrameReader } from "./frame-reader.ts";
-import { ConnectionError, ErrorCode, Setting, STREAM_ID_MAX } from "./http2.ts";
+import { ConnectionError, Http2ErrorCode, Setting, STREAM_ID_MAX } from "./http2.ts";
 import { Keepalive, type KeepaliveTimes } from "./keepalive.ts";
 import { ReceiveBudget } from "./receive-budget.ts";
 import { Sender } from "./sender.ts";
@@ -41,12 +41,12 @@ export interface ConnectionHost {
   /** The connections update this count. */
   readonly open: StreamCount;
   /** Returns the client's limit on open streams, if it has one. */
-  readonly slotsOf: ((socket: Socket) => ClientSlots | undefined) | undefined;
+  readonly getSlots: ((socket: Socket) => ClientSlots | undefined) | undefined;
   /** Creates the stream for a request. @param head undefined if the headers were too large. */
   accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream;
-  closed(connection: Http2Connection): void;
+  onClose(connection: Http2Connection): void;
   /** Called when a connection fails. `error` is a ConnectionError if the client violated the protocol. */
-  failed(connection: Http2Connection, error: Error): void;
+  onError(connection: Http2Connection, error: Error): void;
   /** Called with an unexpected exception, which ends its connection only. */
   onBug(error: unknown): void;
 }
@@ -61,7 +61,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   readonly budget: ReceiveBudget;
   readonly client: ClientIdentity;
   readonly headerListBytesMax: number;
-  readonly account: Account | undefined;
+  readonly account: BudgetAccount | undefined;
   /** The size of the messages that are being compressed. */
   compressingBytes = 0;
   now: number;
@@ -85,18 +85,18 @@ export class Http2Connection implements FrameContext, StreamHost {
   /** @param now A `performance.now()` value, like all times in this module. */
   constructor(socket: Socket, host: ConnectionHost, now: number) {
     this.socket = socket;
-    this.lane = laneOf(socket);
+    this.lane = getLane(socket);
     this.#host = host;
     this.now = now;
     this.#startedAt = now;
     this.headerListBytesMax = host.headerListBytesMax;
     this.sender = new Sender(socket);
-    this.streams = new StreamTable(host.streamsMax, host.open, host.slotsOf?.(socket));
+    this.streams = new StreamTable(host.streamsMax, host.open, host.getSlots?.(socket));
     this.guard = new FloodGuard(now);
     this.keepalive = new Keepalive(host.keepalive, now);
     this.budget = new ReceiveBudget();
-    this.account = accountOf(socket);
-    this.#meter = this.account?.meter(
+    this.account = getBudgetAccount(socket);
+    this.#meter = this.account?.addMeter(
       () =>
         this.sender.queuedBytes +
         this.sender.output.pendingBytes +
@@ -104,11 +104,11 @@ export class Http2Connection implements FrameContext, StreamHost {
         socket.writableLength +
         this.#headBytes,
     );
-    this.#receiveMeter = this.account?.meter(() => this.budget.heldBytes, false);
+    this.#receiveMeter = this.account?.addMeter(() => this.budget.heldBytes, false);
     this.client = new ClientIdentity(socket);
     this.#handler = new FrameHandler(this);
     this.#reader = new FrameReader(this.#handler);
-    this.sender.settings([
+    this.sender.sendSettings([
       [Setting.maxConcurrentStreams, host.streamsMax],
       [Setting.maxHeaderListSize, host.headerListBytesMax],
     ]);
@@ -116,11 +116,11 @@ export class Http2Connection implements FrameContext, StreamHost {
     // HTTP/2 has no use for a half-open connection.
     socket.allowHalfOpen = false;
     socket.on("data", (chunk) => this.#read(chunk));
-    socket.on("drain", () => this.#drained());
-    socket.on("error", (error) => host.failed(this, error));
+    socket.on("drain", () => this.#handleDrain());
+    socket.on("error", (error) => host.onError(this, error));
     socket.on("close", () => {
       this.#markClosed();
-      host.closed(this);
+      host.onClose(this);
     });
     this.scheduleFlush();
     socket.resume();
@@ -150,17 +150,17 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.sender.forget(stream);
     if (stream.heldBytes > 0) stream.release(stream.heldBytes);
     if (mayStillReceive) this.streams.remember(stream.id);
-    stream.closed();
+    stream.handleClose();
     this.#finishIfDrained();
   }
 
-  pingAnswered(data: Uint8Array): boolean {
+  handlePingAck(data: Uint8Array): boolean {
     if (data.every((byte) => byte === 0)) return true;
     if (this.#state !== "draining" || !GOAWAY_PING.every((byte, at) => byte === data[at])) return false;
     if (this.#isLastIdKnown) return true;
     this.#isLastIdKnown = true;
     this.streams.lastServedId = this.streams.lastId;
-    this.sender.goAway(this.streams.lastId, ErrorCode.noError, NOTHING);
+    this.sender.sendGoAway(this.streams.lastId, Http2ErrorCode.noError, NOTHING);
     this.#finishIfDrained();
     return true;
   }
@@ -170,8 +170,8 @@ export class Http2Connection implements FrameContext, StreamHost {
     if (this.#state !== "open") return;
     this.#state = "draining";
     // Requests may still be in transit. They arrive before the ping's acknowledgement (RFC 9113 §6.8).
-    this.sender.goAway(STREAM_ID_MAX, ErrorCode.noError, utf8Encode("graceful_stop"));
-    this.sender.ping(GOAWAY_PING, false);
+    this.sender.sendGoAway(STREAM_ID_MAX, Http2ErrorCode.noError, utf8Encode("graceful_stop"));
+    this.sender.sendPing(GOAWAY_PING, false);
     this.scheduleFlush();
   }
 
@@ -180,13 +180,13 @@ export class Http2Connection implements FrameContext, StreamHost {
     if (this.#state === "closed") return;
     this.now = now;
     if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {
-      this.#fail(new ConnectionError(ErrorCode.settingsTimeout, "no SETTINGS frame received"));
+      this.#fail(new ConnectionError(Http2ErrorCode.settingsTimeout, "no SETTINGS frame received"));
       return;
     }
-    const due = this.keepalive.due(now);
+    const due = this.keepalive.getDueAction(now);
     if (due === "close") this.destroy();
     else if (due === "ping") {
-      this.sender.ping(KEEPALIVE_PING, false);
+      this.sender.sendPing(KEEPALIVE_PING, false);
       this.scheduleFlush();
     }
   }
@@ -199,7 +199,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   #read(chunk: Uint8Array): void {
     if (this.#state === "closed") return;
     this.now = performance.now();
-    this.keepalive.received(this.now);
+    this.keepalive.recordInput(this.now);
     if (!this.lane.takeTurn()) {
       this.#readLater(chunk);
       return;
@@ -228,7 +228,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   #readLater(rest: Uint8Array): void {
     this.#isWaitingForTurn = true;
     this.socket.pause().unshift(rest);
-    this.lane.later(() => {
+    this.lane.runLater(() => {
       this.#isWaitingForTurn = false;
       if (!this.#isPaused) this.socket.resume();
     });
@@ -251,7 +251,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#isFlushScheduled = false;
     this.#meter?.update();
     this.#receiveMeter?.update();
-    if (socket.writableLength === 0) guard.drained();
+    if (socket.writableLength === 0) guard.markDrained();
     // Pause only if the socket is really full. TLS reports completed writes late, and a socket that was never full does
     // not emit the `drain` event that would end the pause.
     else if (guard.isBacklogged && socket.writableNeedDrain && !this.#isPaused) {
@@ -267,7 +267,7 @@ export class Http2Connection implements FrameContext, StreamHost {
   #maySendMore(): boolean {
     if (this.lane.takeTurn()) return true;
     if (!this.#hasSendTurn)
-      this.lane.later(() => {
+      this.lane.runLater(() => {
         this.#hasSendTurn = false;
         this.#flush();
       });
@@ -275,8 +275,8 @@ export class Http2Connection implements FrameContext, StreamHost {
     return false;
   }
 
-  #drained(): void {
-    this.guard.drained();
+  #handleDrain(): void {
+    this.guard.markDrained();
     if (this.#isPaused && this.#state !== "closed") {
       this.#isPaused = false;
       if (!this.#isWaitingForTurn) this.socket.resume();
@@ -301,8 +301,8 @@ export class Http2Connection implements FrameContext, StreamHost {
 
   #fail(error: ConnectionError): void {
     if (this.#state === "closed") return;
-    this.sender.goAway(this.streams.lastId, error.code, utf8Encode(error.message));
-    this.#host.failed(this, error);
+    this.sender.sendGoAway(this.streams.lastId, error.code, utf8Encode(error.message));
+    this.#host.onError(this, error);
     this.#end();
     this.#linger();
   }
@@ -329,7 +329,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#state = "closed";
     for (const stream of this.streams.values()) {
       this.remove(stream, false);
-      stream.lost();
+      stream.handleAbort();
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
-import { ConnectionError, ErrorCode } from "./http2.ts";
+import { ConnectionError, Http2ErrorCode } from "./http2.ts";
 
 /** The limit on streams that a client resets or makes the server reset. */
 const RESETS = { burst: 10_000, perSecond: 1000 } as const;
@@ -25,7 +25,7 @@ export class FloodGuard {
   }
 
   /** Counts a reset that the client sent or caused. */
-  reset(now: number, cost = 1): void {
+  countReset(now: number, cost = 1): void {
     if (!this.#resets.take(now, cost)) throw enhanceYourCalm("too many streams were reset");
   }
 
@@ -33,17 +33,17 @@ export class FloodGuard {
    * Counts a frame that does not advance any request.
    * @param cost The cost relative to the cheapest frame.
    */
-  idleFrame(now: number, cost = 1): void {
+  countIdleFrame(now: number, cost = 1): void {
     if (!this.#idleFrames.take(now, cost)) throw enhanceYourCalm("too many frames without a request");
   }
 
   /** Counts control frames written in reply to the client. */
-  wroteControl(bytes: number): void {
+  countControlBytes(bytes: number): void {
     this.#controlBytes += bytes;
   }
 
   /** Notes that all output has been sent. */
-  drained(): void {
+  markDrained(): void {
     this.#controlBytes = 0;
   }
 
@@ -54,5 +54,5 @@ export class FloodGuard {
 }
 
 function enhanceYourCalm(message: string): ConnectionError {
-  return new ConnectionError(ErrorCode.enhanceYourCalm, message);
+  return new ConnectionError(Http2ErrorCode.enhanceYourCalm, message);
 }

@@ -11,10 +11,10 @@ import { HeadCache } from "./head-cache.ts";
 import { HeaderBlock } from "./header-block.ts";
 import {
   ConnectionError,
-  ErrorCode,
-  FRAME_HEAD_BYTES,
+  FRAME_HEADER_BYTES,
   FrameFlag,
   FrameType,
+  Http2ErrorCode,
   INITIAL_WINDOW,
 } from "./http2.ts";
 import type { Keepalive } from "./keepalive.ts";
@@ -27,7 +27,7 @@ const CONNECTION_WINDOW = 4 * 1024 * 1024;
 /** SETTINGS costs more than other idle frames, because it can cause a scan of all streams. */
 const SETTINGS_COST = 10;
 const STREAMS_PER_COST = 100;
-const RST_STREAM_BYTES: number = FRAME_HEAD_BYTES + 4;
+const RST_STREAM_BYTES: number = FRAME_HEADER_BYTES + 4;
 
 /** The parts of a connection that frame handling needs. */
 export interface FrameContext {
@@ -43,7 +43,7 @@ export interface FrameContext {
   /** Closes a stream and drops its unsent output. @param mayStillReceive The client may send more frames on it. */
   remove(stream: Stream, mayStillReceive: boolean): void;
   /** Handles a ping acknowledgement. @returns false if the server did not send that ping. */
-  pingAnswered(data: Uint8Array): boolean;
+  handlePingAck(data: Uint8Array): boolean;
 }
 
 export class FrameHandler implements FrameSink {
@@ -73,41 +73,41 @@ export class FrameHandler implements FrameSink {
   }
 
   restoreWindow(): void {
-    this.#context.sender.windowUpdate(0, CONNECTION_WINDOW - this.#receiveWindow);
+    this.#context.sender.sendWindowUpdate(0, CONNECTION_WINDOW - this.#receiveWindow);
     this.#receiveWindow = CONNECTION_WINDOW;
   }
 
-  dataBegins(streamId: number, length: number): void {
+  onDataStart(streamId: number, length: number): void {
     this.#expectFrame(FrameType.data, 0);
     if (streamId === 0) throw protocolError("DATA on stream 0");
     this.#receiveWindow -= length;
     if (this.#receiveWindow < 0) {
-      throw new ConnectionError(ErrorCode.flowControlError, "DATA exceeds the connection's window");
+      throw new ConnectionError(Http2ErrorCode.flowControlError, "DATA exceeds the connection's window");
     }
     const stream = this.#context.streams.get(streamId);
     this.#dataStream = undefined;
     this.#isDataEmpty = length === 0;
-    if (stream === undefined) this.#notOpen(streamId, "DATA");
-    else if (stream.isRemoteEnded) this.#resetFor(stream, ErrorCode.streamClosed);
-    else if (length > stream.receiveWindow) this.#resetFor(stream, ErrorCode.flowControlError);
+    if (stream === undefined) this.#handleUnopenedStream(streamId, "DATA");
+    else if (stream.isRemoteEnded) this.#resetOpenStream(stream, Http2ErrorCode.streamClosed);
+    else if (length > stream.receiveWindow) this.#resetOpenStream(stream, Http2ErrorCode.flowControlError);
     else {
       stream.receiveWindow -= length;
       this.#dataStream = stream;
     }
   }
 
-  dataPiece(bytes: Uint8Array, from: number, to: number): void {
+  onData(bytes: Uint8Array, from: number, to: number): void {
     const stream = this.#dataStream;
     if (stream === undefined || stream.isClosed) return;
     stream.bodyBytes += to - from;
-    stream.received(bytes, from, to);
+    stream.handleData(bytes, from, to);
   }
 
-  dataEnds(isLast: boolean): void {
+  onDataEnd(isLast: boolean): void {
     const stream = this.#dataStream;
     this.#dataStream = undefined;
     // Many clients end every call with an empty frame, which does not count as idle.
-    if (this.#isDataEmpty && !(isLast && stream !== undefined)) this.#idleFrame();
+    if (this.#isDataEmpty && !(isLast && stream !== undefined)) this.#countIdleFrame();
     if (stream === undefined || stream.isClosed) return;
     if (isLast) this.#endBody(stream);
     else {
@@ -116,42 +116,42 @@ export class FrameHandler implements FrameSink {
     }
   }
 
-  frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
+  onFrame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     this.#expectFrame(type, flags);
     switch (type) {
       case FrameType.headers:
         if (streamId === 0) throw protocolError("HEADERS on stream 0");
-        this.#headers(this.#block.begin(flags, streamId, payload));
+        this.#handleHeaders(this.#block.begin(flags, streamId, payload));
         return;
       case FrameType.continuation:
-        this.#headers(this.#block.continue(flags, streamId, payload));
+        this.#handleHeaders(this.#block.continue(flags, streamId, payload));
         return;
       case FrameType.rstStream:
-        this.#rstStream(streamId, payload);
+        this.#handleRstStream(streamId, payload);
         return;
       case FrameType.settings:
-        this.#settings(flags, streamId, payload);
+        this.#handleSettings(flags, streamId, payload);
         return;
       case FrameType.ping:
-        this.#ping(flags, streamId, payload);
+        this.#handlePing(flags, streamId, payload);
         return;
       case FrameType.windowUpdate:
-        this.#windowUpdate(streamId, payload);
+        this.#handleWindowUpdate(streamId, payload);
         return;
       case FrameType.pushPromise:
         throw protocolError("PUSH_PROMISE from a client");
       case FrameType.priority:
         if (streamId === 0) throw protocolError("PRIORITY on stream 0");
         expectBytes(payload, 5, "PRIORITY");
-        this.#idleFrame();
+        this.#countIdleFrame();
         return;
       case FrameType.goAway:
         // The client opens no more streams, and closes the connection when it has its responses.
         if (streamId !== 0) throw protocolError("GOAWAY on a stream");
-        this.#idleFrame();
+        this.#countIdleFrame();
         return;
       default:
-        this.#idleFrame();
+        this.#countIdleFrame();
     }
   }
 
@@ -166,7 +166,7 @@ export class FrameHandler implements FrameSink {
   }
 
   /** Handles a complete header block. `block` is undefined if more CONTINUATION frames follow. */
-  #headers(block: Uint8Array | undefined): void {
+  #handleHeaders(block: Uint8Array | undefined): void {
     if (block === undefined) return;
     const { streamId, endsStream } = this.#block;
     const { streams } = this.#context;
@@ -178,87 +178,87 @@ export class FrameHandler implements FrameSink {
       return;
     }
     const stream = streams.get(streamId);
-    if (stream === undefined) this.#notOpen(streamId, "HEADERS");
-    else if (stream.isRemoteEnded) this.#resetFor(stream, ErrorCode.streamClosed);
+    if (stream === undefined) this.#handleUnopenedStream(streamId, "HEADERS");
+    else if (stream.isRemoteEnded) this.#resetOpenStream(stream, Http2ErrorCode.streamClosed);
     // Trailers must end the stream. Their content is ignored.
     else if (endsStream) this.#endBody(stream);
-    else this.#resetFor(stream, ErrorCode.protocolError);
+    else this.#resetOpenStream(stream, Http2ErrorCode.protocolError);
   }
 
   #begin(id: number, head: RequestHead | "malformed" | "tooLarge", endsStream: boolean): void {
     const { streams } = this.#context;
     if (id > streams.lastServedId) return;
-    if (head === "malformed") this.#refuse(id, ErrorCode.protocolError);
-    else if (streams.isFull) this.#refuse(id, ErrorCode.refusedStream);
+    if (head === "malformed") this.#rejectStream(id, Http2ErrorCode.protocolError);
+    else if (streams.isFull) this.#rejectStream(id, Http2ErrorCode.refusedStream);
     else {
       const stream = this.#context.accept(id, head === "tooLarge" ? undefined : head);
       streams.add(stream);
       stream.isRemoteEnded = endsStream;
-      stream.begun();
+      stream.handleOpen();
       if (endsStream && !stream.isClosed) this.#endBody(stream);
     }
   }
 
   #endBody(stream: Stream): void {
     if (stream.contentLength !== undefined && stream.contentLength !== stream.bodyBytes) {
-      this.#resetFor(stream, ErrorCode.protocolError);
+      this.#resetOpenStream(stream, Http2ErrorCode.protocolError);
       return;
     }
     stream.isRemoteEnded = true;
-    stream.receivedAll();
+    stream.handleEnd();
   }
 
-  #rstStream(streamId: number, payload: Uint8Array): void {
+  #handleRstStream(streamId: number, payload: Uint8Array): void {
     expectBytes(payload, 4, "RST_STREAM");
     if (streamId === 0) throw protocolError("RST_STREAM on stream 0");
     const { streams, guard, now } = this.#context;
     const stream = streams.get(streamId);
     if (stream === undefined) {
       if (streamId > streams.lastId) throw protocolError("RST_STREAM on a stream that was never opened");
-      this.#idleFrame();
+      this.#countIdleFrame();
       return;
     }
-    guard.reset(now, stream.resetCost);
+    guard.countReset(now, stream.resetCost);
     this.#context.remove(stream, false);
-    stream.lost();
+    stream.handleAbort();
   }
 
-  #settings(flags: number, streamId: number, payload: Uint8Array): void {
+  #handleSettings(flags: number, streamId: number, payload: Uint8Array): void {
     if (streamId !== 0) throw protocolError("SETTINGS on a stream");
     if ((flags & FrameFlag.ack) !== 0) {
       expectBytes(payload, 0, "an acknowledgement of SETTINGS");
-      this.#idleFrame();
+      this.#countIdleFrame();
       return;
     }
     this.hasSettings = true;
     const { sender, guard, streams, now } = this.#context;
-    guard.idleFrame(now, SETTINGS_COST + streams.size / STREAMS_PER_COST);
+    guard.countIdleFrame(now, SETTINGS_COST + streams.size / STREAMS_PER_COST);
     const { headerTableSize, initialWindowSize, maxFrameSize } = readSettings(payload);
     if (headerTableSize !== undefined) sender.encoder.limitTable(headerTableSize);
     if (maxFrameSize !== undefined) sender.setFrameBytesMax(maxFrameSize);
     if (initialWindowSize !== undefined) sender.setInitialWindow(initialWindowSize, streams.values());
     sender.acknowledgeSettings();
-    guard.wroteControl(FRAME_HEAD_BYTES);
+    guard.countControlBytes(FRAME_HEADER_BYTES);
   }
 
-  #ping(flags: number, streamId: number, payload: Uint8Array): void {
+  #handlePing(flags: number, streamId: number, payload: Uint8Array): void {
     if (streamId !== 0) throw protocolError("PING on a stream");
     expectBytes(payload, 8, "PING");
     const { sender, guard, keepalive, streams, now } = this.#context;
     if ((flags & FrameFlag.ack) !== 0) {
-      if (!this.#context.pingAnswered(payload)) this.#idleFrame();
+      if (!this.#context.handlePingAck(payload)) this.#countIdleFrame();
       return;
     }
     const hasSentSincePing = sender.hasSentSincePing;
     sender.hasSentSincePing = false;
-    if (!keepalive.clientPinged(now, streams.size > 0, hasSentSincePing)) {
-      throw new ConnectionError(ErrorCode.enhanceYourCalm, "too_many_pings");
+    if (!keepalive.recordClientPing(now, streams.size > 0, hasSentSincePing)) {
+      throw new ConnectionError(Http2ErrorCode.enhanceYourCalm, "too_many_pings");
     }
-    sender.ping(payload, true);
-    guard.wroteControl(FRAME_HEAD_BYTES + payload.length);
+    sender.sendPing(payload, true);
+    guard.countControlBytes(FRAME_HEADER_BYTES + payload.length);
   }
 
-  #windowUpdate(streamId: number, payload: Uint8Array): void {
+  #handleWindowUpdate(streamId: number, payload: Uint8Array): void {
     expectBytes(payload, 4, "WINDOW_UPDATE");
     const { sender, streams } = this.#context;
     const [b0 = 0, b1 = 0, b2 = 0, b3 = 0] = payload;
@@ -266,7 +266,7 @@ export class FrameHandler implements FrameSink {
     if (streamId === 0) {
       if (bytes === 0) throw protocolError("a WINDOW_UPDATE of 0");
       if (!sender.widen(bytes)) {
-        throw new ConnectionError(ErrorCode.flowControlError, "the connection's window is too large");
+        throw new ConnectionError(Http2ErrorCode.flowControlError, "the connection's window is too large");
       }
       return;
     }
@@ -276,53 +276,54 @@ export class FrameHandler implements FrameSink {
       // This is usually a stream that has just finished.
       return;
     }
-    if (bytes === 0) this.#resetFor(stream, ErrorCode.protocolError);
-    else if (!sender.widenStream(stream, bytes)) this.#resetFor(stream, ErrorCode.flowControlError);
+    if (bytes === 0) this.#resetOpenStream(stream, Http2ErrorCode.protocolError);
+    else if (!sender.widenStream(stream, bytes))
+      this.#resetOpenStream(stream, Http2ErrorCode.flowControlError);
   }
 
   /** Handles a frame for a stream that is not open. */
-  #notOpen(streamId: number, frameName: "DATA" | "HEADERS"): void {
+  #handleUnopenedStream(streamId: number, frameName: "DATA" | "HEADERS"): void {
     const { streams } = this.#context;
     if (streamId > streams.lastId || streamId % 2 === 0) {
       throw protocolError(`${frameName} on a stream that was never opened`);
     }
     if (streams.isLingering(streamId)) return;
     if (frameName === "HEADERS") {
-      throw new ConnectionError(ErrorCode.streamClosed, "HEADERS on a stream that has ended");
+      throw new ConnectionError(Http2ErrorCode.streamClosed, "HEADERS on a stream that has ended");
     }
-    this.#refuse(streamId, ErrorCode.streamClosed);
+    this.#rejectStream(streamId, Http2ErrorCode.streamClosed);
   }
 
   /** Resets a stream on which the client violated the protocol. */
-  #resetFor(stream: Stream, code: ErrorCode): void {
+  #resetOpenStream(stream: Stream, code: Http2ErrorCode): void {
     const { guard, now } = this.#context;
-    guard.reset(now, stream.resetCost);
-    guard.wroteControl(RST_STREAM_BYTES);
+    guard.countReset(now, stream.resetCost);
+    guard.countControlBytes(RST_STREAM_BYTES);
     stream.reset(code);
-    stream.lost();
+    stream.handleAbort();
   }
 
   /** Resets a stream that is not in the table. */
-  #refuse(streamId: number, code: ErrorCode): void {
+  #rejectStream(streamId: number, code: Http2ErrorCode): void {
     const { guard, sender, streams, now } = this.#context;
-    guard.reset(now);
-    guard.wroteControl(RST_STREAM_BYTES);
+    guard.countReset(now);
+    guard.countControlBytes(RST_STREAM_BYTES);
     sender.resetStream(streamId, code);
     streams.remember(streamId);
   }
 
-  #idleFrame(): void {
+  #countIdleFrame(): void {
     const { guard, now } = this.#context;
-    guard.idleFrame(now);
+    guard.countIdleFrame(now);
   }
 }
 
 function expectBytes(payload: Uint8Array, bytes: number, frameName: string): void {
   if (payload.length !== bytes) {
-    throw new ConnectionError(ErrorCode.frameSizeError, `${frameName} of ${payload.length} bytes`);
+    throw new ConnectionError(Http2ErrorCode.frameSizeError, `${frameName} of ${payload.length} bytes`);
   }
 }
 
 function protocolError(message: string): ConnectionError {
-  return new ConnectionError(ErrorCode.protocolError, message);
+  return new ConnectionError(Http2ErrorCode.protocolError, message);
 }

@@ -4,11 +4,11 @@
  */
 import {
   ConnectionError,
-  ErrorCode,
   FRAME_BYTES_MAX,
-  FRAME_HEAD_BYTES,
+  FRAME_HEADER_BYTES,
   FrameFlag,
   FrameType,
+  Http2ErrorCode,
   PREFACE,
 } from "./http2.ts";
 
@@ -23,12 +23,12 @@ export interface FrameSink {
    * Called at the start of a DATA frame.
    * @param length The payload length including padding, as flow control counts it.
    */
-  dataBegins(streamId: number, length: number): void;
+  onDataStart(streamId: number, length: number): void;
   /** Called with each piece of a DATA frame's payload. The range from `from` to `to` is never empty. */
-  dataPiece(bytes: Uint8Array, from: number, to: number): void;
-  dataEnds(isLast: boolean): void;
+  onData(bytes: Uint8Array, from: number, to: number): void;
+  onDataEnd(isLast: boolean): void;
   /** Called for every frame other than DATA. */
-  frame(type: number, flags: number, streamId: number, payload: Uint8Array): void;
+  onFrame(type: number, flags: number, streamId: number, payload: Uint8Array): void;
 }
 
 type State = "preface" | "head" | "payload" | "padLength" | "data" | "padding";
@@ -38,7 +38,7 @@ export class FrameReader {
   readonly #frameBytesMax: number;
   #state: State = "preface";
   /** Collects a frame header that spans chunks. */
-  readonly #head = new Uint8Array(FRAME_HEAD_BYTES);
+  readonly #head = new Uint8Array(FRAME_HEADER_BYTES);
   #headBytes = 0;
   #type = 0;
   #flags = 0;
@@ -68,14 +68,14 @@ export class FrameReader {
       switch (this.#state) {
         case "head":
           if (at === end || (at > 0 && !mayContinue())) return at;
-          if (this.#headBytes === 0 && end - at >= FRAME_HEAD_BYTES) {
+          if (this.#headBytes === 0 && end - at >= FRAME_HEADER_BYTES) {
             this.#begin(chunk, at);
-            at += FRAME_HEAD_BYTES;
+            at += FRAME_HEADER_BYTES;
           } else at = this.#collectHead(chunk, at);
           break;
         case "data": {
           const to = Math.min(end, at + this.#left, at + (this.#sink.pieceBytesMax ?? end));
-          if (to > at) this.#sink.dataPiece(chunk, at, to);
+          if (to > at) this.#sink.onData(chunk, at, to);
           this.#left -= to - at;
           at = to;
           if (this.#left > 0) {
@@ -88,7 +88,7 @@ export class FrameReader {
           const to = Math.min(end, at + this.#left);
           if (this.#payload === NONE && to - at === this.#left) {
             this.#state = "head";
-            this.#sink.frame(this.#type, this.#flags, this.#streamId, chunk.subarray(at, to));
+            this.#sink.onFrame(this.#type, this.#flags, this.#streamId, chunk.subarray(at, to));
           } else {
             if (to === at) return at;
             this.#collectPayload(chunk, at, to);
@@ -101,7 +101,7 @@ export class FrameReader {
           this.#padding = chunk[at++] ?? 0;
           this.#left -= 1 + this.#padding;
           if (this.#left < 0) {
-            throw new ConnectionError(ErrorCode.protocolError, "DATA padding exceeds the frame");
+            throw new ConnectionError(Http2ErrorCode.protocolError, "DATA padding exceeds the frame");
           }
           this.#state = "data";
           break;
@@ -116,7 +116,7 @@ export class FrameReader {
         case "preface":
           if (at === end) return at;
           if (chunk[at++] !== PREFACE.charCodeAt(PREFACE.length - this.#left)) {
-            throw new ConnectionError(ErrorCode.protocolError, "invalid HTTP/2 connection preface");
+            throw new ConnectionError(Http2ErrorCode.protocolError, "invalid HTTP/2 connection preface");
           }
           this.#left--;
           if (this.#left === 0) this.#state = "head";
@@ -141,7 +141,7 @@ export class FrameReader {
       (bytes[at + 8] ?? 0);
     if (length > this.#frameBytesMax) {
       throw new ConnectionError(
-        ErrorCode.frameSizeError,
+        Http2ErrorCode.frameSizeError,
         `a frame of ${length} bytes is larger than allowed`,
       );
     }
@@ -153,17 +153,17 @@ export class FrameReader {
       this.#expect("payload", length);
       return;
     }
-    this.#sink.dataBegins(streamId, length);
+    this.#sink.onDataStart(streamId, length);
     if ((flags & FrameFlag.padded) === 0) this.#expect("data", length);
     else if (length > 0) this.#expect("padLength", length);
-    else throw new ConnectionError(ErrorCode.frameSizeError, "a padded DATA frame is empty");
+    else throw new ConnectionError(Http2ErrorCode.frameSizeError, "a padded DATA frame is empty");
   }
 
   #collectHead(chunk: Uint8Array, from: number): number {
-    const to = Math.min(chunk.length, from + FRAME_HEAD_BYTES - this.#headBytes);
+    const to = Math.min(chunk.length, from + FRAME_HEADER_BYTES - this.#headBytes);
     this.#head.set(chunk.subarray(from, to), this.#headBytes);
     this.#headBytes += to - from;
-    if (this.#headBytes === FRAME_HEAD_BYTES) {
+    if (this.#headBytes === FRAME_HEADER_BYTES) {
       this.#headBytes = 0;
       this.#begin(this.#head, 0);
     }
@@ -178,12 +178,12 @@ export class FrameReader {
     const whole = this.#payload;
     this.#payload = NONE;
     this.#state = "head";
-    this.#sink.frame(this.#type, this.#flags, this.#streamId, whole);
+    this.#sink.onFrame(this.#type, this.#flags, this.#streamId, whole);
   }
 
   #endData(): void {
     this.#state = "head";
-    this.#sink.dataEnds((this.#flags & FrameFlag.endStream) !== 0);
+    this.#sink.onDataEnd((this.#flags & FrameFlag.endStream) !== 0);
   }
 }
 

@@ -5,7 +5,7 @@
 
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
-import { type RequestHead, readHead } from "../request-head.ts";
+import { parseRequestHead, type RequestHead } from "../request-head.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 
 /** The size of the cache. It must be a power of two. */
@@ -33,7 +33,7 @@ export class HeadCache {
    */
   read(block: Uint8Array): RequestHead | "malformed" | "tooLarge" {
     const isShort = block.length <= BLOCK_BYTES_MAX;
-    const slot = isShort ? slotOf(block) : 0;
+    const slot = isShort ? computeSlot(block) : 0;
     if (isShort) {
       const cached = this.#slots[slot];
       if (cached?.generation === this.#decoder.generation && compareBytes(cached.block, block) === 0)
@@ -42,7 +42,7 @@ export class HeadCache {
     const { generation } = this.#decoder;
     const headers = this.#decoder.decode(block);
     if (headers === undefined) return "tooLarge";
-    const head = readHead(headers);
+    const head = parseRequestHead(headers);
     if (head === undefined) return "malformed";
     if (isShort && generation === this.#decoder.generation) {
       this.#slots[slot] = { block: new Uint8Array(block), generation, head };
@@ -51,7 +51,7 @@ export class HeadCache {
   }
 }
 
-function slotOf(block: Uint8Array): number {
+function computeSlot(block: Uint8Array): number {
   let hash = FNV_OFFSET_BASIS;
   for (let at = 0; at < block.length; at++) hash = fnvStep(hash, block[at] ?? 0);
   return fnvFinish(hash) & (SLOTS - 1);

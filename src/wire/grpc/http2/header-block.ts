@@ -2,7 +2,7 @@
  * Assembles a header block from a HEADERS frame and its CONTINUATION frames. Pure. Source: RFC 9113 §4.3, §6.2, §6.10.
  */
 import { concatBytes } from "#lib/bytes/bytes.ts";
-import { ConnectionError, ErrorCode, FrameFlag } from "./http2.ts";
+import { ConnectionError, FrameFlag, Http2ErrorCode } from "./http2.ts";
 
 /** A block with more compressed bytes or more frames than these closes the connection. */
 const BLOCK_BYTES_MAX = 131_072;
@@ -30,7 +30,7 @@ export class HeaderBlock {
   /** Reads a HEADERS frame. @returns the block if it is complete. @throws ConnectionError */
   begin(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (streamId % 2 === 0)
-      throw new ConnectionError(ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
+      throw new ConnectionError(Http2ErrorCode.protocolError, `HEADERS on stream ${streamId}`);
     let from = 0;
     let to = payload.length;
     if ((flags & FrameFlag.padded) !== 0) {
@@ -38,7 +38,8 @@ export class HeaderBlock {
       from++;
     }
     if ((flags & FrameFlag.priority) !== 0) from += PRIORITY_BYTES;
-    if (from > to) throw new ConnectionError(ErrorCode.protocolError, "HEADERS padding exceeds the frame");
+    if (from > to)
+      throw new ConnectionError(Http2ErrorCode.protocolError, "HEADERS padding exceeds the frame");
     this.streamId = streamId;
     this.endsStream = (flags & FrameFlag.endStream) !== 0;
     const fragment = from === 0 && to === payload.length ? payload : payload.subarray(from, to);
@@ -52,12 +53,12 @@ export class HeaderBlock {
   /** Reads a CONTINUATION frame. @returns the block if it is complete. @throws ConnectionError */
   continue(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (!this.isOpen || streamId !== this.streamId) {
-      throw new ConnectionError(ErrorCode.protocolError, "CONTINUATION without a header block");
+      throw new ConnectionError(Http2ErrorCode.protocolError, "CONTINUATION without a header block");
     }
     this.#fragments.push(new Uint8Array(payload));
     this.#bytes += payload.length;
     if (this.#bytes > BLOCK_BYTES_MAX || this.#fragments.length > FRAMES_MAX) {
-      throw new ConnectionError(ErrorCode.enhanceYourCalm, "a header block is too long");
+      throw new ConnectionError(Http2ErrorCode.enhanceYourCalm, "a header block is too long");
     }
     if ((flags & FrameFlag.endHeaders) === 0) return undefined;
     return concatBytes(this.#fragments.splice(0));

@@ -26,15 +26,15 @@ const staticPairs = new Map<string, number>();
 for (let entry = STATIC_ENTRIES; entry >= 1; entry--) {
   const name = STATIC[entry * 2 - 2] ?? "";
   staticNames.set(name, entry);
-  staticPairs.set(pairKey(name, STATIC[entry * 2 - 1] ?? ""), entry);
+  staticPairs.set(toPairKey(name, STATIC[entry * 2 - 1] ?? ""), entry);
 }
 
-function pairKey(name: string, value: string): string {
+function toPairKey(name: string, value: string): string {
   return `${name}\n${value}`;
 }
 
 /** The size of a header, as both the table and SETTINGS_MAX_HEADER_LIST_SIZE count it. */
-export function headerSize(name: string, value: string): number {
+export function getHeaderSize(name: string, value: string): number {
   return name.length + value.length + OVERHEAD_BYTES;
 }
 
@@ -52,13 +52,13 @@ export class HeaderTable {
     this.#bytesMax = bytesMax;
   }
 
-  nameAt(index: number): string | undefined {
+  getName(index: number): string | undefined {
     if (index <= STATIC_ENTRIES) return STATIC[index * 2 - 2];
     return this.#names[this.#names.length - (index - STATIC_ENTRIES)];
   }
 
   /** Returns the value of an entry, which must exist. */
-  valueAt(index: number): string {
+  getValue(index: number): string {
     if (index <= STATIC_ENTRIES) return STATIC[index * 2 - 1] ?? "";
     return this.#values[this.#values.length - (index - STATIC_ENTRIES)] ?? "";
   }
@@ -70,7 +70,7 @@ export class HeaderTable {
         return STATIC_ENTRIES + this.#names.length - at;
       }
     }
-    return staticPairs.get(pairKey(name, value)) ?? 0;
+    return staticPairs.get(toPairKey(name, value)) ?? 0;
   }
 
   /** Returns the index of a static entry with this name, or 0 if there is none. The dynamic table is not searched. */
@@ -80,7 +80,7 @@ export class HeaderTable {
 
   /** Adds an entry, and evicts old ones to make room. An entry larger than the table empties it and is not stored. */
   add(name: string, value: string): void {
-    const bytes = headerSize(name, value);
+    const bytes = getHeaderSize(name, value);
     this.#evict(this.#bytesMax - bytes);
     this.generation++;
     if (bytes > this.#bytesMax) return;
@@ -97,7 +97,7 @@ export class HeaderTable {
 
   #evict(downTo: number): void {
     while (this.#bytes > downTo && this.#names.length > 0) {
-      this.#bytes -= headerSize(this.#names.shift() ?? "", this.#values.shift() ?? "");
+      this.#bytes -= getHeaderSize(this.#names.shift() ?? "", this.#values.shift() ?? "");
       this.generation++;
     }
   }

@@ -1,7 +1,7 @@
 /** Decodes HPACK header blocks. Pure. Source: RFC 7541 §3, §5, §6. */
-import { latin1Of } from "#lib/bytes/latin1.ts";
-import { HeaderTable, headerSize } from "./header-table.ts";
-import { ConnectionError, ErrorCode, HEADER_TABLE_BYTES } from "./http2.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { getHeaderSize, HeaderTable } from "./header-table.ts";
+import { ConnectionError, HEADER_TABLE_BYTES, Http2ErrorCode } from "./http2.ts";
 import { huffmanDecode } from "./huffman.ts";
 
 /** Larger integers are rejected. No valid index or length comes close. */
@@ -39,7 +39,7 @@ export class HpackDecoder {
     while (this.#at < this.#end) {
       const first = block[this.#at] ?? 0;
       if ((first & 0xe0) === 0x20) {
-        if (!isFirst) throw failure("a table size update follows a header");
+        if (!isFirst) throw compressionError("a table size update follows a header");
         this.#resize();
         continue;
       }
@@ -47,18 +47,18 @@ export class HpackDecoder {
       let name: string;
       let value: string;
       if (first >= 0x80) {
-        const index = this.#number(0x7f);
-        name = this.#nameAt(index);
-        value = this.#table.valueAt(index);
+        const index = this.#readInteger(0x7f);
+        name = this.#getName(index);
+        value = this.#table.getValue(index);
       } else {
         const isIndexed = first >= 0x40;
-        const index = this.#number(isIndexed ? 0x3f : 0x0f);
-        name = index === 0 ? this.#string() : this.#nameAt(index);
-        value = this.#string();
+        const index = this.#readInteger(isIndexed ? 0x3f : 0x0f);
+        name = index === 0 ? this.#readString() : this.#getName(index);
+        value = this.#readString();
         if (isIndexed) this.#table.add(name, value);
       }
       onHeader?.(name, value);
-      listBytes += headerSize(name, value);
+      listBytes += getHeaderSize(name, value);
       if (listBytes <= this.#listBytesMax) headers.push(name, value);
       else headers.length = 0;
     }
@@ -67,50 +67,51 @@ export class HpackDecoder {
   }
 
   #resize(): void {
-    const bytesMax = this.#number(0x1f);
+    const bytesMax = this.#readInteger(0x1f);
     if (bytesMax > HEADER_TABLE_BYTES)
-      throw failure(`a table of ${bytesMax} bytes exceeds the advertised limit`);
+      throw compressionError(`a table of ${bytesMax} bytes exceeds the advertised limit`);
     this.#table.resize(bytesMax);
   }
 
-  #nameAt(index: number): string {
-    const name = this.#table.nameAt(index);
-    if (name === undefined) throw failure(`invalid header index ${index}`);
+  #getName(index: number): string {
+    const name = this.#table.getName(index);
+    if (name === undefined) throw compressionError(`invalid header index ${index}`);
     return name;
   }
 
   /** Reads an integer. `mask` selects the bits of the first byte that hold its prefix. */
-  #number(mask: number): number {
+  #readInteger(mask: number): number {
     const first = (this.#bytes[this.#at++] ?? 0) & mask;
     if (first < mask) return first;
     let value = mask;
     for (let factor = 1; ; factor *= 0x80) {
-      if (this.#at >= this.#end) throw failure("a header block ends within a number");
+      if (this.#at >= this.#end) throw compressionError("a header block ends within a number");
       const byte = this.#bytes[this.#at++] ?? 0;
       value += (byte & 0x7f) * factor;
       // Checking the factor stops an endless run of zero digits.
-      if (value > NUMBER_MAX || factor > NUMBER_MAX) throw failure("a number in a header block is too large");
+      if (value > NUMBER_MAX || factor > NUMBER_MAX)
+        throw compressionError("a number in a header block is too large");
       if (byte < 0x80) return value;
     }
   }
 
-  #string(): string {
-    if (this.#at >= this.#end) throw failure("a header block ends before a string");
+  #readString(): string {
+    if (this.#at >= this.#end) throw compressionError("a header block ends before a string");
     const isHuffman = (this.#bytes[this.#at] ?? 0) >= 0x80;
-    const length = this.#number(0x7f);
+    const length = this.#readInteger(0x7f);
     const from = this.#at;
     const to = from + length;
-    if (to > this.#end) throw failure("a header block ends within a string");
+    if (to > this.#end) throw compressionError("a header block ends within a string");
     this.#at = to;
-    if (!isHuffman) return latin1Of(this.#bytes.subarray(from, to));
+    if (!isHuffman) return decodeLatin1(this.#bytes.subarray(from, to));
     const text = huffmanDecode(this.#bytes, from, to);
-    if (text === undefined) throw failure("a string in a header block has invalid Huffman coding");
+    if (text === undefined) throw compressionError("a string in a header block has invalid Huffman coding");
     return text;
   }
 }
 
 const NONE: Uint8Array = new Uint8Array(0);
 
-function failure(message: string): ConnectionError {
-  return new ConnectionError(ErrorCode.compressionError, message);
+function compressionError(message: string): ConnectionError {
+  return new ConnectionError(Http2ErrorCode.compressionError, message);
 }

@@ -1,7 +1,7 @@
 /** Encodes HPACK header blocks. Pure. Source: RFC 7541 §4.2, §5, §6. */
 import { HeaderTable } from "./header-table.ts";
 import { HEADER_TABLE_BYTES } from "./http2.ts";
-import { huffmanEncode, huffmanLength } from "./huffman.ts";
+import { getHuffmanLength, huffmanEncode } from "./huffman.ts";
 
 /** Only these headers enter the dynamic table, because their values repeat. */
 const INDEXED: ReadonlySet<string> = new Set([
@@ -42,11 +42,12 @@ export class HpackEncoder {
   encode(headers: readonly string[]): Uint8Array {
     this.#at = 0;
     if (this.#announce !== undefined) {
-      if (this.#announce < this.#tableBytesMax) this.#number(0x20, 0x1f, this.#announce);
-      this.#number(0x20, 0x1f, this.#tableBytesMax);
+      if (this.#announce < this.#tableBytesMax) this.#writeInteger(0x20, 0x1f, this.#announce);
+      this.#writeInteger(0x20, 0x1f, this.#tableBytesMax);
       this.#announce = undefined;
     }
-    for (let at = 0; at < headers.length; at += 2) this.#header(headers[at] ?? "", headers[at + 1] ?? "");
+    for (let at = 0; at < headers.length; at += 2)
+      this.#writeHeader(headers[at] ?? "", headers[at + 1] ?? "");
     return this.#out.subarray(0, this.#at);
   }
 
@@ -66,32 +67,32 @@ export class HpackEncoder {
     return block;
   }
 
-  #header(name: string, value: string): void {
+  #writeHeader(name: string, value: string): void {
     const index = this.#table.indexOf(name, value);
     if (index > 0) {
-      this.#number(0x80, 0x7f, index);
+      this.#writeInteger(0x80, 0x7f, index);
       return;
     }
     const nameIndex = this.#table.indexOfName(name);
     if (INDEXED.has(name)) {
-      this.#number(0x40, 0x3f, nameIndex);
+      this.#writeInteger(0x40, 0x3f, nameIndex);
       this.#table.add(name, value);
-    } else this.#number(0x00, 0x0f, nameIndex);
-    if (nameIndex === 0) this.#string(name);
-    this.#string(value);
+    } else this.#writeInteger(0x00, 0x0f, nameIndex);
+    if (nameIndex === 0) this.#writeString(name);
+    this.#writeString(value);
   }
 
-  #string(text: string): void {
-    const packed = huffmanLength(text);
+  #writeString(text: string): void {
+    const packed = getHuffmanLength(text);
     const isPacked = packed < text.length;
-    this.#number(isPacked ? 0x80 : 0, 0x7f, isPacked ? packed : text.length);
+    this.#writeInteger(isPacked ? 0x80 : 0, 0x7f, isPacked ? packed : text.length);
     this.#reserve(text.length);
     if (isPacked) this.#at = huffmanEncode(text, this.#out, this.#at);
     else for (let at = 0; at < text.length; at++) this.#out[this.#at++] = text.charCodeAt(at);
   }
 
   /** @param bits The flag bits of the first byte. @param mask The bits that hold the integer's prefix. */
-  #number(bits: number, mask: number, value: number): void {
+  #writeInteger(bits: number, mask: number, value: number): void {
     this.#reserve(NUMBER_BYTES_MAX);
     if (value < mask) {
       this.#out[this.#at++] = bits | value;

@@ -31,7 +31,7 @@ export const Setting = {
   maxHeaderListSize: 6,
 } as const;
 
-export const ErrorCode = {
+export const Http2ErrorCode = {
   noError: 0,
   protocolError: 1,
   internalError: 2,
@@ -47,9 +47,9 @@ export const ErrorCode = {
   inadequateSecurity: 12,
   http11Required: 13,
 } as const;
-export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
+export type Http2ErrorCode = (typeof Http2ErrorCode)[keyof typeof Http2ErrorCode];
 
-export const FRAME_HEAD_BYTES = 9;
+export const FRAME_HEADER_BYTES = 9;
 /** The largest frame payload until the peer allows more. */
 export const FRAME_BYTES_MAX = 16_384;
 /** The initial flow-control window of a connection and of each stream, in bytes. */
@@ -65,10 +65,10 @@ export const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /** The client broke the protocol in a way that ends its connection (RFC 9113 §5.4.1). */
 export class ConnectionError extends Error {
-  readonly code: ErrorCode;
+  readonly code: Http2ErrorCode;
 
   /** @param message The debug data of the GOAWAY frame. */
-  constructor(code: ErrorCode, message: string) {
+  constructor(code: Http2ErrorCode, message: string) {
     super(message);
     this.name = "ConnectionError";
     this.code = code;

@@ -4,7 +4,7 @@
  * The code is canonical, so the code lengths define it completely. The decoder reads four bits per step. No code is
  * shorter than five bits, so a step completes at most one symbol.
  */
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 
 /** The code length of each byte, as a letter: `a` is 5 bits, `b` is 6, and so on. */
 const LENGTHS =
@@ -64,7 +64,7 @@ function buildSteps(): void {
     }
   }
   for (const [state] of tree.entries()) {
-    for (let bits = 0; bits < 16; bits++) steps[state * 16 + bits] = stepFrom(tree, state, bits);
+    for (let bits = 0; bits < 16; bits++) steps[state * 16 + bits] = computeStep(tree, state, bits);
   }
   let filled = 0;
   for (let bits = 0; bits <= PADDING_BITS_MAX; bits++) {
@@ -73,7 +73,7 @@ function buildSteps(): void {
   }
 }
 
-function stepFrom(tree: readonly [number, number][], state: number, nibble: number): number {
+function computeStep(tree: readonly [number, number][], state: number, nibble: number): number {
   let node = state;
   let emitted = 0;
   for (let bit = 3; bit >= 0; bit--) {
@@ -108,11 +108,11 @@ export function huffmanDecode(bytes: Uint8Array, from: number, to: number): stri
     if (((high | low) & FAILS) !== 0) return undefined;
     state = low & STATE_MASK;
   }
-  return mayEnd[state] === 1 ? latin1Of(out.subarray(0, length)) : undefined;
+  return mayEnd[state] === 1 ? decodeLatin1(out.subarray(0, length)) : undefined;
 }
 
 /** Returns the encoded size in bytes. `text` may have characters up to U+00FF. */
-export function huffmanLength(text: string): number {
+export function getHuffmanLength(text: string): number {
   let bits = 0;
   for (let at = 0; at < text.length; at++) bits += lengths[text.charCodeAt(at) & 0xff] ?? 0;
   return Math.ceil(bits / 8);

@@ -39,13 +39,13 @@ export class Keepalive {
   }
 
   /** Notes any input from the client. */
-  received(now: number): void {
+  recordInput(now: number): void {
     this.#readAt = now;
     this.#pingedAt = undefined;
   }
 
   /** Returns the action that is due. It must be called periodically. */
-  due(now: number): "nothing" | "ping" | "close" {
+  getDueAction(now: number): "nothing" | "ping" | "close" {
     const { intervalMs, timeoutMs } = this.#times;
     if (this.#pingedAt !== undefined) {
       return now - this.#pingedAt >= timeoutMs ? "close" : "nothing";
@@ -61,7 +61,7 @@ export class Keepalive {
    * is always allowed, because clients use such pings to estimate bandwidth.
    * @returns false if the client has pinged too often.
    */
-  clientPinged(now: number, hasCalls: boolean, hasSentSincePing: boolean): boolean {
+  recordClientPing(now: number, hasCalls: boolean, hasSentSincePing: boolean): boolean {
     const before = this.#clientPingAt;
     this.#clientPingAt = now;
     if (hasSentSincePing) this.#strikes = 0;

@@ -4,10 +4,17 @@
  */
 
 import type { Writable } from "node:stream";
-import { type Message, Pieces } from "#wire/proto/pieces.ts";
+import { type EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import { PREFIX_BYTES } from "../message-reader.ts";
 import { HpackEncoder } from "./hpack-encoder.ts";
-import { ErrorCode, FRAME_BYTES_MAX, FrameFlag, FrameType, INITIAL_WINDOW, WINDOW_MAX } from "./http2.ts";
+import {
+  FRAME_BYTES_MAX,
+  FrameFlag,
+  FrameType,
+  Http2ErrorCode,
+  INITIAL_WINDOW,
+  WINDOW_MAX,
+} from "./http2.ts";
 import { WriteBuffer } from "./write-buffer.ts";
 
 /** While the socket buffers this many bytes, further data stays in the stream queues. */
@@ -22,9 +29,9 @@ export interface OutStream {
   readonly id: number;
   readonly out: OutState;
   /** Called when the stream's queue has become shorter. */
-  drained(): void;
+  handleDrain(): void;
   /** Called when END_STREAM has been written. */
-  sentAll(): void;
+  handleEndSent(): void;
 }
 
 export class OutState {
@@ -88,7 +95,7 @@ export class Sender {
    * @param flag 1 if the message is compressed.
    * @param message Must not change until it has been sent.
    */
-  sendMessage(stream: OutStream, flag: number, message: Message): void {
+  sendMessage(stream: OutStream, flag: number, message: EncodedMessage): void {
     const { out, id } = stream;
     if (out.isOver) return;
     const { length } = message;
@@ -100,12 +107,12 @@ export class Sender {
       this.hasSentSincePing = true;
       this.#window -= bytes;
       out.used += bytes;
-      this.output.frame(FrameType.data, 0, id, bytes);
-      this.output.uint8(flag);
-      this.output.uint32(length);
-      this.output.bytes(message);
+      this.output.writeFrameHeader(FrameType.data, 0, id, bytes);
+      this.output.writeUint8(flag);
+      this.output.writeUint32(length);
+      this.output.writeBytes(message);
     } else {
-      this.#queue(stream, messagePrefix(flag, length));
+      this.#queue(stream, buildMessagePrefix(flag, length));
       for (const piece of isWhole ? [message] : message.list) this.#queue(stream, piece);
     }
   }
@@ -122,7 +129,7 @@ export class Sender {
     out.isOver = true;
     if (out.queuedBytes === 0 && out.headers === undefined && !this.isCongested) {
       this.#writeEnd(stream.id, trailers);
-      stream.sentAll();
+      stream.handleEndSent();
       return;
     }
     out.end = trailers;
@@ -134,7 +141,7 @@ export class Sender {
     const { out } = stream;
     out.isOver = true;
     this.#waiting.delete(stream);
-    this.#queuedBytes -= overheadOf(out) + out.costBytes;
+    this.#queuedBytes -= getOverheadBytes(out) + out.costBytes;
     out.costBytes = 0;
     out.queue.length = 0;
     out.queuedBytes = 0;
@@ -160,14 +167,14 @@ export class Sender {
         const sent = this.#sendSome(stream);
         // A stream whose own window is exhausted is added again by its next window update.
         if (out.queuedBytes > 0 && (sent > 0 || this.#window <= 0)) this.#waiting.add(stream);
-        if (sent > 0) stream.drained();
+        if (sent > 0) stream.handleDrain();
       }
       if (out.queuedBytes === 0 && out.end !== undefined) {
         const { end } = out;
         out.end = undefined;
         this.#queuedBytes -= OVERHEAD_BYTES;
         this.#writeEnd(stream.id, end);
-        stream.sentAll();
+        stream.handleEndSent();
       }
     }
   }
@@ -177,39 +184,39 @@ export class Sender {
     return this.#waiting.size > 0 && this.#window > 0 && !this.isCongested;
   }
 
-  resetStream(streamId: number, code: ErrorCode): void {
-    this.output.frame(FrameType.rstStream, 0, streamId, 4);
-    this.output.uint32(code);
+  resetStream(streamId: number, code: Http2ErrorCode): void {
+    this.output.writeFrameHeader(FrameType.rstStream, 0, streamId, 4);
+    this.output.writeUint32(code);
   }
 
-  settings(values: readonly (readonly [setting: number, value: number])[]): void {
-    this.output.frame(FrameType.settings, 0, 0, values.length * 6);
+  sendSettings(values: readonly (readonly [setting: number, value: number])[]): void {
+    this.output.writeFrameHeader(FrameType.settings, 0, 0, values.length * 6);
     for (const [setting, value] of values) {
-      this.output.uint16(setting);
-      this.output.uint32(value);
+      this.output.writeUint16(setting);
+      this.output.writeUint32(value);
     }
   }
 
   acknowledgeSettings(): void {
-    this.output.frame(FrameType.settings, FrameFlag.ack, 0, 0);
+    this.output.writeFrameHeader(FrameType.settings, FrameFlag.ack, 0, 0);
   }
 
   /** @param data Eight bytes. */
-  ping(data: Uint8Array, isAck: boolean): void {
-    this.output.frame(FrameType.ping, isAck ? FrameFlag.ack : 0, 0, data.length);
-    this.output.bytes(data);
+  sendPing(data: Uint8Array, isAck: boolean): void {
+    this.output.writeFrameHeader(FrameType.ping, isAck ? FrameFlag.ack : 0, 0, data.length);
+    this.output.writeBytes(data);
   }
 
-  windowUpdate(streamId: number, bytes: number): void {
-    this.output.frame(FrameType.windowUpdate, 0, streamId, 4);
-    this.output.uint32(bytes);
+  sendWindowUpdate(streamId: number, bytes: number): void {
+    this.output.writeFrameHeader(FrameType.windowUpdate, 0, streamId, 4);
+    this.output.writeUint32(bytes);
   }
 
-  goAway(lastStreamId: number, code: ErrorCode, text: Uint8Array): void {
-    this.output.frame(FrameType.goAway, 0, 0, 8 + text.length);
-    this.output.uint32(lastStreamId);
-    this.output.uint32(code);
-    this.output.bytes(text);
+  sendGoAway(lastStreamId: number, code: Http2ErrorCode, text: Uint8Array): void {
+    this.output.writeFrameHeader(FrameType.goAway, 0, 0, 8 + text.length);
+    this.output.writeUint32(lastStreamId);
+    this.output.writeUint32(code);
+    this.output.writeBytes(text);
   }
 
   /**
@@ -243,8 +250,8 @@ export class Sender {
     if (bytes.length === 0) return;
     stream.out.queue.push(bytes);
     stream.out.queuedBytes += bytes.length;
-    stream.out.costBytes += costOf(bytes);
-    this.#wait(stream, costOf(bytes));
+    stream.out.costBytes += getMemoryCost(bytes);
+    this.#wait(stream, getMemoryCost(bytes));
   }
 
   #wait(stream: OutStream, bytes: number): void {
@@ -262,18 +269,18 @@ export class Sender {
     );
     if (bytes <= 0) return 0;
     this.hasSentSincePing = true;
-    this.output.frame(FrameType.data, 0, id, bytes);
+    this.output.writeFrameHeader(FrameType.data, 0, id, bytes);
     let left = bytes;
     let done = 0;
     for (const first of out.queue) {
       const piece = first.subarray(out.from, out.from + left);
-      this.output.bytes(piece);
+      this.output.writeBytes(piece);
       left -= piece.length;
       out.from += piece.length;
       if (out.from < first.length) break;
       out.from = 0;
-      this.#queuedBytes -= costOf(first);
-      out.costBytes -= costOf(first);
+      this.#queuedBytes -= getMemoryCost(first);
+      out.costBytes -= getMemoryCost(first);
       done++;
       if (left === 0) break;
     }
@@ -285,7 +292,7 @@ export class Sender {
   }
 
   #writeEnd(streamId: number, end: readonly string[] | "empty"): void {
-    if (end === "empty") this.output.frame(FrameType.data, FrameFlag.endStream, streamId, 0);
+    if (end === "empty") this.output.writeFrameHeader(FrameType.data, FrameFlag.endStream, streamId, 0);
     else this.#writeHeaders(streamId, end, FrameFlag.endStream);
   }
 
@@ -296,8 +303,8 @@ export class Sender {
       : this.encoder.encode(headers);
     const { length } = block;
     if (length <= this.#frameBytesMax) {
-      this.output.frame(FrameType.headers, flags | FrameFlag.endHeaders, streamId, length);
-      this.output.bytes(length < 4096 ? block : block.slice());
+      this.output.writeFrameHeader(FrameType.headers, flags | FrameFlag.endHeaders, streamId, length);
+      this.output.writeBytes(length < 4096 ? block : block.slice());
       return;
     }
     let type: number = FrameType.headers;
@@ -305,22 +312,22 @@ export class Sender {
       const piece = block.slice(at, at + this.#frameBytesMax);
       const isLast = at + piece.length === length;
       const flagsHere = (type === FrameType.headers ? flags : 0) | (isLast ? FrameFlag.endHeaders : 0);
-      this.output.frame(type, flagsHere, streamId, piece.length);
-      this.output.bytes(piece);
+      this.output.writeFrameHeader(type, flagsHere, streamId, piece.length);
+      this.output.writeBytes(piece);
       type = FrameType.continuation;
     }
   }
 }
 
 /** The five bytes before a gRPC message. @param flag 1 if the message is compressed. */
-export const messagePrefix = (flag: number, length: number): Uint8Array =>
+export const buildMessagePrefix = (flag: number, length: number): Uint8Array =>
   Uint8Array.of(flag, length >>> 24, length >>> 16, length >>> 8, length);
 
 /** A piece stays in memory until its last byte has been sent. */
-function costOf(piece: Uint8Array): number {
+function getMemoryCost(piece: Uint8Array): number {
   return piece.length + OVERHEAD_BYTES;
 }
 
-function overheadOf(out: OutState): number {
+function getOverheadBytes(out: OutState): number {
   return (out.headers === undefined ? 0 : OVERHEAD_BYTES) + (out.end === undefined ? 0 : OVERHEAD_BYTES);
 }

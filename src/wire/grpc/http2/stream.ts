@@ -2,9 +2,9 @@
 
 import type { Socket } from "node:net";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { Account } from "#lib/limits/slow-client-budget.ts";
+import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import type { ClientIdentity } from "./client-identity.ts";
-import { ErrorCode, INITIAL_WINDOW } from "./http2.ts";
+import { Http2ErrorCode, INITIAL_WINDOW } from "./http2.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
 import { OutState, type OutStream, type Sender } from "./sender.ts";
 
@@ -16,7 +16,7 @@ export interface StreamHost {
   readonly streams: { abandon(calls: number): void };
   readonly budget: ReceiveBudget;
   readonly client: ClientIdentity;
-  readonly account: Account | undefined;
+  readonly account: BudgetAccount | undefined;
   compressingBytes: number;
   remove(stream: Stream, mayStillReceive: boolean): void;
   scheduleFlush(): void;
@@ -54,27 +54,27 @@ export abstract class Stream implements OutStream {
   }
 
   /** Called when the stream has been registered and may respond. */
-  abstract begun(): void;
+  abstract handleOpen(): void;
   /** Called with a part of the body. The bytes never change afterwards. */
-  abstract received(bytes: Uint8Array, from: number, to: number): void;
+  abstract handleData(bytes: Uint8Array, from: number, to: number): void;
   /** Called once when the request body is complete, even if it is empty. */
-  abstract receivedAll(): void;
+  abstract handleEnd(): void;
   /** Called after a batch of `handleData` calls when more of the body will follow. */
   abstract settle(): void;
   /** Called when the client no longer waits for a response. Not called once END_STREAM has been sent. */
-  abstract lost(): void;
-  abstract drained(): void;
+  abstract handleAbort(): void;
+  abstract handleDrain(): void;
   /** Called when the stream has been removed from its connection, for any reason. */
-  abstract closed(): void;
+  abstract handleClose(): void;
 
-  sentAll(): void {
+  handleEndSent(): void {
     // This tells the client to stop sending the request (RFC 9113 §8.1).
-    if (!this.isRemoteEnded) this.connection.sender.resetStream(this.id, ErrorCode.noError);
+    if (!this.isRemoteEnded) this.connection.sender.resetStream(this.id, Http2ErrorCode.noError);
     this.connection.remove(this, !this.isRemoteEnded);
   }
 
   /** Sends RST_STREAM and closes the stream, without calling `handleAbort`. */
-  reset(code: ErrorCode): void {
+  reset(code: Http2ErrorCode): void {
     if (this.isClosed) return;
     this.connection.sender.resetStream(this.id, code);
     this.connection.remove(this, true);
@@ -85,8 +85,8 @@ export abstract class Stream implements OutStream {
   hold(bytes: number): boolean {
     this.heldBytes += bytes;
     if (this.connection.budget.hold(bytes)) return true;
-    this.reset(ErrorCode.refusedStream);
-    this.lost();
+    this.reset(Http2ErrorCode.refusedStream);
+    this.handleAbort();
     return false;
   }
 
@@ -108,7 +108,7 @@ export abstract class Stream implements OutStream {
   /** Lets the client send more. */
   widen(bytes: number): void {
     this.receiveWindow += bytes;
-    this.connection.sender.windowUpdate(this.id, bytes);
+    this.connection.sender.sendWindowUpdate(this.id, bytes);
     this.connection.scheduleFlush();
   }
 }

@@ -2,7 +2,7 @@
  * Collects a connection's output for a single write. Frames are packed into a slab, and large payloads are not copied.
  */
 import type { Writable } from "node:stream";
-import { FRAME_HEAD_BYTES } from "./http2.ts";
+import { FRAME_HEADER_BYTES } from "./http2.ts";
 
 const SLAB_BYTES = 16_384;
 /** The size of the pool of free slabs, which all connections share. */
@@ -22,8 +22,8 @@ export class WriteBuffer {
   readonly #parts: Uint8Array[] = [];
 
   /** Writes a frame header. The payload must follow. */
-  frame(type: number, flags: number, streamId: number, length: number): void {
-    this.#reserve(FRAME_HEAD_BYTES);
+  writeFrameHeader(type: number, flags: number, streamId: number, length: number): void {
+    this.#reserve(FRAME_HEADER_BYTES);
     const slab = this.#slab;
     let at = this.#at;
     slab[at++] = length >>> 16;
@@ -38,26 +38,26 @@ export class WriteBuffer {
     this.#at = at;
   }
 
-  uint8(value: number): void {
+  writeUint8(value: number): void {
     this.#reserve(1);
     this.#slab[this.#at++] = value;
   }
 
-  uint16(value: number): void {
-    this.uint8(value >>> 8);
-    this.uint8(value);
+  writeUint16(value: number): void {
+    this.writeUint8(value >>> 8);
+    this.writeUint8(value);
   }
 
-  uint32(value: number): void {
-    this.uint16(value >>> 16);
-    this.uint16(value);
+  writeUint32(value: number): void {
+    this.writeUint16(value >>> 16);
+    this.writeUint16(value);
   }
 
   /**
    * Appends bytes. If there are `SHARED_BYTES_MIN` or more, they are not copied, and must not change until they have
    * been sent.
    */
-  bytes(bytes: Uint8Array): void {
+  writeBytes(bytes: Uint8Array): void {
     const { length } = bytes;
     if (length >= SHARED_BYTES_MIN) {
       this.#closePart();

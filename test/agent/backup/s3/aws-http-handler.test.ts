@@ -7,10 +7,10 @@ import { HttpRequest } from "@smithy/core/protocols";
 import { expect, test } from "vitest";
 import type { Destination } from "#agent/backup/destination.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
-import { AwsHttpHandler, type CallOptions } from "#agent/backup/s3/aws-http-handler.ts";
+import { type AwsCallOptions, AwsHttpHandler } from "#agent/backup/s3/aws-http-handler.ts";
 import { startRecordingProxy } from "#test/support/recording-proxy.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { bytesOf } from "../memory-destination.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { collectBytes } from "../memory-destination.ts";
 import { flood, NO_KEYS, serve, stubAwsVariables, trickle } from "./fake-aws.ts";
 
 const TOO_LONG = "the response is longer than 4194304 bytes";
@@ -25,7 +25,7 @@ const list = (bucket: Destination): Promise<unknown> => bucket.list("")[Symbol.a
 const CALLS = {
   list,
   put: (bucket: Destination) => bucket.put("name", [Buffer.of(1)]),
-  get: (bucket: Destination) => bytesOf(bucket.get("name")),
+  get: (bucket: Destination) => collectBytes(bucket.get("name")),
   remove: (bucket: Destination) => bucket.remove("name"),
 };
 
@@ -69,11 +69,11 @@ test("a request to a bucket is repeated after its connection was reset", async (
 });
 
 /** Sends a request through a handler whose timeout step is only 100 ms, and reads the whole response. */
-async function fetchQuickly(listener: RequestListener, options: CallOptions): Promise<Buffer> {
+async function fetchQuickly(listener: RequestListener, options: AwsCallOptions): Promise<Buffer> {
   const { hostname, port } = new URL(await serve(listener));
   const request = new HttpRequest({ protocol: "http:", hostname, port: Number(port) });
   const { response } = await new AwsHttpHandler(undefined, 100).handle(request, options);
-  return bytesOf(response.body as AsyncIterable<Uint8Array>);
+  return collectBytes(response.body as AsyncIterable<Uint8Array>);
 }
 
 test("an endless download fails at its size limit", async () => {
@@ -128,7 +128,7 @@ sso_role_name = backup
 
 /** Opens a bucket whose credentials come from `listener`, which only the proxy can reach. */
 async function openWithProfile(profile: string, listener: RequestListener, bucket: RequestListener) {
-  const home = temporaryFolder();
+  const home = createTemporaryFolder();
   const cache = join(home, ".aws/sso/cache");
   mkdirSync(cache, { recursive: true });
   writeFileSync(join(home, "config"), PROFILES);

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type AwsSettings, readAwsSettings } from "#agent/backup/s3/aws-settings.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const CONFIG = `
 [default]
@@ -33,7 +33,7 @@ ca_bundle = /absent.pem
 `;
 
 function read(variables: Readonly<Record<string, string>>): Promise<AwsSettings> {
-  const home = temporaryFolder();
+  const home = createTemporaryFolder();
   writeFileSync(join(home, "config"), CONFIG);
   return readAwsSettings({ HOME: home, AWS_CONFIG_FILE: "~/config", ...variables });
 }

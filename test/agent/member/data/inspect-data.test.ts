@@ -4,13 +4,13 @@ import { inspectData } from "#agent/member/data/inspect-data.ts";
 import { readData } from "#agent/member/data/read-data.ts";
 import { LEFT_KEY } from "#agent/rules/join-record.ts";
 import { createDatabase, OLD_MEMBER, storeMember } from "#test/agent/jobs/stored-machine.ts";
-import { putOf } from "#test/node/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 
 test("an inspection finds the last uncommitted entry, and the database's revision and departed members", async () => {
   const { location } = await storeMember({
-    applied: [{ put: putOf(LEFT_KEY, "a1") }, { put: putOf(LEFT_KEY, "a1 nonsense b2") }],
-    pending: [{ put: putOf("a") }],
+    applied: [{ put: buildPut(LEFT_KEY, "a1") }, { put: buildPut(LEFT_KEY, "a1 nonsense b2") }],
+    pending: [{ put: buildPut("a") }],
   });
   expect(inspectData(location)?.contents).toMatchObject({
     lastEntry: { term: 2, index: 4 },
@@ -20,8 +20,8 @@ test("an inspection finds the last uncommitted entry, and the database's revisio
 });
 
 test("an entry counts if it has reached the database before the log", async () => {
-  const { location, db } = await storeMember({ applied: [{ put: putOf("a") }] });
-  writeFileSync(db, await createDatabase([{ put: putOf("a") }, { put: putOf("b") }]));
+  const { location, db } = await storeMember({ applied: [{ put: buildPut("a") }] });
+  writeFileSync(db, await createDatabase([{ put: buildPut("a") }, { put: buildPut("b") }]));
   expect(inspectData(location)?.contents?.lastEntry).toEqual({ term: 2, index: 3 });
 });
 
@@ -35,7 +35,7 @@ test("a CORRUPT alarm counts as damage only for the member that it names", async
 });
 
 test("an inspection finds a damaged page of keys, and still names the members", async () => {
-  const { location, db } = await storeMember({ applied: [{ put: putOf("needle", "v".repeat(5000)) }] });
+  const { location, db } = await storeMember({ applied: [{ put: buildPut("needle", "v".repeat(5000)) }] });
   const bytes = readFileSync(db);
   const page = bytes.indexOf("needle") & ~4095;
   writeFileSync(db, bytes.fill(0, page, page + 4096));

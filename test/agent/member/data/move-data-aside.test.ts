@@ -3,17 +3,17 @@ import { basename, join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { moveDataAside } from "#agent/member/data/move-data-aside.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { dataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";
 const logger = { warn: vi.fn<() => void>() };
 
 function folders(walDir = "") {
-  const config = { dataDir: temporaryFolder(), walDir };
-  const paths = dataPaths(config);
+  const config = { dataDir: createTemporaryFolder(), walDir };
+  const paths = getDataPaths(config);
   for (const folder of [paths.wal, paths.snapshots]) mkdirSync(folder, { recursive: true });
   return { config, ...paths };
 }
@@ -46,7 +46,7 @@ test("data that is moved aside stays whole, each time in a new data directory th
 });
 
 test("a separate log is moved aside on its own disk", () => {
-  const { config, wal } = folders(join(temporaryFolder(), "wal"));
+  const { config, wal } = folders(join(createTemporaryFolder(), "wal"));
   writeFileSync(join(wal, SEGMENT), "");
   const to = moveDataAside(config, "why", logger);
   expect(hasMemberData(config)).toBe(false);

@@ -5,7 +5,7 @@ import { readData } from "#agent/member/data/read-data.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
 import { confChangeV1 } from "#raft/conf.ts";
-import { confChangeProposal } from "#raft/conf-entry.ts";
+import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import {
   createDatabase,
   OLD_CLUSTER,
@@ -13,16 +13,16 @@ import {
   storeMember,
   toEntries,
 } from "#test/agent/jobs/stored-machine.ts";
-import { putOf } from "#test/node/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
 import { writeBbolt } from "#test/node/storage/support/files.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 const IDS = { clusterId: formatId(OLD_CLUSTER.id), memberId: formatId(OLD_MEMBER.id) };
 
 async function storeWithSnapshot() {
   const files = await storeMember({
-    applied: [{ put: putOf("a", "value") }],
+    applied: [{ put: buildPut("a", "value") }],
     writeMore: (wal) => wal.mark({ index: 2, term: 2, confState: undefined }),
   });
   writeFileSync(join(files.snapshots, "0000000000000002-0000000000000002.snap"), "");
@@ -37,7 +37,7 @@ function overwrite({ segment }: Files): void {
 
 function addLearner(id: bigint, url = `http://m${id}:2380`) {
   const member = { id, name: "", peerUrls: [url], clientUrls: [], isLearner: true };
-  return confChangeProposal(confChangeV1("addLearnerNode", id, encodeMemberContext(member)));
+  return toConfChangeEntry(confChangeV1("addLearnerNode", id, encodeMemberContext(member)));
 }
 
 test.for<[string, (files: Files) => unknown, string]>([
@@ -77,7 +77,7 @@ test("an interrupted snapshot installation and a torn log do not count as damage
 
 test("a wrong --wal-dir and files that are in use do not count as damage", async () => {
   const files = await storeWithSnapshot();
-  expect(() => readData({ ...files.location, walDir: temporaryFolder() })).toThrow("--wal-dir");
+  expect(() => readData({ ...files.location, walDir: createTemporaryFolder() })).toThrow("--wal-dir");
   overwrite(files);
   const lock = lockDataDir(files.location.dataDir);
   expect(() => readData(files.location)).toThrow("is in use");
@@ -96,7 +96,7 @@ test("the members include uncommitted changes, but not rejected or overwritten o
           memberAttributes: { name: "m1", clientUrls: ["http://m1:2379"] },
         },
       },
-      confChangeProposal(confChangeV1("addNode", 1n, encodePromoteContext(1n))),
+      toConfChangeEntry(confChangeV1("addNode", 1n, encodePromoteContext(1n))),
       addLearner(3n, "http://m1:2380"),
       addLearner(4n),
     ],

@@ -3,7 +3,7 @@ import { StoredLog } from "#agent/member/data/stored-log.ts";
 import { EMPTY_LOG } from "#agent/rules/log-position.ts";
 import { readContents } from "#etcd/wal/contents.ts";
 import { storeMember, toEntries } from "#test/agent/jobs/stored-machine.ts";
-import { putOf } from "#test/node/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
 
@@ -18,7 +18,7 @@ test("a log with overwritten entries streams the same entries as a member reads 
         term += random.below(2);
         const first = Math.max(2, last + 1 - random.pick([0, 0, 1, 5]));
         const puts = Array.from({ length: random.between(1, 4) }, () => ({
-          put: putOf(`${write}`, "v".repeat(500)),
+          put: buildPut(`${write}`, "v".repeat(500)),
         }));
         await wal.append([{ entries: toEntries(term, first, puts), hardState: undefined }], true);
         last = first + puts.length - 1;
@@ -37,6 +37,8 @@ test("a log with overwritten entries streams the same entries as a member reads 
 });
 
 test("a leader's snapshot supersedes the longer log of an earlier term", async () => {
-  const { directory } = await storeMember({ pending: ["a", "b", "c"].map((key) => ({ put: putOf(key) })) });
+  const { directory } = await storeMember({
+    pending: ["a", "b", "c"].map((key) => ({ put: buildPut(key) })),
+  });
   expect(new StoredLog(directory).findEnd({ term: 3, index: 2 })).toEqual({ term: 3, index: 2 });
 });

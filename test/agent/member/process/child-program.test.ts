@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { agentFolder } from "#agent/member/agent-folder.ts";
+import { getAgentFolder } from "#agent/member/agent-folder.ts";
 import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { ChildProgram } from "#agent/member/process/child-program.ts";
@@ -12,11 +12,11 @@ import { readJoinCommand } from "#agent/member/read-join-command.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 async function startWrapped() {
-  const dataDir = temporaryFolder();
-  const folder = agentFolder(dataDir);
+  const dataDir = createTemporaryFolder();
+  const folder = getAgentFolder(dataDir);
   const script = join(dataDir, "wrapper");
   mkdirSync(folder);
   writeFileSync(script, '#!/bin/sh\nsleep 600 &\necho $! > "$0.pid"\nwait\n', { mode: 0o755 });

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { parseProgramVersion } from "#agent/member/process/parse-program-version.ts";
 import { checkFounderVersions, checkVersion } from "#agent/rules/turnover/check-version.ts";
-import { messageOf } from "#lib/errors.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 
 const NODE = { own: "3.5.16", newest: "3.7.1" };
 
-function judge(check: () => void): string {
+function describeResult(check: () => void): string {
   try {
     check();
     return "passes";
   } catch (error) {
-    return messageOf(error);
+    return getErrorMessage(error);
   }
 }
 
@@ -28,7 +28,7 @@ test.for([
   "etcd %s in a cluster of version %s with the members %s: %s",
   ([own, cluster, servers, result]) => {
     const voters = servers.split(" ").map((server) => ({ server, cluster }));
-    expect(judge(() => checkVersion({ own }, { voters, isDowngrading: false }))).toContain(result);
+    expect(describeResult(() => checkVersion({ own }, { voters, isDowngrading: false }))).toContain(result);
   },
 );
 
@@ -37,7 +37,7 @@ test.for(["3.4.0", "3.5.0", "3.7.0"])(
   (cluster) => {
     const versions = { voters: [{ server: cluster, cluster }], isDowngrading: false };
     for (const program of [NODE, undefined])
-      expect(judge(() => checkVersion(program, versions))).toBe("passes");
+      expect(describeResult(() => checkVersion(program, versions))).toBe("passes");
   },
 );
 
@@ -56,7 +56,7 @@ test.for([
   "a founder with %s beside one with %s (registered: %s): %s",
   ([own, other, isRegistered, result]) => {
     const others = [{ name: "a", version: { own: other } }];
-    expect(judge(() => checkFounderVersions({ own }, others, isRegistered))).toContain(result);
+    expect(describeResult(() => checkFounderVersions({ own }, others, isRegistered))).toContain(result);
   },
 );
 

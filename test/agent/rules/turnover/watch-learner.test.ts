@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { getStepBackMs, type LearnerWatch, watchLearner } from "#agent/rules/turnover/watch-learner.ts";
+import { getVacancyBackoffMs, type LearnerWatch, watchLearner } from "#agent/rules/turnover/watch-learner.ts";
 
 const REACHES = { voter: "a" };
 const FAILS = { voter: "b", failure: "url (timed out)" };
 
 /** Each word is one second's evidence: the snapshot's size, or `?` for a silent agent, with `!` if no voter reaches the learner. */
-function countStalledSeconds(story: string): number {
+function countStalledSeconds(timeline: string): number {
   let watch: LearnerWatch | undefined;
-  for (const [second, word] of story.split(" ").entries()) {
+  for (const [second, word] of timeline.split(" ").entries()) {
     const position = word.includes("?") ? undefined : { snapshotBytes: Number.parseInt(word, 10) };
     watch = watchLearner(
       watch,
@@ -26,8 +26,8 @@ test.for([
   ["repeats its work after each crash", "1 5 ?! 1 5", 3],
   ["has a closed agent's port", "? ? ? ?", 0],
   ["keeps crashing behind a closed agent's port", "? ?! ? ?!", 2],
-] as const)("a learner that %s (%s) has stalled for %i seconds", ([, story, seconds]) => {
-  expect(countStalledSeconds(story)).toBe(seconds);
+] as const)("a learner that %s (%s) has stalled for %i seconds", ([, timeline, seconds]) => {
+  expect(countStalledSeconds(timeline)).toBe(seconds);
 });
 
 test("another learner, or a long pause of the observer, starts the watch again", () => {
@@ -46,5 +46,5 @@ test("a learner counts as reached if most of the voters that answer say so", () 
 });
 
 test("a machine backs off for longer after each failure, up to ten minutes", () => {
-  expect([0, 1, 2, 2000].map(getStepBackMs)).toEqual([0, 15_000, 30_000, 600_000]);
+  expect([0, 1, 2, 2000].map(getVacancyBackoffMs)).toEqual([0, 15_000, 30_000, 600_000]);
 });

@@ -12,7 +12,7 @@ export interface HostPort {
 let nextId = 1;
 
 /** Encodes a query with one question of class IN, and no OPT record. */
-export function queryFor(name: string, type: RecordType, id = nextId++ & 0xffff): Buffer {
+export function encodeQuery(name: string, type: RecordType, id = nextId++ & 0xffff): Buffer {
   return dnsPacket.encode({ type: "query", id, flags: 0, questions: [{ name, type }] });
 }
 
@@ -23,7 +23,7 @@ export function withLength(message: Uint8Array): Buffer {
 export const decode = (message: Buffer): DecodedPacket => dnsPacket.decode(message);
 
 /** Reads the rcode from the header, because dns-packet's types omit it. */
-export function rcodeOf(message: Buffer): number {
+export function readRcode(message: Buffer): number {
   return message.readUInt16BE(2) & 15;
 }
 

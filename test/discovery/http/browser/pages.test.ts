@@ -1,15 +1,15 @@
 /** Browsers get pages, and other clients are unaffected. test/system/browser covers appearance and live updates. */
 import { expect, test } from "vitest";
-import { memberIdOf } from "#discovery/rules/member-id.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { longValueOf } from "#test/discovery/support/make.ts";
-import { connectionFrom, type Harness, openHarness } from "../harness.ts";
+import { buildLongValue } from "#test/discovery/support/make.ts";
+import { fakeConnection, type Harness, openHarness } from "../harness.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
 
 test("browsers get HTML pages, and other clients get JSON", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
   await put(`${path}/a1`, "m1=http://10.0.0.1:2380");
   const plain = await app.request(path);
   expect(await plain.text()).toMatch(/^\{"action":"get","node":\{"key":"\/[0-9a-f]{32}","dir":true,"nodes":/);
@@ -37,9 +37,9 @@ test("browsers get HTML pages, and other clients get JSON", async () => {
 });
 
 test("a page's stylesheet link resolves from every path, and unknown assets and documents get 404", async () => {
-  const { app, newToken, put } = await openHarness();
+  const { app, createToken, put } = await openHarness();
   await put("/v2/keys/discovery/blue/_config/size", "3");
-  const path = await newToken();
+  const path = await createToken();
   for (const place of [path, `${path}/`, "/v2/keys/discovery/blue", "/nothing/here"]) {
     const url = `http://quorate.test${place}`;
     const text = await (await app.request(url, { headers: BROWSER })).text();
@@ -67,18 +67,18 @@ test("the form creates a token and redirects to its page, or shows the error", a
   expect(await page.text()).toContain("<h1>Ready: 2 of 2 members declared</h1>");
   expect((await send({ size: "2", domain: "b.example.com", member: "" })).status).toBe(303);
 
-  const refused = await send({ size: "2", domain: "else.test", member: "" });
-  expect(refused.status).toBe(403);
-  const text = await refused.text();
+  const rejected = await send({ size: "2", domain: "else.test", member: "" });
+  expect(rejected.status).toBe(403);
+  const text = await rejected.text();
   expect(text).toMatch(/role="alert">[^<]*else\.test/);
   expect(text).toContain('<form method="post" action="new" class="card">');
   expect(text).not.toContain('value="7"');
 });
 
 test("the page of a deleted, expired or unknown token says that a running cluster is not affected", async () => {
-  const { app, newToken, clock } = await openHarness({ tokenTtlMs: 1000 });
-  const expired = await newToken();
-  const deleted = await newToken();
+  const { app, createToken, clock } = await openHarness({ tokenTtlMs: 1000 });
+  const expired = await createToken();
+  const deleted = await createToken();
   await app.request(deleted, { method: "DELETE" });
   const headline = async (path: string): Promise<[number, string | undefined]> => {
     const response = await app.request(path, { headers: BROWSER });
@@ -102,41 +102,41 @@ test("with custom tokens disabled, a browser gets a page that names --allow-cust
 });
 
 test("member names are HTML-escaped", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken();
   expect((await put(`${path}/a1`, "<script>alert(1)</script>=http://10.0.0.1:2380")).status).toBe(201);
   const text = await (await app.request(path, { headers: BROWSER })).text();
   expect(text).toContain("<b>&lt;script&gt;alert(1)&lt;/script&gt;</b>");
 });
 
 test("member names and URLs are shell-quoted in the page's commands", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken("?size=2");
-  const shown = async (): Promise<string> =>
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=2");
+  const fetchTokenPage = async (): Promise<string> =>
     (await app.request(`http://quorate.test${path}`, { headers: BROWSER })).text();
   // etcd keeps the query of its discovery URL; the id is a hash of all of it.
   const discoveryUrl = `http://quorate.test${path}?$(reboot)`;
-  const id = memberIdOf(["http://10.0.0.1:2380"], discoveryUrl);
+  const id = computeDiscoveryMemberId(["http://10.0.0.1:2380"], discoveryUrl);
   const place = `http://quorate.test${path}/${id}`;
   expect((await put(`${place}?$(reboot)`, "m1=http://10.0.0.1:2380")).status).toBe(201);
-  expect(await shown()).toContain(`<code>quorate doctor &#39;${discoveryUrl}&#39;</code>`);
-  expect(await shown()).toContain(`<code>curl -X DELETE ${place}</code>`);
+  expect(await fetchTokenPage()).toContain(`<code>quorate doctor &#39;${discoveryUrl}&#39;</code>`);
+  expect(await fetchTokenPage()).toContain(`<code>curl -X DELETE ${place}</code>`);
   expect((await put(`${path}/b2`, "$(reboot)=http://10.0.0.2:2380")).status).toBe(201);
-  expect(await shown()).toContain(
+  expect(await fetchTokenPage()).toContain(
     "<code>&#39;m1=http://10.0.0.1:2380,$(reboot)=http://10.0.0.2:2380&#39;</code>",
   );
 });
 
 test("the page's event stream sends each change, and ends when the token is deleted", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken("?size=1");
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=1");
   const response = await app.request(path, { headers: { Accept: "text/event-stream" } });
   const reader = (response.body ?? new ReadableStream()).getReader();
   const next = async (): Promise<string> =>
     new TextDecoder().decode((await reader.read()).value as Uint8Array);
   expect(await next()).toContain("<h1>0 of 1 member registered</h1>");
   expect(await (await app.request("/metrics")).text()).toContain("quorate_pages_open 1");
-  await put(`${path}/a1`, "m1=http://10.0.0.1:2380", connectionFrom("10.0.0.1"));
+  await put(`${path}/a1`, "m1=http://10.0.0.1:2380", fakeConnection("10.0.0.1"));
   expect(await next()).toContain("<h1>Complete: 1 of 1 member registered</h1>");
   await app.request(path, { method: "DELETE" });
   expect(await next()).toMatch(/^event: over\n.*This token was deleted/);
@@ -144,8 +144,8 @@ test("the page's event stream sends each change, and ends when the token is dele
 });
 
 test("live pages of one token share their view, whatever slashes and query their URLs have", async () => {
-  const { app, newToken } = await openHarness();
-  const path = await newToken();
+  const { app, createToken } = await openHarness();
+  const path = await createToken();
   const events = await Promise.all(
     Array.from({ length: 20 }, async (_, n) => {
       const url = `${path}${"/".repeat(n + 2)}?n=${n}`;
@@ -159,11 +159,11 @@ test("live pages of one token share their view, whatever slashes and query their
 
 test("with --public-url, a Host header neither changes the page nor locks out other members", async () => {
   const publicUrl = "https://d.example.com";
-  const { app, newToken, put } = await openHarness({ publicUrl });
-  const path = await newToken();
+  const { app, createToken, put } = await openHarness({ publicUrl });
+  const path = await createToken();
   const register = (base: string, n: number): Promise<Response> => {
     const peerUrl = `http://10.0.0.${n}:2380`;
-    return put(`${base}${path}/${memberIdOf([peerUrl], base + path)}`, `m${n}=${peerUrl}`);
+    return put(`${base}${path}/${computeDiscoveryMemberId([peerUrl], base + path)}`, `m${n}=${peerUrl}`);
   };
   expect((await register(`${publicUrl}.evil.test`, 1)).status).toBe(201);
   expect(await (await app.request(path, { headers: BROWSER })).text()).not.toContain("evil.test");
@@ -174,9 +174,9 @@ test("with --public-url, a Host header neither changes the page nor locks out ot
 });
 
 test("a page stays small whatever the members and the path contain", async () => {
-  const { app, newToken, put } = await openHarness();
-  const path = await newToken("?size=20");
-  for (let n = 0; n < 30; n++) expect((await put(`${path}/${n}`, longValueOf(n))).status).toBe(201);
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=20");
+  for (let n = 0; n < 30; n++) expect((await put(`${path}/${n}`, buildLongValue(n))).status).toBe(201);
   for (const place of [path, path + "/".repeat(15_000)]) {
     const text = await (await app.request(place, { headers: BROWSER })).text();
     expect(text.length).toBeLessThan(40_000);
@@ -184,14 +184,14 @@ test("a page stays small whatever the members and the path contain", async () =>
   }
 });
 
-async function pageOf({ app }: Harness, path: string, init: RequestInit = {}): Promise<string> {
+async function fetchPage({ app }: Harness, path: string, init: RequestInit = {}): Promise<string> {
   return (await app.request(path, { ...init, headers: BROWSER })).text();
 }
 
 test("a rejected form keeps its input and marks the field at fault", async () => {
   const harness = await openHarness({ allowedDomains: ["example.com"] });
   const body = new URLSearchParams({ size: "5", domain: "else.test", member: "<a>=http://a:1" });
-  const page = await pageOf(harness, "/new", { method: "POST", body });
+  const page = await fetchPage(harness, "/new", { method: "POST", body });
   expect(page.match(/<form/g)).toHaveLength(1);
   expect(page).toContain('value="5" checked');
   expect(page).toMatch(/value="else.test"[^>]* aria-invalid="true"/);
@@ -206,28 +206,29 @@ test("only a browser may send an empty domain", async () => {
 
 test("a banner appears when the registry cannot be written", async () => {
   const warning = /The registry cannot be written.*The disk is full\./;
-  expect(await pageOf(await openHarness(), "/")).not.toContain('role="alert"');
+  expect(await fetchPage(await openHarness(), "/")).not.toContain('role="alert"');
   const harness = await openHarness();
   harness.discovery.checkWritable = () =>
     Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
-  for (const path of ["/", await harness.newToken()]) expect(await pageOf(harness, path)).toMatch(warning);
+  for (const path of ["/", await harness.createToken()])
+    expect(await fetchPage(harness, path)).toMatch(warning);
 });
 
 test("a refusal and the troubleshooting advice are shown until the member has registered", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken("?size=2");
+  const path = await harness.createToken("?size=2");
   for (const name of ["a1", "a2", "a2"]) await harness.put(`${path}/${name}`, `${name}=http://10.0.0.1:2380`);
-  expect(await pageOf(harness, path)).toMatch(
+  expect(await fetchPage(harness, path)).toMatch(
     /1 registration refused.*<b>a2<.*Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*Troubleshoot.*curl [^<]*\?status/s,
   );
   harness.clock.now += 1;
   await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
-  expect(await pageOf(harness, path)).not.toMatch(/refused|Troubleshoot/);
+  expect(await fetchPage(harness, path)).not.toMatch(/refused|Troubleshoot/);
 });
 
 test("the page lists the last ten refusals, newest first, also after the token is complete", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken("?size=2");
+  const path = await harness.createToken("?size=2");
   await harness.put(`${path}/a1`, "a1=http://10.0.0.1:2380");
   for (let n = 0; n <= 10; n++) {
     harness.clock.now += 1000;
@@ -235,16 +236,16 @@ test("the page lists the last ten refusals, newest first, also after the token i
   }
   harness.clock.now += 1;
   await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
-  expect((await pageOf(harness, path)).match(/(?<=<b>b)\d+/g)?.join(" ")).toBe("10 9 8 7 6 5 4 3 2 1");
+  expect((await fetchPage(harness, path)).match(/(?<=<b>b)\d+/g)?.join(" ")).toBe("10 9 8 7 6 5 4 3 2 1");
 });
 
 test("a complete token's page gives the next steps, and does not claim that the members are healthy", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken("?size=2");
+  const path = await harness.createToken("?size=2");
   await harness.put(`${path}/a1`, "a1=http://10.0.0.1:2380");
-  expect(await pageOf(harness, path)).not.toContain("Use the cluster");
+  expect(await fetchPage(harness, path)).not.toContain("Use the cluster");
   await harness.put(`${path}/a2`, "a2=http://[fd00::2]:2380");
-  const page = await pageOf(harness, path);
+  const page = await fetchPage(harness, path);
   expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;10.0.0.1:2379,[fd00::2]:2379&#39;");
   expect(page).toMatch(/does not know whether the members are running.*endpoint health.*becomes a proxy/s);
   expect(page).not.toMatch(/healthy/i);
@@ -252,19 +253,19 @@ test("a complete token's page gives the next steps, and does not claim that the 
 
 test("the page warns of loopback peer URLs, unless the service itself is reached on loopback", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   await harness.put(`${path}/a1`, "a1=http://127.0.0.1:2380");
-  expect(await pageOf(harness, `http://quorate.test${path}`)).toContain("1 warning");
-  expect(await pageOf(harness, `http://127.0.0.1:8087${path}`)).not.toContain("1 warning");
+  expect(await fetchPage(harness, `http://quorate.test${path}`)).toContain("1 warning");
+  expect(await fetchPage(harness, `http://127.0.0.1:8087${path}`)).not.toContain("1 warning");
 });
 
 test("a path that does not look like a token gets the general 404 page", async () => {
-  expect(await pageOf(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
+  expect(await fetchPage(await openHarness(), "/no/such/page")).toContain("<h1>Page not found</h1>");
 });
 
 test("the page sorts the members by name, but lists latecomers in the order of their arrival", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken();
+  const path = await harness.createToken();
   for (const n of [10, 2, 9, 3, 1]) await harness.put(`${path}/a${n}`, `infra${n}=http://10.0.0.${n}:2380`);
-  expect((await pageOf(harness, path)).match(/(?<=<b>infra)\d+/g)?.join(" ")).toBe("2 9 10 3 1");
+  expect((await fetchPage(harness, path)).match(/(?<=<b>infra)\d+/g)?.join(" ")).toBe("2 9 10 3 1");
 });

@@ -3,15 +3,15 @@
 import { spawnSync } from "node:child_process";
 import { assert, constantFrom, property, string } from "fast-check";
 import { expect, test } from "vitest";
-import { clientUrlOf, knownMembers } from "#discovery/http/browser/planned-members.ts";
+import { formatPlannedClientUrl, listKnownMembers } from "#discovery/http/browser/planned-members.ts";
 import {
   type CommandContext,
-  nameServerOf,
+  chooseNameServer,
+  listStartMethods,
   type StartCommand,
-  startMethods,
 } from "#discovery/http/browser/start-commands.ts";
-import type { Cluster, MemberId } from "#discovery/rules/cluster.ts";
-import { BASE_URL, newCluster, registered, request, TOKEN } from "#test/discovery/support/make.ts";
+import type { MemberId, TokenCluster } from "#discovery/rules/cluster.ts";
+import { BASE_URL, newCluster, request, TOKEN, withRegistrations } from "#test/discovery/support/make.ts";
 
 const context = {
   defaultClientPort: 2379,
@@ -27,14 +27,14 @@ const local = {
   dnsAddress: { host: "127.0.0.1", port: 8053 },
 };
 const startCommands = (
-  cluster: Cluster,
+  cluster: TokenCluster,
   given: CommandContext,
   method = "Several machines",
 ): readonly StartCommand[] =>
-  startMethods(cluster, given).find(({ label }) => label === method)?.offers ?? [];
-const localText = (cluster: Cluster, method = "This machine"): string =>
+  listStartMethods(cluster, given).find(({ label }) => label === method)?.offers ?? [];
+const localText = (cluster: TokenCluster, method = "This machine"): string =>
   startCommands(cluster, local, method)[0]?.commands[0]?.text ?? "";
-const programs = (cluster: Cluster): string[] =>
+const programs = (cluster: TokenCluster): string[] =>
   startCommands(cluster, context).map(({ program }) => program);
 
 test("without declared members, one start command fits every machine", () => {
@@ -58,15 +58,18 @@ etcd --name $(hostname) \
 
 test("the first member's protocol limits the commands offered, and a complete cluster gets none", () => {
   expect(programs(newCluster(3))).toEqual(["etcd 3.5 and older", "etcd 3.6 and newer", "quorate node"]);
-  expect(programs(registered(newCluster(3), request(1)))).toEqual(["etcd 3.5 and older", "quorate node"]);
-  const v3 = registered(newCluster(3), request(1, { protocol: "v3", id: "a1" as MemberId }));
+  expect(programs(withRegistrations(newCluster(3), request(1)))).toEqual([
+    "etcd 3.5 and older",
+    "quorate node",
+  ]);
+  const v3 = withRegistrations(newCluster(3), request(1, { protocol: "v3", id: "a1" as MemberId }));
   expect(programs(v3)).toEqual(["etcd 3.6 and newer", "quorate node"]);
   expect(startCommands(v3, context)[1]?.commands[0]?.text).toContain(`--discovery-token ${TOKEN}`);
-  expect(programs(registered(newCluster(1), request(1)))).toEqual([]);
+  expect(programs(withRegistrations(newCluster(1), request(1)))).toEqual([]);
 });
 
 test("the commands use https and certificates if a registered member uses https", () => {
-  const secure = registered(
+  const secure = withRegistrations(
     newCluster(3),
     request(1, { id: "a1" as MemberId, value: "m1=https://m1.test:2380" }),
   );
@@ -88,7 +91,7 @@ test("each declared member has its own command, which uses its DNS name for SRV 
   const withDns = { ...context, records, domain: "e.example.com" };
   const [byDns] = startCommands(cluster, withDns, "DNS SRV");
   const [byUrl] = startCommands(cluster, withDns);
-  expect(startMethods(cluster, withDns)[0]?.label).toBe("DNS SRV");
+  expect(listStartMethods(cluster, withDns)[0]?.label).toBe("DNS SRV");
   expect(byDns?.note).toContain("3.4 finds only");
   expect(byDns?.commands.map(({ text }) => text)).toEqual([
     String.raw`etcd --name a \
@@ -145,33 +148,33 @@ test("a token without a client port uses the service's default", () => {
 
 test("the v2 command has a note for etcd 3.7 that suggests a method the token still allows", () => {
   expect(startCommands(newCluster(3), context)[0]?.note).toMatch(/ETCD_DISCOVERY.*--discovery-token/);
-  expect(startCommands(registered(newCluster(3), request(1)), context)[0]?.note).toContain(
+  expect(startCommands(withRegistrations(newCluster(3), request(1)), context)[0]?.note).toContain(
     "quorate discover",
   );
 });
 
 test("a loopback URL offers this machine first, and never says to run a command on each machine", () => {
-  const labels = (cluster: Cluster, given: CommandContext): string[] =>
-    startMethods(cluster, given).map(({ label }) => label);
+  const labels = (cluster: TokenCluster, given: CommandContext): string[] =>
+    listStartMethods(cluster, given).map(({ label }) => label);
   expect(labels(newCluster(3), local)).toEqual(["This machine", "DNS SRV", "Several machines"]);
   expect(labels(newCluster(3), context)).toEqual(["Several machines", "This machine"]);
-  const here = registered(newCluster(3), request(1, { value: "m1=http://127.0.0.1:12380" }));
+  const here = withRegistrations(newCluster(3), request(1, { value: "m1=http://127.0.0.1:12380" }));
   expect(labels(here, context)).toEqual(["This machine"]);
-  for (const cluster of [newCluster(3), newCluster(11), here, registered(newCluster(3), request(1))])
-    expect(JSON.stringify(startMethods(cluster, local))).not.toContain("each machine");
+  for (const cluster of [newCluster(3), newCluster(11), here, withRegistrations(newCluster(3), request(1))])
+    expect(JSON.stringify(listStartMethods(cluster, local))).not.toContain("each machine");
 });
 
 test("the commands for this machine start only the missing members, on the ports that the next step uses", () => {
-  const starts = (cluster: Cluster): string[][] =>
+  const starts = (cluster: TokenCluster): string[][] =>
     (localText(cluster).match(/(?<=start \d ).*/g) ?? []).map((line) => line.split(" "));
   const all = starts(newCluster(3));
   const requests = all.map(([name, url], at) =>
     request(at + 1, { value: `${name}=${url}`, from: "127.0.0.1" }),
   );
-  expect(starts(registered(newCluster(3), ...requests.slice(1, 2)))).toEqual([all[0], all[2]]);
-  expect(knownMembers(registered(newCluster(3), ...requests), 2379).map(clientUrlOf)).toEqual(
-    all.map((each) => each[2]),
-  );
+  expect(starts(withRegistrations(newCluster(3), ...requests.slice(1, 2)))).toEqual([all[0], all[2]]);
+  expect(
+    listKnownMembers(withRegistrations(newCluster(3), ...requests), 2379).map(formatPlannedClientUrl),
+  ).toEqual(all.map((each) => each[2]));
   expect(localText(newCluster(3), "DNS SRV")).not.toContain(all[0]?.[1]);
 });
 
@@ -192,7 +195,7 @@ test.each([
   ["http://10.0.1.1:8087", "127.0.0.1", 8053, undefined],
   ["https://d.test", "10.0.1.1", 53, undefined],
 ])("the name server for a user of %s, with DNS on %s port %i, is %j", (base, host, port, expected) => {
-  expect(nameServerOf({ ...context, base, dnsAddress: { host, port } })).toEqual(expected);
+  expect(chooseNameServer({ ...context, base, dnsAddress: { host, port } })).toEqual(expected);
 });
 
 test("a shell passes any declared name and any discovery URL to the program unchanged", () => {
@@ -202,7 +205,7 @@ test("a shell passes any declared name and any discovery URL to the program unch
     property(hostile, hostile, constantFrom("127.0.0.1", "10.0.0.1"), (name, query, host) => {
       const cluster = newCluster(1, { declared: [{ name, peerUrl: `http://${host}:2380` }] });
       const discoveryUrl = `${BASE_URL}/${TOKEN}?${query}`;
-      const offer = startMethods(cluster, { ...context, discoveryUrl })[0]?.offers.find(({ program }) =>
+      const offer = listStartMethods(cluster, { ...context, discoveryUrl })[0]?.offers.find(({ program }) =>
         program.startsWith("etcd"),
       );
       const script = `etcd() { printf '%s\\n' "$@"; }\n${offer?.commands[0]?.text}`;

@@ -8,17 +8,17 @@ import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { openTestRegistry, storeFlags } from "#test/support/test-store.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { getStoreFlags, openTestRegistry } from "#test/support/test-store.ts";
 import { type Harness, openHarness } from "../harness.ts";
 
-const statusOf = async ({ app }: Harness): Promise<string> => (await app.request("/status")).text();
+const fetchStatusPage = async ({ app }: Harness): Promise<string> => (await app.request("/status")).text();
 
 test("the status page shows totals but no token, and the home page links to it", async () => {
   const harness = await openHarness();
-  const path = await harness.newToken("?size=1&label=secret-team");
+  const path = await harness.createToken("?size=1&label=secret-team");
   await harness.put(`${path}/a1`, "infra1=http://10.0.1.11:2380");
-  const page = await statusOf(harness);
+  const page = await fetchStatusPage(harness);
   expect(page).toMatch(/All systems operational.*Tokens created <b>1<.*Clusters completed <b>1</s);
   expect(page).not.toMatch(new RegExp(`${path.slice(1)}|secret-team|infra1|10\\.0\\.1`));
   const home = await harness.app.request("/", { headers: { Accept: "text/html" } });
@@ -29,24 +29,24 @@ test("visitors of the status page share one reading of the registry", async () =
   const harness = await openHarness();
   stopClock();
   const read = vi.spyOn(harness.discovery.activity, "read");
-  await Promise.all([statusOf(harness), statusOf(harness)]);
-  await statusOf(harness);
+  await Promise.all([fetchStatusPage(harness), fetchStatusPage(harness)]);
+  await fetchStatusPage(harness);
   expect(read).toHaveBeenCalledOnce();
 });
 
 test("the status page says when the registry is full or failing", async () => {
-  expect(await statusOf(await openHarness({ storageBytesMax: 1 }))).toContain("The service is full");
+  expect(await fetchStatusPage(await openHarness({ storageBytesMax: 1 }))).toContain("The service is full");
   const failing = await openHarness();
   const error = new EnvironmentError("disk_error", "the disk has failed");
   vi.spyOn(failing.discovery, "checkWritable").mockRejectedValue(error);
   vi.spyOn(failing.discovery.activity, "read").mockRejectedValue(error);
-  expect(await statusOf(failing)).toMatch(/The service is failing.*The totals are unavailable/s);
+  expect(await fetchStatusPage(failing)).toMatch(/The service is failing.*The totals are unavailable/s);
 });
 
 test("a stopping service stores the queries of its DNS threads and the refusals of --rate-limit", async () => {
-  const folder = temporaryFolder();
+  const folder = createTemporaryFolder();
   const listen = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", "--dns-threads=1"];
-  const options = readServeOptions([...listen, "--rate-limit=1", ...storeFlags(folder)], {});
+  const options = readServeOptions([...listen, "--rate-limit=1", ...getStoreFlags(folder)], {});
   const service = await startServing(
     must(options, () => "asked for help"),
     silentLogger,
@@ -62,12 +62,12 @@ test("a stopping service stores the queries of its DNS threads and the refusals 
   }
   const registry = await openTestRegistry(folder);
   onTestFinished(() => registry.close());
-  const hours = [...(await registry.activity()).values()].map((text) => parseHour(text)?.counts);
+  const hours = [...(await registry.readActivity()).values()].map((text) => parseHour(text)?.counts);
   expect(addCounts(hours)).toEqual({ queries: 1, created, refused: 1 });
 });
 
 test("a new service's charts leave the time before its first start blank", async () => {
-  const page = await statusOf(await openHarness());
+  const page = await fetchStatusPage(await openHarness());
   expect(page).toContain("No data before");
   const charts = page.match(/<svg[^>]* role="img".*?<\/svg>/g) ?? [];
   // The only shape is today's stub for zero.

@@ -6,20 +6,20 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { AttentionScan } from "#discovery/http/console/attention-scan.ts";
 import { startSession } from "#discovery/http/console/session.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { hashedLabelOf } from "#discovery/rules/dns-label.ts";
+import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
-import { byStore } from "#test/support/test-store.ts";
-import { connectionFrom, form, openHarness } from "../harness.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { selectByStore } from "#test/support/test-store.ts";
+import { fakeConnection, form, openHarness } from "../harness.ts";
 
 const KEY = "admin-secret-0123456789";
 const SECOND_KEY = "other-secret-0123456789";
 const ORIGIN = "https://quorate.test";
 
 async function open() {
-  const adminKeyFile = join(temporaryFolder(), "admin");
+  const adminKeyFile = join(createTemporaryFolder(), "admin");
   writeFileSync(adminKeyFile, `ops ${KEY}\nops ${SECOND_KEY}`);
   const harness = await openHarness({ access: { adminKeyFile } });
   const send = async (
@@ -31,12 +31,13 @@ async function open() {
     harness.app.request(
       new URL(path, `${ORIGIN}/admin/`),
       { headers, ...(body && { method: "POST", body: form(body) }) },
-      connectionFrom(from),
+      fakeConnection(from),
     );
   const signIn = (key: string, from?: string, place = "") =>
     send("sign-in", { Origin: ORIGIN }, { key, place }, from);
-  const cookieOf = async (key: string) => (await signIn(key)).headers.get("set-cookie")?.split(";")[0] ?? "";
-  const cookie = await cookieOf(KEY);
+  const signInForCookie = async (key: string) =>
+    (await signIn(key)).headers.get("set-cookie")?.split(";")[0] ?? "";
+  const cookie = await signInForCookie(KEY);
   const text = async (path: string) => (await send(path, { cookie })).text();
   return {
     ...harness,
@@ -44,7 +45,7 @@ async function open() {
     send,
     signIn,
     cookie,
-    cookieOf,
+    signInForCookie,
     text,
     post: (path: string, body = {}) => send(path, { cookie, Origin: ORIGIN }, body),
     names: async (path: string) =>
@@ -52,12 +53,12 @@ async function open() {
     firstId: async () => /token\?id=(\w+)/.exec(await text("list"))?.[1] ?? "",
     create: async (label: string, size = 3, ...members: string[]) => {
       harness.clock.now++;
-      const path = await harness.newToken(`?size=${size}&label=${label}`);
+      const path = await harness.createToken(`?size=${size}&label=${label}`);
       for (const [at, name] of members.entries())
         await harness.put(
           `${path}/a${at}`,
           `${name}=http://10.0.0.${at + 1}:2380`,
-          connectionFrom(`10.0.0.${at + 1}`),
+          fakeConnection(`10.0.0.${at + 1}`),
         );
       return path;
     },
@@ -81,8 +82,8 @@ test("the session cookie is hidden from scripts and other hosts, and does not co
 });
 
 test("a session works at another front end, until its own key is removed or 12 hours have passed", async () => {
-  const { cookie, cookieOf } = await open();
-  const second = await cookieOf(SECOND_KEY);
+  const { cookie, signInForCookie } = await open();
+  const second = await signInForCookie(SECOND_KEY);
   const other = await open();
   const statuses = () =>
     Promise.all([cookie, second].map(async (it) => (await other.send("list", { cookie: it })).status));
@@ -215,7 +216,7 @@ test("the list begins with the newest token, its attention filter with the fault
     [],
     ["half"],
   ]);
-  await put(`${half}/b`, "b=http://10.0.0.2:2380", connectionFrom("10.0.0.2"));
+  await put(`${half}/b`, "b=http://10.0.0.2:2380", fakeConnection("10.0.0.2"));
   await create("refused", 3, "a", "a");
   await expect.poll(() => names("list")).toEqual(["refused", "done", "unused", "half", "late"]);
   expect(await names("list?filter=attention")).toEqual(["refused", "late"]);
@@ -231,7 +232,7 @@ test("the pages of the list show every token once", async () => {
   expect([listed.length, new Set(listed)]).toEqual([50, new Set(labels)]);
   // The etcd store sorts tokens by their hashes.
   expect(listed).toEqual(
-    byStore({ sqlite: labels.toReversed(), etcd: expect.arrayContaining(labels) as string[] }),
+    selectByStore({ sqlite: labels.toReversed(), etcd: expect.arrayContaining(labels) as string[] }),
   );
   expect(await text(next)).not.toContain("Next page");
 });
@@ -240,7 +241,11 @@ test("a search opens the token that a URL or DNS name gives, turns others into t
   const { create, post, text, firstId } = await open();
   const token = (await create("payments")).slice(1) as Token;
   const target = async (search: string) => (await post("list", { search })).headers.get("location");
-  for (const search of [token, `${ORIGIN}/${token}#members`, `${hashedLabelOf(token)}.discovery.internal`])
+  for (const search of [
+    token,
+    `${ORIGIN}/${token}#members`,
+    `${computeHashedLabel(token)}.discovery.internal`,
+  ])
     expect(await target(search)).toBe(`../admin/token?id=${await firstId()}`);
   expect(await target(`pay ${token}`)).toBe(`../admin/list?search=pay+${tokenHash(token)}`);
   expect(await target(`quorate://${"5e".repeat(32)}@example.com`)).not.toContain("5e5e");
@@ -289,7 +294,7 @@ test("a custom token has a page, although neither its link nor the list's positi
   const id = await firstId();
   expect(await text(`token?id=${id}`)).toContain("hush");
   expect(await text(`token?id=${id}00`)).toContain("Token not found");
-  await Promise.all(tokens.map((token) => discovery.retire(token)));
+  await Promise.all(tokens.map((token) => discovery.deleteToken(token)));
   clock.now++;
   await Promise.all(tokens.map((token) => discovery.createCustom(token, 3)));
   expect((await post(`delete?id=${id}`)).status).toBe(404);

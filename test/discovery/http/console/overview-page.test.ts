@@ -9,7 +9,7 @@ import type { HttpServices, ZoneReport } from "#discovery/http/services.ts";
 import { describeFrontEnd, FrontEnds } from "#discovery/registry/front-ends.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { connectionFrom, openHarness } from "../harness.ts";
+import { fakeConnection, openHarness } from "../harness.ts";
 
 const DAY_MS = 86_400_000;
 const readOptions = (...flags: string[]) => readServeOptions(flags, {}) as ServeOptions;
@@ -18,14 +18,14 @@ async function open(services: Partial<HttpServices> = {}) {
   const signInLink = new SignInLink();
   const harness = await openHarness({ storageBytesMax: 4 * 2 ** 20, console: { signInLink, ...services } });
   const get = async (path: string, cookie = "") =>
-    harness.app.request(path, { headers: { cookie } }, connectionFrom("127.0.0.1"));
+    harness.app.request(path, { headers: { cookie } }, fakeConnection("127.0.0.1"));
   const cookie = (await get(signInLink.path)).headers.get("set-cookie")?.split(";")[0];
   return { ...harness, read: async (query = "") => (await get(`/admin${query}`, cookie)).text() };
 }
 
 test.for(["day", "month"] as const)("the overview of a %s shows all six figures as links", async (period) => {
-  const { read, clock, newToken, put } = await open();
-  const path = await newToken("?size=1");
+  const { read, clock, createToken, put } = await open();
+  const path = await createToken("?size=1");
   clock.now += 45_000;
   await put(`${path}/a1`, "infra1=http://10.0.1.11:2380");
   const page = await read(`?period=${period}`);
@@ -44,10 +44,10 @@ test.for(["day", "month"] as const)("the overview of a %s shows all six figures 
 
 test("on a public service, only clusters that were created with a key change the verdict, and they are listed first", async () => {
   const options = readOptions("--public=discovery.example.com", "--listen-http=http://127.0.0.1:0");
-  const { read, discovery, newToken, put } = await open({ options: { ...options, listenDns: [] } });
+  const { read, discovery, createToken, put } = await open({ options: { ...options, listenDns: [] } });
   const caller = { from: "127.0.0.1", keyName: "ops" };
   const { token } = await discovery.create({ size: 2, label: "ours", baseUrl: "", caller });
-  const foreign = await newToken("?size=1&label=theirs");
+  const foreign = await createToken("?size=1&label=theirs");
   await put(`${foreign}/a1`, "infra1=http://10.0.1.11:2380");
   await put(`${foreign}/a2`, "infra2=http://10.0.1.12:2380");
   expect(await read()).toMatch(/All systems operational.*not counting 1 created without a key/s);
@@ -98,9 +98,9 @@ test("a front end with other access flags is logged once, and shown until it is 
 test("a certificate is a warning when its renewal fails or its end is near, and a problem once it has expired", () => {
   const certificate = new X509Certificate(rootCertificates[0] ?? "");
   const end = certificate.validToDate.getTime();
-  const judge = (daysLeft: number, error = "") =>
+  const getTone = (daysLeft: number, error = "") =>
     checkCertificate(certificate, { at: 0, error }, end - daysLeft * DAY_MS).tone;
-  expect([judge(60), judge(60, "port 80 is closed"), judge(5), judge(-1)]).toEqual([
+  expect([getTone(60), getTone(60, "port 80 is closed"), getTone(5), getTone(-1)]).toEqual([
     "good",
     "warning",
     "warning",
@@ -112,7 +112,7 @@ test("a certificate is a warning when its renewal fails or its end is near, and 
 test("a missing or old backup and a nearly full registry are warnings", () => {
   const backups = [undefined, 0, 2 * DAY_MS].map((time) => checkBackup(time, true, 3 * DAY_MS).tone);
   expect(backups).toEqual(["warning", "warning", "good"]);
-  const judge = (free: number, problem?: string) =>
+  const getTone = (free: number, problem?: string) =>
     checkStorage({ limit: 100, free, problem } as Parameters<typeof checkStorage>[0]).tone;
-  expect([judge(50), judge(10), judge(0, "full")]).toEqual(["good", "warning", "bad"]);
+  expect([getTone(50), getTone(10), getTone(0, "full")]).toEqual(["good", "warning", "bad"]);
 });

@@ -6,13 +6,13 @@ import { endSession, readSession, startSession, verifySession } from "#discovery
 import type { HttpContext } from "#discovery/http/context.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const KEY = "admin-secret-0123456789";
 const OTHER_KEY = "other-secret-0123456789";
 
 function findName(cookie?: string): string | undefined {
-  const file = join(temporaryFolder(), "admin");
+  const file = join(createTemporaryFolder(), "admin");
   writeFileSync(file, `ops ${KEY}\nother ${OTHER_KEY}`);
   const context = { req: { header: () => cookie } } as unknown as HttpContext;
   const session = readSession(context);

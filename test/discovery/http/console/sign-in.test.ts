@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { allowsSignInLink } from "#discovery/config/allows-sign-in-link.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
-import { serviceWording } from "#discovery/service-wording.ts";
+import { createServiceWording } from "#discovery/service-wording.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { connectionFrom, openHarness } from "../harness.ts";
+import { fakeConnection, openHarness } from "../harness.ts";
 
 const readOptions = (...flags: string[]) => readServeOptions(flags, {}) as ServeOptions;
 
@@ -13,7 +13,7 @@ async function open() {
   const link = new SignInLink();
   const { app, logged } = await openHarness({ console: { signInLink: link } });
   const send = async (url: string, headers: Record<string, string> = {}, method = "GET") =>
-    app.request(url, { method, headers }, connectionFrom("127.0.0.1", headers));
+    app.request(url, { method, headers }, fakeConnection("127.0.0.1", headers));
   const follow = async (url: string) => (await send(url)).headers.get("set-cookie")?.split(";")[0] ?? "";
   return { link, logged, send, follow };
 }
@@ -61,7 +61,7 @@ test("only a private service on a terminal gets a link", () => {
 
 test("the terminal shows the link at the start, and the next one after each sign-in", () => {
   const link = new SignInLink();
-  const wording = serviceWording(readOptions(), link);
+  const wording = createServiceWording(readOptions(), link);
   for (const msg of [MSG.serviceReady, MSG.signedIn]) {
     const phrase = wording(msg, { "listen-http": ["http://127.0.0.1:1"] }, { level: "info", caller: "" });
     expect(JSON.stringify(phrase)).toContain(`http://127.0.0.1:1${link.path}`);

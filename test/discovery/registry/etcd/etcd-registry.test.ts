@@ -5,12 +5,19 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { codeOf } from "#lib/errors.ts";
-import { BASE_URL, HOUR_MS, listOf, longValueOf, newCluster, request } from "#test/discovery/support/make.ts";
-import { domainOf, labelOf } from "#test/discovery/support/token-label.ts";
+import { getErrorCode } from "#lib/errors.ts";
+import {
+  BASE_URL,
+  buildLongValue,
+  collectAll,
+  HOUR_MS,
+  newCluster,
+  request,
+} from "#test/discovery/support/make.ts";
+import { getTokenDomain, getTokenLabel } from "#test/discovery/support/token-label.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
-import { writesOf } from "#test/sim/registry/memory-etcd.ts";
+import { listWrites } from "#test/sim/registry/memory-etcd.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
@@ -21,7 +28,9 @@ const OUTAGE_LINES = [
 ];
 
 /** Returns a test body that runs in simulated time. */
-function simulated(body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise<void>): () => Promise<void> {
+function inSimulatedTime(
+  body: (a: FrontEnd, b: FrontEnd, site: Deployment) => Promise<void>,
+): () => Promise<void> {
   return async () => {
     const site = new Deployment();
     onTestFinished(() => site.stop());
@@ -45,12 +54,12 @@ function poll({ discovery, machine }: FrontEnd, token: Token) {
     id: undefined,
     waitIndex: 0,
     timeoutMs: HOUR_MS,
-    signal: machine.life.signal,
+    signal: machine.lifetime.signal,
   });
 }
 
-function outcomeOf(work: Promise<unknown>): Promise<string> {
-  return work.then(() => "ok", codeOf);
+function getOutcome(work: Promise<unknown>): Promise<string> {
+  return work.then(() => "ok", getErrorCode);
 }
 
 function times<T>(length: number, work: (n: number) => Promise<T>): Promise<T[]> {
@@ -58,11 +67,11 @@ function times<T>(length: number, work: (n: number) => Promise<T>): Promise<T[]>
 }
 
 function planWrites({ machine }: FrontEnd, plan: CallPlan): void {
-  machine.plan = (txn) => (writesOf(txn).length > 0 ? plan : {});
+  machine.plan = (txn) => (listWrites(txn).length > 0 ? plan : {});
 }
 
 /** Returns a function that counts the SRV records at a domain. */
-function resolverOf({ discovery }: FrontEnd): (domain: string) => Promise<number | undefined> {
+function createSrvCounter({ discovery }: FrontEnd): (domain: string) => Promise<number | undefined> {
   const zones = {
     zones: ["d.test"],
     allowedDomains: ["example.com"],
@@ -79,10 +88,10 @@ function resolverOf({ discovery }: FrontEnd): (domain: string) => Promise<number
   };
 }
 
-async function expiredAt({ registry }: FrontEnd, now: number): Promise<Token[] | "locked"> {
+async function listExpired({ registry }: FrontEnd, now: number): Promise<Token[] | "locked"> {
   let found: Token[] | "locked" = "locked";
-  await registry.housekeep(async (tokens) => {
-    found = (await tokens.expired(now, 1)).map(({ token }) => token);
+  await registry.runHousekeeping(async (tokens) => {
+    found = (await tokens.listExpired(now, 1)).map(({ token }) => token);
   });
   return found;
 }
@@ -90,7 +99,7 @@ async function expiredAt({ registry }: FrontEnd, now: number): Promise<Token[] |
 describe("batching for etcd", () => {
   test(
     "writes 250 new tokens in three transactions",
-    simulated(async (a, _b, { etcd }) => {
+    inSimulatedTime(async (a, _b, { etcd }) => {
       const before = etcd.revision;
       await times(250, () => create(a));
       expect(etcd.revision - before).toBe(3);
@@ -99,25 +108,27 @@ describe("batching for etcd", () => {
 
   test(
     "keeps large tokens within etcd's request limit",
-    simulated(async (a) => {
+    inSimulatedTime(async (a) => {
       const tokens = await times(8, () => create(a, 1));
       const fill = (token: Token) =>
-        times(30, (n) => outcomeOf(a.discovery.register(request(n + 1, { token, value: longValueOf(n) }))));
+        times(30, (n) =>
+          getOutcome(a.discovery.register(request(n + 1, { token, value: buildLongValue(n) }))),
+        );
       expect(new Set((await Promise.all(tokens.map(fill))).flat())).toEqual(new Set(["ok"]));
     }),
   );
 
   test(
     "accepts only one of two concurrent claims of a domain",
-    simulated(async ({ discovery }) => {
-      const claim = () => outcomeOf(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
+    inSimulatedTime(async ({ discovery }) => {
+      const claim = () => getOutcome(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
       expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
     }),
   );
 
   test(
     "does not let a flood of DNS lookups delay a member's read",
-    simulated(async (a) => {
+    inSimulatedTime(async (a) => {
       const token = await create(a);
       let answered = 0;
       void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
@@ -128,11 +139,11 @@ describe("batching for etcd", () => {
 
   test(
     "lists the registry from one snapshot",
-    simulated(async (a, b) => {
+    inSimulatedTime(async (a, b) => {
       const tokens = await times(450, () => create(a));
       const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
-      const listed = listOf(b.discovery.all());
-      await a.discovery.retire(custom);
+      const listed = collectAll(b.discovery.all());
+      await a.discovery.deleteToken(custom);
       expect((await listed).map(({ token }) => token).toSorted()).toEqual([...tokens, custom]);
     }),
   );
@@ -141,23 +152,23 @@ describe("batching for etcd", () => {
 describe("when the etcd store fails,", () => {
   test(
     "complete tokens and DNS answers are served from the cache for a bounded time",
-    simulated(async (a, b, { time }) => {
+    inSimulatedTime(async (a, b, { time }) => {
       const { token } = await a.discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" });
       const incomplete = await create(a);
       await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
-      await resolverOf(b)("example.com");
-      const resolve = resolverOf(b);
+      await createSrvCounter(b)("example.com");
+      const resolve = createSrvCounter(b);
       const reads = () =>
         Promise.all(
-          [b.discovery.find(token), resolve(domainOf(token, "d.test")), resolve("example.com")].map(
-            outcomeOf,
+          [b.discovery.find(token), resolve(getTokenDomain(token, "d.test")), resolve("example.com")].map(
+            getOutcome,
           ),
         );
       b.machine.cutUntil = Infinity;
       await time.sleep(STALE_MS_MAX - 10_000);
       expect(await reads()).toEqual(["ok", "ok", "ok"]);
-      expect(await outcomeOf(b.discovery.find(incomplete))).toBe("registry_unreachable");
-      expect(await outcomeOf(create(b))).toBe("registry_unreachable");
+      expect(await getOutcome(b.discovery.find(incomplete))).toBe("registry_unreachable");
+      expect(await getOutcome(create(b))).toBe("registry_unreachable");
       expect(() => b.discovery.checkReady()).toThrow("does not respond");
       await time.sleep(20_000);
       expect(await reads()).toEqual(Array(3).fill("registry_unreachable"));
@@ -170,7 +181,7 @@ describe("when the etcd store fails,", () => {
 
   test(
     "a front end still starts, and a registration waits for the store",
-    simulated(async (a, _b, site) => {
+    inSimulatedTime(async (a, _b, site) => {
       const token = await create(a);
       const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
       expect(await join(late, token, 1)).toMatchObject({ created: true });
@@ -180,32 +191,34 @@ describe("when the etcd store fails,", () => {
 
   test(
     "an unknown outcome is reported within etcd's 5 s, and the member may retry once",
-    simulated(async (a, b, { time }) => {
+    inSimulatedTime(async (a, b, { time }) => {
       const token = await create(a, 1);
       planWrites(a, { failsMs: 3000 });
-      expect(await Promise.race([outcomeOf(join(a, token, 1)), time.sleep(4900)])).toBe("registry_uncertain");
+      expect(await Promise.race([getOutcome(join(a, token, 1)), time.sleep(4900)])).toBe(
+        "registry_uncertain",
+      );
       expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
-      expect(await outcomeOf(join(b, token, 1))).toBe("member_exists");
+      expect(await getOutcome(join(b, token, 1))).toBe("member_exists");
     }),
   );
 
   test(
     "the write that fills the store is acknowledged, and reads continue",
-    simulated(async (a) => {
+    inSimulatedTime(async (a) => {
       const token = await create(a);
       const full = { failsMs: 5, error: new EtcdError("unknown", RPC_ERRORS.noSpace) };
       planWrites(a, full);
       expect(await join(a, token, 1)).toMatchObject({ created: true });
       planWrites(a, { ...full, arrivesMs: "never" });
-      expect(await outcomeOf(join(a, token, 2))).toBe("registry_full");
-      expect(await outcomeOf(a.discovery.checkWritable())).toBe("registry_full");
+      expect(await getOutcome(join(a, token, 2))).toBe("registry_full");
+      expect(await getOutcome(a.discovery.checkWritable())).toBe("registry_full");
       expect(() => a.discovery.checkReady()).not.toThrow();
     }),
   );
 
   test(
     "long polls are answered even if no watch delivers anything",
-    simulated(async (a, b, { time }) => {
+    inSimulatedTime(async (a, b, { time }) => {
       const token = await create(a);
       const watch = b.machine.watch.bind(b.machine);
       b.machine.watch = (_span, revision, signal) => watch({ key: "other" }, revision, signal);
@@ -219,15 +232,15 @@ describe("when the etcd store fails,", () => {
 
   test(
     "a restore drops the caches, ends long polls as stale and raises the serial",
-    simulated(async (a, b, { time, etcd }) => {
+    inSimulatedTime(async (a, b, { time, etcd }) => {
       const complete = await create(a, 1);
       const incomplete = await create(a);
       const backup = etcd.revision;
       await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
-      const resolve = resolverOf(b);
+      const resolve = createSrvCounter(b);
       const waiting = poll(b, incomplete);
       const serial = b.discovery.index;
-      expect(await resolve(domainOf(complete, "d.test"))).toBe(1);
+      expect(await resolve(getTokenDomain(complete, "d.test"))).toBe(1);
       await time.sleep(100);
       // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
       b.machine.pausedUntil = time.now + 3000;
@@ -235,7 +248,7 @@ describe("when the etcd store fails,", () => {
       for (let n = 0; n < 10; n++) await create(a);
       expect(await waiting).toEqual({ type: "stale" });
       await time.sleep(3000);
-      expect(await resolve(domainOf(complete, "d.test"))).toBe(0);
+      expect(await resolve(getTokenDomain(complete, "d.test"))).toBe(0);
       expect(b.discovery.index).toBeGreaterThan(serial + 10);
       expect(a.discovery.index).toBe(b.discovery.index);
     }),
@@ -243,24 +256,24 @@ describe("when the etcd store fails,", () => {
 
   test(
     "a restore is detected even after other clients have raised the revision again",
-    simulated(async (a, _b, { time, etcd }) => {
+    inSimulatedTime(async (a, _b, { time, etcd }) => {
       const token = await create(a, 1);
       const backup = etcd.revision;
-      const resolve = resolverOf(a);
+      const resolve = createSrvCounter(a);
       await Promise.all([join(a, token, 1), time.sleep(100)]);
-      expect(await resolve(domainOf(token, "d.test"))).toBe(1);
+      expect(await resolve(getTokenDomain(token, "d.test"))).toBe(1);
       const serial = a.discovery.index;
       etcd.restore(backup);
       for (let n = 0; n < 20; n++) etcd.write({ type: "put", key: "/other", value: "" });
       await time.sleep(4000);
-      expect(await resolve(domainOf(token, "d.test"))).toBe(0);
+      expect(await resolve(getTokenDomain(token, "d.test"))).toBe(0);
       expect(a.discovery.index).toBeGreaterThan(serial);
     }),
   );
 
   test(
     "a second error is logged if the store comes back unusable",
-    simulated(async (_a, _b, site) => {
+    inSimulatedTime(async (_a, _b, site) => {
       site.etcd.write({ type: "put", key: LAYOUT.meta, value: "foreign" });
       const late = await site.start((machine) => (machine.cutUntil = site.time.now + 3000));
       await site.time.sleep(10_000);
@@ -272,10 +285,10 @@ describe("when the etcd store fails,", () => {
 describe("in the etcd store,", () => {
   test(
     "fields written by a newer version survive a change",
-    simulated(async (a, b, { etcd, time }) => {
+    inSimulatedTime(async (a, b, { etcd, time }) => {
       const token = await create(a);
       await Promise.all([join(a, token, 1), time.sleep(100)]);
-      const key = LAYOUT.token(token);
+      const key = LAYOUT.tokenKey(token);
       const stored = () => etcd.range({ key }).pairs[0]?.value ?? "";
       etcd.write({ type: "put", key, value: stored().replaceAll("{", '{"future":1,') });
       await join(b, token, 2);
@@ -285,18 +298,18 @@ describe("in the etcd store,", () => {
 
   test(
     "a damaged or deleted value affects only its token",
-    simulated(async (a, _b, { etcd, time }) => {
+    inSimulatedTime(async (a, _b, { etcd, time }) => {
       const damaged = await create(a);
       const deleted = await create(a);
       const intact = await create(a);
       etcd.write(
-        { type: "put", key: LAYOUT.token(damaged), value: "{" },
-        { type: "delete", key: LAYOUT.token(deleted) },
+        { type: "put", key: LAYOUT.tokenKey(damaged), value: "{" },
+        { type: "delete", key: LAYOUT.tokenKey(deleted) },
       );
-      expect(await outcomeOf(join(a, damaged, 1))).toBe("registry_corrupt");
-      expect(await listOf(a.discovery.all())).toMatchObject([{ token: intact }]);
+      expect(await getOutcome(join(a, damaged, 1))).toBe("registry_corrupt");
+      expect(await collectAll(a.discovery.all())).toMatchObject([{ token: intact }]);
       await time.sleep(200_000);
-      expect(await expiredAt(a, YEAR_MS)).toEqual([intact]);
+      expect(await listExpired(a, YEAR_MS)).toEqual([intact]);
       await time.sleep(2000);
       expect(await a.discovery.stats()).toMatchObject({ clusters: 1 });
     }),
@@ -304,11 +317,11 @@ describe("in the etcd store,", () => {
 
   test(
     "a newer format stops new and running front ends",
-    simulated(async (a, _b, site) => {
+    inSimulatedTime(async (a, _b, site) => {
       site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":2}' });
-      expect(await outcomeOf(site.start())).toBe("registry_newer");
+      expect(await getOutcome(site.start())).toBe("registry_newer");
       await site.time.sleep(2000);
-      expect(await outcomeOf(create(a))).toBe("registry_newer");
+      expect(await getOutcome(create(a))).toBe("registry_newer");
     }),
   );
 });
@@ -316,17 +329,17 @@ describe("in the etcd store,", () => {
 describe("in housekeeping,", () => {
   test(
     "only one front end holds the lock at a time",
-    simulated(async (a, b) => {
-      expect(await Promise.all([expiredAt(a, 0), expiredAt(b, 0)])).toEqual([[], "locked"]);
-      expect(await expiredAt(b, 0)).toEqual([]);
+    inSimulatedTime(async (a, b) => {
+      expect(await Promise.all([listExpired(a, 0), listExpired(b, 0)])).toEqual([[], "locked"]);
+      expect(await listExpired(b, 0)).toEqual([]);
     }),
   );
 
   test(
     "a front end whose clock is ahead deletes nothing and warns",
-    simulated(async (a) => {
+    inSimulatedTime(async (a) => {
       await create(a);
-      expect(await expiredAt(a, YEAR_MS)).toEqual([]);
+      expect(await listExpired(a, YEAR_MS)).toEqual([]);
       await a.registry.saveTime(YEAR_MS);
       expect(a.logged).toEqual([expect.stringContaining("this clock is ahead")]);
     }),
@@ -334,9 +347,9 @@ describe("in housekeeping,", () => {
 
   test(
     "all front ends report the same counts of clusters and members",
-    simulated(async (a, b, { time }) => {
+    inSimulatedTime(async (a, b, { time }) => {
       await join(b, await create(a), 1);
-      await a.discovery.retire(await create(b));
+      await a.discovery.deleteToken(await create(b));
       await time.sleep(3000);
       expect(await a.discovery.stats()).toMatchObject({ clusters: 1, members: 1 });
       expect(await b.discovery.stats()).toEqual(await a.discovery.stats());
@@ -346,7 +359,7 @@ describe("in housekeeping,", () => {
 
 test(
   "a token from before hashed labels keeps its key and its DNS name, until it is deleted",
-  simulated(async (a, b, { etcd }) => {
+  inSimulatedTime(async (a, b, { etcd }) => {
     const state = { ...newCluster(3), expiresAt: undefined };
     const { token } = state;
     const key = LAYOUT.tokens.key + token;
@@ -354,13 +367,13 @@ test(
     const other = await create(a);
     await join(a, token, 1);
     expect(await b.discovery.findByLabel(token)).toMatchObject({ members: [{ name: "m1" }] });
-    expect(await b.discovery.findByLabel(labelOf(token))).toBeUndefined();
+    expect(await b.discovery.findByLabel(getTokenLabel(token))).toBeUndefined();
     const first = await b.discovery.list({ limit: 1 });
     const rest = await b.discovery.list({ limit: 9, cursor: first.next });
     expect([...first.clusters, ...rest.clusters].map((each) => each.token).toSorted()).toEqual(
       [token, other].toSorted(),
     );
-    await a.discovery.retire(token);
+    await a.discovery.deleteToken(token);
     expect((await b.discovery.find(token)).type).toBe("gone");
     expect(await b.discovery.findByLabel(token)).toBeUndefined();
     expect(etcd.range(LAYOUT.tokens).count).toBe(2);

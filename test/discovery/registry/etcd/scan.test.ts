@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { readPage, scanTokens } from "#discovery/registry/etcd/scan.ts";
-import { listOf, newCluster } from "#test/discovery/support/make.ts";
+import { collectAll, newCluster } from "#test/discovery/support/make.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
 
 test("scanning or paging through a large registry returns every token once", async () => {
@@ -20,7 +20,7 @@ test("scanning or paging through a large registry returns every token once", asy
     const value = JSON.stringify({ format: 1, index: 2, writes: [], state: { ...newCluster(3), token } });
     etcd.write({ type: "put", key: layout.tokens.key + token, value });
   }
-  const scanned = await listOf(
+  const scanned = await collectAll(
     scanTokens((query) => Promise.resolve({ ...etcd.range(query), count: 1e6 }), layout),
   );
   expect(scanned.map(({ token }) => token)).toEqual(tokens.toSorted());

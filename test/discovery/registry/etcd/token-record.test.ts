@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
-import { clusterIn, parseRecord } from "#discovery/registry/etcd/token-record.ts";
+import { getRecordCluster, parseRecord } from "#discovery/registry/etcd/token-record.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { sealed, TOKEN } from "#test/discovery/support/make.ts";
+import { newCompleteCluster, TOKEN } from "#test/discovery/support/make.ts";
 
-const record = { format: 1, isHashed: true, index: 5, writes: ["a.1"], state: sealed(3) };
+const record = { format: 1, isHashed: true, index: 5, writes: ["a.1"], state: newCompleteCluster(3) };
 const text = JSON.stringify(record);
 
 test("a record is read only under its own token and in a known format", () => {
@@ -31,8 +31,8 @@ test("a record with a random value in any field is either rejected or safe to us
       return replacement;
     });
     const parsed = parseRecord(TOKEN, damaged);
-    expect(new Layout("/").pointers(parsed?.state).join()).not.toContain("NaN");
-    for (const { name, peerUrls } of clusterIn(parsed)?.members ?? [])
+    expect(new Layout("/").listPointers(parsed?.state).join()).not.toContain("NaN");
+    for (const { name, peerUrls } of getRecordCluster(parsed)?.members ?? [])
       for (const each of [name, ...peerUrls]) expect(each).toBeTypeOf("string");
   });
   fc.assert(property, { numRuns: 1000 });

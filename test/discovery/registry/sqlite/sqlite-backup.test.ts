@@ -5,21 +5,21 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { backupSocketOf, openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
+import { getBackupSocketPath, openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
 import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster } from "#test/discovery/support/make.ts";
-import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 
-interface Place {
+interface Fixture {
   readonly registry: string;
   readonly target: string;
   readonly store: SqliteStore;
 }
 
-async function openPlace(): Promise<Place> {
-  const folder = temporaryFolder();
+async function setUp(): Promise<Fixture> {
+  const folder = createTemporaryFolder();
   const registry = join(folder, "registry.db");
   const store = await openSqliteStore(registry);
   onTestFinished(() => store.close().catch(() => {}));
@@ -28,22 +28,22 @@ async function openPlace(): Promise<Place> {
   return { registry, target: join(folder, "copy.db"), store };
 }
 
-const digestOf = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
+const hashFile = (path: string): string => createHash("sha256").update(readFileSync(path)).digest("hex");
 
 test("a held registry file is unchanged by writes until it is released", async () => {
-  const { registry, store } = await openPlace();
+  const { registry, store } = await setUp();
   const release = store.holdFile();
-  const before = digestOf(registry);
+  const before = hashFile(registry);
   // Write enough that SQLite would normally checkpoint the WAL into the file.
   for (let i = 0; i < 100; i++) await store.checkWritable();
-  expect(digestOf(registry)).toBe(before);
+  expect(hashFile(registry)).toBe(before);
   release();
   await store.checkWritable();
-  expect(digestOf(registry)).not.toBe(before);
+  expect(hashFile(registry)).not.toBe(before);
 });
 
 test("a running service's registry is backed up through its socket, and stays writable", async () => {
-  const { registry, target, store } = await openPlace();
+  const { registry, target, store } = await setUp();
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
   expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
@@ -60,11 +60,11 @@ test("a running service's registry is backed up through its socket, and stays wr
   expect(restored.load(newCluster(3).token)).toEqual(newCluster(3));
   await restored.close();
   await listener.close();
-  expect(existsSync(backupSocketOf(registry))).toBe(false);
+  expect(existsSync(getBackupSocketPath(registry))).toBe(false);
 });
 
 test("a journal left by a killed backup is removed, and does not affect the next backup", async () => {
-  const { registry, target, store } = await openPlace();
+  const { registry, target, store } = await setUp();
   const part = `${target}.part`;
   const journal = `${target}.part-journal`;
   const killed = new Database(part);
@@ -83,7 +83,7 @@ test("a journal left by a killed backup is removed, and does not affect the next
 });
 
 test("a backup onto the registry itself is rejected", async () => {
-  const { registry, store } = await openPlace();
+  const { registry, store } = await setUp();
   const listener = await openBackupSocket(store, registry, silentLogger);
   onTestFinished(() => listener.close());
   const { ino } = statSync(registry);
@@ -95,7 +95,7 @@ test("a backup onto the registry itself is rejected", async () => {
 });
 
 test("a restored backup skips a billion indexes, so that it reuses none", async () => {
-  const { registry, target, store } = await openPlace();
+  const { registry, target, store } = await setUp();
   const copiedAt = store.lastIndex;
   await store.close();
   await backUpSqlite(registry, target);
@@ -108,7 +108,7 @@ test("a restored backup skips a billion indexes, so that it reuses none", async 
 });
 
 test("a stopped service's registry is backed up directly", async () => {
-  const { registry, target, store } = await openPlace();
+  const { registry, target, store } = await setUp();
   await store.close();
   expect(await backUpSqlite(registry, target)).toEqual({ clusters: 1, members: 0 });
   expect(readdirSync(join(registry, ".."))).toEqual(["copy.db", "registry.db"]);
@@ -118,14 +118,14 @@ test.each([
   ["the service stops", "still\n", "the service stopped or canceled the backup; try again"],
   ["another is running", "another backup is under way\n", "another backup is under way"],
 ])("a backup that fails because %s keeps the previous backup", async (_what, says, reason) => {
-  const { registry, target } = await openPlace();
+  const { registry, target } = await setUp();
   writeFileSync(target, "the last one");
   const listener = createServer((socket) => {
     socket.write(says);
     socket.on("data", () => socket.end());
   });
   await new Promise<void>((resolve) => {
-    listener.listen(backupSocketOf(registry), resolve);
+    listener.listen(getBackupSocketPath(registry), resolve);
   });
   onTestFinished(() => {
     listener.close();
@@ -138,7 +138,7 @@ test.each([
 });
 
 test("the backup socket allows one backup at a time", async () => {
-  const { registry, target, store } = await openPlace();
+  const { registry, target, store } = await setUp();
   const release = store.holdFile();
   let held = 0;
   const listener = await openBackupSocket(
@@ -162,7 +162,7 @@ test("the backup socket allows one backup at a time", async () => {
 });
 
 test("a backup reports a missing registry or an unusable target path", async () => {
-  const { registry, target, store } = await openPlace();
+  const { registry, target, store } = await setUp();
   await store.close();
   await expect(backUpSqlite(`${registry}x`, target)).rejects.toThrow(
     `there is no registry ${registry}x; set --data-dir to the service's data directory`,
@@ -174,7 +174,7 @@ test("a backup reports a missing registry or an unusable target path", async () 
 });
 
 test("a path too long for a socket disables online backups with a log line, instead of failing", async () => {
-  const { store } = await openPlace();
+  const { store } = await setUp();
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push(line));
   const listener = await openBackupSocket(store, `/${"long/".repeat(40)}registry.db`, logger);

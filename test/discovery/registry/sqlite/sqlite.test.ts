@@ -24,12 +24,12 @@ import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { newCluster, registered, request } from "#test/discovery/support/make.ts";
-import { numbered, save } from "#test/discovery/support/numbered.ts";
-import { storeContract } from "#test/discovery/support/store-contract.ts";
-import { temporaryFolder } from "#test/discovery/support/temporary-folder.ts";
+import { newCluster, request, withRegistrations } from "#test/discovery/support/make.ts";
+import { newNumberedCluster, save } from "#test/discovery/support/numbered.ts";
+import { describeStoreContract } from "#test/discovery/support/store-contract.ts";
+import { createTemporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 
-storeContract("sqlite", async () => {
+describeStoreContract("sqlite", async () => {
   const folder = await mkdtemp(join(tmpdir(), "quorate-test-"));
   return {
     open: () => openSqliteStore(join(folder, "registry.db")),
@@ -37,7 +37,7 @@ storeContract("sqlite", async () => {
   };
 });
 
-async function environmentError(work: Promise<unknown>): Promise<EnvironmentError> {
+async function catchEnvironmentError(work: Promise<unknown>): Promise<EnvironmentError> {
   try {
     await work;
   } catch (error) {
@@ -48,7 +48,7 @@ async function environmentError(work: Promise<unknown>): Promise<EnvironmentErro
 }
 
 /** Opens a store, which is closed when the test ends. */
-async function opened(path: string): Promise<SqliteStore> {
+async function openStore(path: string): Promise<SqliteStore> {
   const store = await openSqliteStore(path);
   onTestFinished(async () => {
     // The test may have closed it already.
@@ -59,15 +59,15 @@ async function opened(path: string): Promise<SqliteStore> {
 
 describe("the registry file", () => {
   test("is created with its folder, both accessible only to the owner", async () => {
-    const path = join(temporaryFolder(), "deep/er/registry.db");
-    const store = await opened(path);
+    const path = join(createTemporaryFolder(), "deep/er/registry.db");
+    const store = await openStore(path);
     await store.commit([save(newCluster(3))], 2);
     for (const file of [path, `${path}-wal`]) expect(statSync(file).mode & 0o777).toBe(0o600);
     expect(statSync(join(path, "..")).mode & 0o777).toBe(0o700);
   });
 
   test("is set to mode 0600 if others could read it, and the log says so", async () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     await (await openSqliteStore(path)).close();
     chmodSync(path, 0o644);
     const lines: string[] = [];
@@ -81,17 +81,17 @@ describe("the registry file", () => {
   });
 
   test("is complete without its WAL after a clean close", async () => {
-    const path = join(temporaryFolder(), "registry.db");
-    const store = await opened(path);
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
     const cluster = newCluster(3);
     await store.commit([save(cluster)], 2);
     await store.close();
     expect(existsSync(`${path}-wal`)).toBe(false);
-    expect((await opened(path)).load(cluster.token)).toEqual(cluster);
+    expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
   });
 
   test("is opened with full sync, WAL mode, an exclusive lock and foreign keys", () => {
-    const db = openRegistryFile(join(temporaryFolder(), "registry.db"), silentLogger);
+    const db = openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
     onTestFinished(() => {
       db.close();
     });
@@ -105,8 +105,8 @@ describe("the registry file", () => {
   });
 
   test("cannot be opened by a second process", async () => {
-    const path = join(temporaryFolder(), "registry.db");
-    await opened(path);
+    const path = join(createTemporaryFolder(), "registry.db");
+    await openStore(path);
     const script = `
       const { openSqliteStore } = await import(${JSON.stringify(join(import.meta.dirname, "../../../../src/discovery/registry/sqlite/sqlite.ts"))});
       await openSqliteStore(${JSON.stringify(path)}).catch((error) => console.log(error.code, error.message));`;
@@ -116,11 +116,13 @@ describe("the registry file", () => {
   });
 
   test("keeps its WAL bounded under many writes", async () => {
-    const path = join(temporaryFolder(), "registry.db");
-    const store = await opened(path);
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
     let largest = 0;
     for (let batch = 0; batch < 60; batch++) {
-      const changes = Array.from({ length: 500 }, (_change, at) => save(numbered(batch * 500 + at + 1)));
+      const changes = Array.from({ length: 500 }, (_change, at) =>
+        save(newNumberedCluster(batch * 500 + at + 1)),
+      );
       await store.commit(changes, (batch + 1) * 500 + 1);
       largest = Math.max(largest, statSync(`${path}-wal`).size);
     }
@@ -157,21 +159,21 @@ describe("opening the registry fails", () => {
     ],
     ["a folder", "registry_unwritable", (path) => mkdirSync(path)],
   ])("on %s with %s", async (_what, code, make) => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     make(path);
-    const error = await environmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.code).toBe(code);
     expect(error.message).toContain(`registry ${path}: `);
   });
 
   test("on another program's database, and leaves its content and mode unchanged", async () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
     db.exec("CREATE TABLE letters (text)");
     db.close();
     chmodSync(path, 0o644);
     const before = readFileSync(path);
-    await environmentError(openSqliteStore(path));
+    await catchEnvironmentError(openSqliteStore(path));
     expect(readFileSync(path)).toEqual(before);
     expect(statSync(path).mode & 0o777).toBe(0o644);
     expect(existsSync(`${path}-wal`)).toBe(false);
@@ -179,25 +181,25 @@ describe("opening the registry fails", () => {
 
   // Node's own recursive mkdir never returns there.
   test.runIf(existsSync("/proc/self"))("below /proc, where no folder can be created", async () => {
-    const error = await environmentError(openSqliteStore("/proc/quorate/data/registry.db"));
+    const error = await catchEnvironmentError(openSqliteStore("/proc/quorate/data/registry.db"));
     expect(error.code).toBe("registry_unwritable");
   });
 
   test("on a path below a regular file", async () => {
-    const folder = temporaryFolder();
+    const folder = createTemporaryFolder();
     writeFileSync(join(folder, "file"), "");
-    const error = await environmentError(openSqliteStore(join(folder, "file", "registry.db")));
+    const error = await catchEnvironmentError(openSqliteStore(join(folder, "file", "registry.db")));
     expect(error.code).toBe("registry_unwritable");
   });
 
   test("on a newer format, and leaves the file unchanged", async () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
     migrate(db, path);
     db.pragma("user_version = 999");
     db.close();
     const before = readFileSync(path);
-    const error = await environmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.message).toContain(
       `format 999, but this version supports formats up to ${readMigrations().length}`,
     );
@@ -205,43 +207,43 @@ describe("opening the registry fails", () => {
   });
 
   test("on damaged pages", async () => {
-    const path = join(temporaryFolder(), "registry.db");
-    const store = await opened(path);
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
     await store.commit(
-      Array.from({ length: 500 }, (_change, at) => save(numbered(at + 1))),
+      Array.from({ length: 500 }, (_change, at) => save(newNumberedCluster(at + 1))),
       501,
     );
     await store.close();
     const bytes = readFileSync(path);
     bytes.fill(0xa5, 4096 * 3);
     writeFileSync(path, bytes);
-    const error = await environmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.code).toBe("registry_corrupt");
     expect(error.message).toContain("restore it from a backup");
     expect(error.message).not.toContain("\n");
   });
 
   test("on a truncated file", async () => {
-    const path = join(temporaryFolder(), "registry.db");
-    const store = await opened(path);
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
     await store.commit(
-      Array.from({ length: 500 }, (_change, at) => save(numbered(at + 1))),
+      Array.from({ length: 500 }, (_change, at) => save(newNumberedCluster(at + 1))),
       501,
     );
     await store.close();
     truncateSync(path, 4096 * 4);
-    expect((await environmentError(openSqliteStore(path))).code).toBe("registry_corrupt");
+    expect((await catchEnvironmentError(openSqliteStore(path))).code).toBe("registry_corrupt");
   });
 
   test("if its last index is lower than an event that it contains", async () => {
-    const path = join(temporaryFolder(), "registry.db");
-    const store = await opened(path);
-    await store.commit([save(numbered(9))], 10);
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
+    await store.commit([save(newNumberedCluster(9))], 10);
     await store.close();
     const db = new Database(path);
     db.exec("UPDATE registry SET last_index = 4");
     db.close();
-    const error = await environmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.code).toBe("registry_corrupt");
     expect(error.message).toContain("its last index is 4, but it contains event 10");
   });
@@ -249,7 +251,7 @@ describe("opening the registry fails", () => {
 
 describe("migrations", () => {
   test("keep a token that has a report and a founder key, as an open token", async () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     const { token } = newCluster(1);
     const db = new Database(path);
     migrate(db, path, readMigrations().slice(0, 8));
@@ -264,7 +266,7 @@ describe("migrations", () => {
   });
 
   test("are rolled back together if one fails", () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
     onTestFinished(() => {
       db.close();
@@ -279,7 +281,7 @@ describe("migrations", () => {
   });
 
   test("leave an existing token under its own DNS label, whether or not it was in the index", async () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
     migrate(db, path, readMigrations().slice(0, 2));
     const tokens = ["a", "b"].map((digit) => digit.repeat(32) as Token);
@@ -288,12 +290,12 @@ describe("migrations", () => {
              INSERT INTO token_index VALUES ('${tokens[0]}', 2);
              UPDATE registry SET last_index = 3, indexed_until = 2`);
     db.close();
-    const store = await opened(path);
+    const store = await openStore(path);
     for (const token of tokens) expect(store.load(token)).toMatchObject({ token, isTokenLabel: true });
   });
 
   test("that were already applied are skipped", () => {
-    const path = join(temporaryFolder(), "registry.db");
+    const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
     onTestFinished(() => {
       db.close();
@@ -309,7 +311,7 @@ describe("migrations", () => {
   });
 
   test("with a gap in their numbers are rejected", () => {
-    const folder = temporaryFolder();
+    const folder = createTemporaryFolder();
     writeFileSync(join(folder, "0002_late.sql"), "");
     expect(() => readMigrations(folder)).toThrow("gap");
   });
@@ -317,57 +319,57 @@ describe("migrations", () => {
 
 describe("the SQLite store", () => {
   test("reports a full disk, loses nothing, and recovers when there is space again", async ({ skip }) => {
-    const mount = temporaryFolder();
+    const mount = createTemporaryFolder();
     const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", mount]).status === 0;
     skip(!mounted, "a real full disk needs a tmpfs, which only root can mount");
     onTestFinished(() => {
       spawnSync("umount", ["-l", mount]);
     });
     const path = join(mount, "registry.db");
-    const store = await opened(path);
+    const store = await openStore(path);
     let kept = 0;
     const fill = async (): Promise<void> => {
       for (;;) {
-        const changes = Array.from({ length: 100 }, (_change, at) => save(numbered(kept + at + 1)));
+        const changes = Array.from({ length: 100 }, (_change, at) => save(newNumberedCluster(kept + at + 1)));
         await store.commit(changes, kept + 101);
         kept += 100;
       }
     };
-    const full = await environmentError(fill());
+    const full = await catchEnvironmentError(fill());
     expect(full.code).toBe("disk_full");
     expect(full.message).toContain("the disk is full");
     expect(kept).toBeGreaterThan(100);
-    expect((await environmentError(store.checkWritable())).code).toBe("disk_full");
+    expect((await catchEnvironmentError(store.checkWritable())).code).toBe("disk_full");
     expect(store.lastIndex).toBe(kept + 1);
-    expect(store.load(numbered(kept).token)).toEqual(numbered(kept));
-    expect(store.load(numbered(kept + 1).token)).toBeUndefined();
+    expect(store.load(newNumberedCluster(kept).token)).toEqual(newNumberedCluster(kept));
+    expect(store.load(newNumberedCluster(kept + 1).token)).toBeUndefined();
 
     expect(spawnSync("mount", ["-o", "remount,size=30m", mount]).status).toBe(0);
     await store.checkWritable();
-    await store.commit([save(numbered(kept + 1))], kept + 2);
+    await store.commit([save(newNumberedCluster(kept + 1))], kept + 2);
     await store.close();
-    const again = await opened(path);
+    const again = await openStore(path);
     expect(again.lastIndex).toBe(kept + 2);
     expect(await again.stats()).toMatchObject({ clusters: kept + 1 });
   });
 
   test("reports a read-only file system, and opens once it is writable again", async ({ skip }) => {
-    const mount = temporaryFolder();
+    const mount = createTemporaryFolder();
     const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", mount]).status === 0;
     skip(!mounted, "a read-only file system needs a tmpfs, which only root can mount");
     onTestFinished(() => {
       spawnSync("umount", ["-l", mount]);
     });
     const path = join(mount, "registry.db");
-    const store = await opened(path);
-    const cluster = registered(newCluster(3), request(1));
+    const store = await openStore(path);
+    const cluster = withRegistrations(newCluster(3), request(1));
     await store.commit([save(cluster)], 3);
     await store.close();
     rmSync(`${path}-wal`, { force: true });
     expect(spawnSync("mount", ["-o", "remount,ro", mount]).status).toBe(0);
-    const error = await environmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.code).toBe("registry_read_only");
     expect(spawnSync("mount", ["-o", "remount,rw", mount]).status).toBe(0);
-    expect((await opened(path)).load(cluster.token)).toEqual(cluster);
+    expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
   });
 });

@@ -1,12 +1,12 @@
 /** Which tokens are evicted, and how much it takes to fill a registry with tokens that cannot be evicted. */
 import { expect, test } from "vitest";
-import type { Cluster, SignedMessages, Token, Tombstone } from "#discovery/rules/cluster.ts";
-import { deletionOf } from "#discovery/rules/cluster-rules.ts";
+import type { SignedMessages, Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
+import { toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
 import {
-  type Candidate,
+  classifyForEviction,
+  type EvictionCandidate,
+  type EvictionClass,
   EvictionPlan,
-  judgeStanding,
-  type Standing,
 } from "#discovery/rules/storage/eviction.ts";
 import { parseNetworks } from "#discovery/rules/storage/purge.ts";
 import {
@@ -16,28 +16,35 @@ import {
   getPinnedShare,
   getShare,
   getShortage,
-  KEYED_PART,
+  KEYED_FRACTION,
 } from "#discovery/rules/storage/storage-shares.ts";
-import { eachCharge } from "#discovery/rules/storage/stored-size.ts";
+import { forEachCharge } from "#discovery/rules/storage/stored-size.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { NOW, newCluster, registered, request, rules, sealed } from "#test/discovery/support/make.ts";
+import {
+  NOW,
+  newCluster,
+  newCompleteCluster,
+  request,
+  rules,
+  withRegistrations,
+} from "#test/discovery/support/make.ts";
 
 const MINUTE_MS = 60_000;
 const KIB = 1024;
-const UNUSED: Cluster = { ...newCluster(3), expiresAt: undefined };
-const FOUNDED: Cluster = { ...sealed(3), expiresAt: undefined };
-const sign = (signed: Partial<SignedMessages>): Cluster => ({
+const UNUSED: TokenCluster = { ...newCluster(3), expiresAt: undefined };
+const FOUNDED: TokenCluster = { ...newCompleteCluster(3), expiresAt: undefined };
+const sign = (signed: Partial<SignedMessages>): TokenCluster => ({
   ...UNUSED,
   signed: { registrations: [], ...signed },
 });
-const SIGNED_DELETION = deletionOf(rules(), { token: "a".repeat(48) as Token }, NOW);
+const SIGNED_DELETION = toDeletionTombstone(rules(), { token: "a".repeat(48) as Token }, NOW);
 
-test.for<[string, number, Standing, Cluster | Tombstone]>([
+test.for<[string, number, EvictionClass, TokenCluster | Tombstone]>([
   ["an unused token", 14, "protected", UNUSED],
   ["an unused token", 15, "unused", UNUSED],
-  ["a bootstrap", 1439, "protected", registered(UNUSED, request(1))],
-  ["a bootstrap", 1440, "used", registered(UNUSED, request(1))],
+  ["a bootstrap", 1439, "protected", withRegistrations(UNUSED, request(1))],
+  ["a bootstrap", 1440, "used", withRegistrations(UNUSED, request(1))],
   ["a complete token", 0, "justFounded", FOUNDED],
   ["a complete token", 1, "used", FOUNDED],
   ["a token with a report", 89, "protected", sign({ reportedAt: NOW })],
@@ -45,22 +52,27 @@ test.for<[string, number, Standing, Cluster | Tombstone]>([
   ["a token with an announcement", 59, "protected", sign({ reportedAt: 0, announcingUntil: NOW })],
   ["a token with a key", 9999, "protected", { ...FOUNDED, createdBy: "ops" }],
   ["a token with a domain", 9999, "protected", { ...FOUNDED, domain: "example.com" }],
-  ["an open token's tombstone", 0, "tombstone", deletionOf(rules(), UNUSED, NOW)],
-  ["a keyed token's tombstone", 30, "protected", deletionOf(rules(), { ...UNUSED, createdBy: "ops" }, NOW)],
+  ["an open token's tombstone", 0, "tombstone", toDeletionTombstone(rules(), UNUSED, NOW)],
+  [
+    "a keyed token's tombstone",
+    30,
+    "protected",
+    toDeletionTombstone(rules(), { ...UNUSED, createdBy: "ops" }, NOW),
+  ],
   ["a signed token's tombstone", 20, "protected", SIGNED_DELETION],
   ["a signed token's tombstone", 21, "tombstone", SIGNED_DELETION],
 ])("%s counts after %i minutes as %s, and is pinned if it is protected", ([, minutes, standing, state]) => {
-  expect(judgeStanding(state, NOW + minutes * MINUTE_MS)).toBe(standing);
-  eachCharge(state, false, (_address, _bytes, isPinned) =>
+  expect(classifyForEviction(state, NOW + minutes * MINUTE_MS)).toBe(standing);
+  forEachCharge(state, false, (_address, _bytes, isPinned) =>
     expect(isPinned || standing !== "protected").toBe(true),
   );
 });
 
 /** @param groups Tokens of one byte each. @returns how many of each group are evicted. */
-function evict(shortage: number, ordinary: number, ...groups: [string, Standing, number][]): number[] {
+function evict(shortage: number, ordinary: number, ...groups: [string, EvictionClass, number][]): number[] {
   const plan = new EvictionPlan();
   const lists = groups.map(([ip, standing, length]) =>
-    Array.from({ length }, (): Candidate => ({ ...identifyClient(ip), standing, bytes: 1 })),
+    Array.from({ length }, (): EvictionCandidate => ({ ...identifyClient(ip), standing, bytes: 1 })),
   );
   for (const candidate of lists.flat()) plan.count(candidate);
   runToEnd(plan.decide(shortage, ordinary));
@@ -68,7 +80,7 @@ function evict(shortage: number, ordinary: number, ...groups: [string, Standing,
 }
 
 test("the heaviest networks are cut to one level, but not below the ordinary amount", () => {
-  const groups: [string, Standing, number][] = [
+  const groups: [string, EvictionClass, number][] = [
     ["10.0.1.1", "used", 100],
     ["10.0.2.1", "used", 60],
     ["10.0.3.1", "tombstone", 10],
@@ -80,7 +92,7 @@ test("the heaviest networks are cut to one level, but not below the ordinary amo
 
 test("an address loses tombstones first, then unused tokens, and those just founded last", () => {
   const standings = ["protected", "justFounded", "used", "unused", "tombstone"] as const;
-  const groups = standings.map((standing): [string, Standing, number] => ["10.0.1.1", standing, 10]);
+  const groups = standings.map((standing): [string, EvictionClass, number] => ["10.0.1.1", standing, 10]);
   expect(evict(15, 0, ...groups)).toEqual([0, 0, 0, 5, 10]);
   expect(evict(35, 0, ...groups)).toEqual([0, 5, 10, 10, 10]);
   expect(evict(999, 0, ...groups)).toEqual([0, 10, 10, 10, 10]);
@@ -106,7 +118,7 @@ test("a purge takes whole networks, and names the network of an address", () => 
  * and then pins all that it may, with a new address for each request.
  */
 function countNetworksToFill(limitMib: number): number {
-  const room = limitMib * KIB * KIB * (1 - KEYED_PART);
+  const room = limitMib * KIB * KIB * (1 - KEYED_FRACTION);
   const step = 4 * KIB;
   let total = 0;
   let pinnedTotal = 0;

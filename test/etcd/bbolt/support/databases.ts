@@ -3,11 +3,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { type BboltBucket, type BboltItem, layOutFile } from "#etcd/bbolt/writer.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 /** Writes `bytes` to a temporary file, and returns its path. */
-export function fileOf(bytes: Uint8Array): string {
-  const path = join(temporaryFolder(), "bbolt.db");
+export function writeTemporaryFile(bytes: Uint8Array): string {
+  const path = join(createTemporaryFolder(), "bbolt.db");
   writeFileSync(path, bytes);
   return path;
 }
@@ -16,13 +16,13 @@ export function bucket(name: string, items: readonly BboltItem[] = []): BboltBuc
   return { name, items: () => items };
 }
 
-export function written(buckets: readonly BboltBucket[], txid = 7): Buffer {
+export function encodeDatabase(buckets: readonly BboltBucket[], txid = 7): Buffer {
   return Buffer.concat([...layOutFile(buckets, txid).chunks()]);
 }
 
 /** Writes the bytes to a file, and keeps a reader open while `work` runs. */
-export function reading<T>(bytes: Uint8Array, work: (reader: BboltReader) => T): T {
-  const reader = BboltReader.open(fileOf(bytes));
+export function withReader<T>(bytes: Uint8Array, work: (reader: BboltReader) => T): T {
+  const reader = BboltReader.open(writeTemporaryFile(bytes));
   try {
     return work(reader);
   } finally {
@@ -31,12 +31,12 @@ export function reading<T>(bytes: Uint8Array, work: (reader: BboltReader) => T):
 }
 
 /** Reads all buckets of a file, with keys and values in hex. */
-export function contentsOf(bytes: Uint8Array): Record<string, [key: string, value: string][]> {
+export function readBuckets(bytes: Uint8Array): Record<string, [key: string, value: string][]> {
   const hex = (part: Uint8Array): string => Buffer.from(part).toString("hex");
-  return reading(bytes, (reader) =>
+  return withReader(bytes, (reader) =>
     Object.fromEntries(
       reader
-        .bucketNames()
+        .listBuckets()
         .map((name) => [
           name,
           [...reader.items(name)].map(({ key, value }): [string, string] => [hex(key), hex(value)]),

@@ -5,45 +5,45 @@ import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
 import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { temporaryFolder } from "#test/support/temporary-folder.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 export const METADATA = { nodeId: 0x8e9e05c52164694dn, clusterId: 0xcdf818194e3a8c32n };
 
-export { temporaryFolder };
+export { createTemporaryFolder as temporaryFolder };
 
-export function optionsFor(directory: string, more: Partial<WalOptions> = {}): WalOptions {
+export function buildWalOptions(directory: string, more: Partial<WalOptions> = {}): WalOptions {
   return { directory, logger: silentLogger, ...more };
 }
 
 /** Builds an entry whose data depends on its index, so that entries can be told apart. */
-export function entryAt(index: number, term = 1, bytes = 40): Entry {
+export function buildEntry(index: number, term = 1, bytes = 40): Entry {
   const data = new Uint8Array(bytes).fill(1 + (index % 250));
   return { type: EntryType.normal, term, index, data };
 }
 
 /** Builds the entries `from` to `to`, inclusive. */
-export function entriesFrom(from: number, to: number, term = 1, bytes = 40): Entry[] {
-  return Array.from({ length: to - from + 1 }, (_, i) => entryAt(from + i, term, bytes));
+export function buildEntries(from: number, to: number, term = 1, bytes = 40): Entry[] {
+  return Array.from({ length: to - from + 1 }, (_, i) => buildEntry(from + i, term, bytes));
 }
 
-export function segmentPath(directory: string, name: SegmentName): string {
+export function getSegmentPath(directory: string, name: SegmentName): string {
   return join(directory, formatSegmentName(name));
 }
 
 /** Writes a log of one segment. @returns its folder. */
-export function oneSegment(bytes: Uint8Array): string {
-  const directory = temporaryFolder();
-  writeFileSync(segmentPath(directory, { sequence: 0, index: 0 }), bytes);
+export function writeSingleSegment(bytes: Uint8Array): string {
+  const directory = createTemporaryFolder();
+  writeFileSync(getSegmentPath(directory, { sequence: 0, index: 0 }), bytes);
   return directory;
 }
 
 /** Reads a segment that a real etcd wrote, without its trailing zeros. */
-export function golden(version: "3.4.23" | "3.5.16"): Uint8Array {
+export function readGoldenSegment(version: "3.4.23" | "3.5.16"): Uint8Array {
   return new Uint8Array(readFileSync(join(import.meta.dirname, `../golden/etcd-${version}.wal`)));
 }
 
 /** Creates a logger that records its lines. */
-export function recordingLogger(): { readonly logger: Logger; readonly lines: [string, LogFields][] } {
+export function createRecordingLogger(): { readonly logger: Logger; readonly lines: [string, LogFields][] } {
   const lines: [string, LogFields][] = [];
   const write = (msg: string, fields: LogFields = {}): void => void lines.push([msg, fields]);
   const logger: Logger = { ...silentLogger, info: write, warn: write, error: write, named: () => logger };

@@ -1,10 +1,10 @@
 /** Tests our DNS responses with real clients, on the standard example and on edge cases. */
 import { afterAll, beforeEach, describe, expect, type TestContext, test } from "vitest";
-import { both, type Found, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
+import { type Found, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 const SRV = "_etcd-server._tcp.example.com";
 /** By default, kdig waits for only two seconds. */
@@ -13,7 +13,7 @@ const PATIENT = "+timeout=60";
 const dig = findProgram("dig");
 const kdig = findProgram("kdig");
 
-interface Setting {
+interface Fixture {
   readonly lab: Lab;
   readonly service: Quorate;
   /** `_etcd-server._tcp` of a token whose nine members do not fit into 512 bytes. */
@@ -28,7 +28,7 @@ async function startService(host: string): Promise<readonly [Quorate, discovery:
   serviceLabs.push(lab);
   const service = await Quorate.start(lab, {
     flags: ["--dns-allow-domain", "example.com"],
-    dns: `${host}:${await freePort()}`,
+    dns: `${host}:${await getFreePort()}`,
   });
   const members = (count: number): string =>
     Array.from({ length: count }, (_value, i) => `&member=infra${i}=http://10.0.1.${10 + i}:2380`).join("");
@@ -41,11 +41,7 @@ const services = new Map<string, Awaited<ReturnType<typeof startService>>>();
 const serviceLabs: Lab[] = [];
 afterAll(() => Promise.all(serviceLabs.map(async (lab) => lab.close())));
 
-async function settingFor(
-  context: TestContext,
-  client: Found<string>,
-  address = "127.0.0.1",
-): Promise<Setting> {
+async function setUp(context: TestContext, client: Found<string>, address = "127.0.0.1"): Promise<Fixture> {
   const [lab, binary] = openLab(context, client);
   const [service, discovery] = services.get(address) ?? (await startService(address));
   services.set(address, [service, discovery]);
@@ -55,7 +51,7 @@ async function settingFor(
   return {
     lab,
     service,
-    large: `_etcd-server._tcp.${await service.domain(discovery)}`,
+    large: `_etcd-server._tcp.${await service.fetchDomain(discovery)}`,
     ask: (...args) => lab.ok(binary, [...server, ...args]),
   };
 }
@@ -68,14 +64,14 @@ const lines = (output: string): string[] =>
 
 test("a token's client port overrides --dns-client-port and survives a restart", async (context) => {
   const [lab, binary] = openLab(context, dig);
-  const port = String(await freePort());
+  const port = String(await getFreePort());
   const service = await Quorate.start(lab, {
     flags: ["--dns-client-port", "4001"],
     dns: `127.0.0.1:${port}`,
   });
   const query = "size=1&member=a=http://a.example:2380";
   const urls = [await service.newToken(`${query}&client-port=12379`), await service.newToken(query)];
-  const domains = await Promise.all(urls.map((url) => service.domain(url)));
+  const domains = await Promise.all(urls.map((url) => service.fetchDomain(url)));
   const questions = domains.flatMap((domain) => [`_etcd-client._tcp.${domain}`, "SRV"]);
   const ask = async (): Promise<string[]> =>
     lines(await lab.ok(binary, ["@127.0.0.1", "-p", port, "+short", ...questions]));
@@ -87,22 +83,22 @@ test("a token's client port overrides --dns-client-port and survives a restart",
 
 test("a signed token answers under its SRV name and no other, and confd finds HTTPS members", async (context) => {
   const [lab, binary] = openLab(context, dig);
-  const port = String(await freePort());
+  const port = String(await getFreePort());
   const service = await Quorate.start(lab, { dns: `127.0.0.1:${port}` });
   const ask = (name: string): Promise<string> => lab.ok(binary, ["@127.0.0.1", "-p", port, "SRV", name]);
   const args = ["new", "--server", service.url, "--signed", "--size=1", "--srv-name=blue"];
   const [signed = ""] = /^quorate\+http:\S+/m.exec(await lab.ok(QUORATE, args)) ?? [];
-  const domain = await service.domain(signed);
+  const domain = await service.fetchDomain(signed);
   expect(await ask(`_etcd-server-ssl-blue._tcp.${domain}`)).toContain("status: NOERROR");
   expect(await ask(`_etcd-server-ssl-green._tcp.${domain}`)).toContain("status: NXDOMAIN");
-  const secure = await service.domain(await service.newToken("size=1&member=a=https://a.example:2380"));
+  const secure = await service.fetchDomain(await service.newToken("size=1&member=a=https://a.example:2380"));
   expect(await ask(`_etcd._tcp.${secure}`)).toContain("0 0 2379 a.example.");
 });
 
 describe("dig", () => {
-  let setting: Setting;
+  let setting: Fixture;
   beforeEach(async (context) => {
-    setting = await settingFor(context, dig);
+    setting = await setUp(context, dig);
   });
 
   test("prints the SRV example of etcd's documentation", async () => {
@@ -198,7 +194,7 @@ describe("dig", () => {
 });
 
 test("dig gets answers over IPv6, with UDP and TCP", async (context) => {
-  const setting = await settingFor(context, dig, "[::1]");
+  const setting = await setUp(context, dig, "[::1]");
   for (const transport of ["+notcp", "+tcp"]) {
     const output = await setting.ask("-6", transport, "+noall", "+answer", "infra0.example.com");
     expect(lines(output)).toEqual(["infra0.example.com. 300 IN A 10.0.1.10"]);
@@ -206,9 +202,9 @@ test("dig gets answers over IPv6, with UDP and TCP", async (context) => {
 });
 
 describe("kdig", () => {
-  let setting: Setting;
+  let setting: Fixture;
   beforeEach(async (context) => {
-    setting = await settingFor(context, kdig);
+    setting = await setUp(context, kdig);
   });
 
   test("sends twenty queries over one TCP connection", async () => {
@@ -240,7 +236,7 @@ describe("kdig", () => {
 });
 
 /** Starts a service with an http and an https address. */
-async function overHttps(
+async function startWithHttps(
   context: TestContext,
   client: Found<string>,
 ): Promise<{
@@ -250,11 +246,11 @@ async function overHttps(
   readonly plain: string;
   readonly secure: string;
 }> {
-  const [lab, [binary]] = openLab(context, both(client, findProgram("openssl")));
+  const [lab, [binary]] = openLab(context, requireBoth(client, findProgram("openssl")));
   const authority = await makeAuthority(lab);
   const { cert, key } = await authority.issue("discovery", ["IP:127.0.0.1", "DNS:localhost"]);
-  const plain = String(await freePort());
-  const secure = String(await freePort());
+  const plain = String(await getFreePort());
+  const secure = String(await getFreePort());
   const listen = `http://127.0.0.1:${plain},https://127.0.0.1:${secure}`;
   const flags = ["--listen-http", listen, "--cert-file", cert, "--key-file", key];
   await Quorate.start(lab, { flags });
@@ -262,7 +258,7 @@ async function overHttps(
 }
 
 test("nghttp and h2load reach the service over HTTP/2 with prior knowledge", async (context) => {
-  const { lab, binary, plain } = await overHttps(context, findProgram("nghttp"));
+  const { lab, binary, plain } = await startWithHttps(context, findProgram("nghttp"));
   const url = `http://127.0.0.1:${plain}`;
   expect(await lab.ok(binary, [`${url}/health`])).toBe("OK");
   const { output } = await lab.run("h2load", ["-n", "400", "-c", "4", "-m", "50", `${url}/version`]);
@@ -270,7 +266,7 @@ test("nghttp and h2load reach the service over HTTP/2 with prior knowledge", asy
 });
 
 test("curl gets HTTP/2 with ALPN or prior knowledge, and HTTP/1.1 when it asks to upgrade", async (context) => {
-  const { lab, binary, ca, plain, secure } = await overHttps(context, findProgram("curl"));
+  const { lab, binary, ca, plain, secure } = await startWithHttps(context, findProgram("curl"));
   const version = async (...args: string[]): Promise<string> =>
     lab.ok(binary, ["-sS", "-o", "/dev/null", "-w", "%{response_code} %{http_version}", ...args]);
   const http = `http://127.0.0.1:${plain}/new`;

@@ -2,11 +2,11 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { both, type Found, findProgram } from "#test/support/lab/binaries.ts";
+import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 const TOKENS = "discovery.internal";
 const DOMAIN = "example.com";
@@ -104,7 +104,7 @@ ${zone(DOMAIN)}
 
 const dig = findProgram("dig");
 
-async function ask(
+async function queryDns(
   lab: Lab,
   digBinary: string,
   at: string,
@@ -118,8 +118,8 @@ async function ask(
     .toSorted();
 }
 
-async function serialOf(lab: Lab, digBinary: string, service: Quorate, zone: string): Promise<number> {
-  const [soa = ""] = await ask(lab, digBinary, service.dns, "SOA", zone);
+async function querySerial(lab: Lab, digBinary: string, service: Quorate, zone: string): Promise<number> {
+  const [soa = ""] = await queryDns(lab, digBinary, service.dns, "SOA", zone);
   return Number(soa.split(" ")[2]);
 }
 
@@ -137,19 +137,19 @@ async function register(service: Quorate, discovery: string, i: number): Promise
 }
 
 describe.each([knot, bind])("$program as a secondary", (kind) => {
-  const needed: Found<readonly [string, string]> = both(findProgram(kind.program), dig);
+  const needed: Found<readonly [string, string]> = requireBoth(findProgram(kind.program), dig);
 
   test("transfers both zones, and follows registrations, also after a restart of the primary", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
-    const port = await freePort();
+    const port = await getFreePort();
     const service = await Quorate.start(lab, {
-      dns: `127.0.0.1:${await freePort()}`,
+      dns: `127.0.0.1:${await getFreePort()}`,
       flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", DOMAIN, "--dns-caa=none"],
     });
     const members = [0, 1, 2].map((i) => `member=infra${i}=http://10.0.1.${10 + i}:2380`).join("&");
     await service.newToken(`size=3&domain=${DOMAIN}&srv-name=Blue&${members}`);
     const discovery = await service.newToken("size=2");
-    const domain = await service.domain(discovery);
+    const domain = await service.fetchDomain(discovery);
     const srv = `_etcd-server._tcp.${domain}`;
 
     const secondary: Secondary = { port, program: kind.start(lab, binary, port, service.dns) };
@@ -158,12 +158,12 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
       // With etcd, the serial grows once more after a registration's response.
       const isCurrent = async (): Promise<boolean> =>
         kind
-          .serves(zone, await serialOf(lab, digBinary, service, zone))
+          .serves(zone, await querySerial(lab, digBinary, service, zone))
           .test(secondary.program.output.slice(from));
       await expect.poll(isCurrent, { interval: 250 }).toBe(true);
     };
     await Promise.all([catchUp(TOKENS, 0), catchUp(DOMAIN, 0)]);
-    expect(await ask(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
+    expect(await queryDns(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
       [0, 1, 2].map((i) => `0 0 2380 infra${i}.${DOMAIN}.`),
     );
     // These are the names of --discovery-srv-name and of confd.
@@ -173,55 +173,55 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
       ["_etcd", 2379],
       ["_etcdv3", 2379],
     ])
-      expect(await ask(lab, digBinary, at, "SRV", `${name}._tcp.${DOMAIN}`)).toEqual(
+      expect(await queryDns(lab, digBinary, at, "SRV", `${name}._tcp.${DOMAIN}`)).toEqual(
         [0, 1, 2].map((i) => `0 0 ${target} infra${i}.${DOMAIN}.`),
       );
-    expect(await ask(lab, digBinary, at, "A", `infra1.${DOMAIN}`)).toEqual(["10.0.1.11"]);
-    expect(await ask(lab, digBinary, at, "SRV", srv)).toEqual([]);
-    expect(await ask(lab, digBinary, at, "CAA", TOKENS)).toEqual(['0 issue ";"']);
+    expect(await queryDns(lab, digBinary, at, "A", `infra1.${DOMAIN}`)).toEqual(["10.0.1.11"]);
+    expect(await queryDns(lab, digBinary, at, "SRV", srv)).toEqual([]);
+    expect(await queryDns(lab, digBinary, at, "CAA", TOKENS)).toEqual(['0 issue ";"']);
 
     const beforeFirst = secondary.program.mark();
     await register(service, discovery, 0);
-    await secondary.program.says(kind.notified(TOKENS), beforeFirst);
+    await secondary.program.waitForOutput(kind.notified(TOKENS), beforeFirst);
     await catchUp(TOKENS, beforeFirst);
-    expect(await ask(lab, digBinary, at, "SRV", srv)).toHaveLength(1);
+    expect(await queryDns(lab, digBinary, at, "SRV", srv)).toHaveLength(1);
 
     await service.restart("SIGKILL");
     const beforeSecond = secondary.program.mark();
     await register(service, discovery, 1);
     await catchUp(TOKENS, beforeSecond);
-    const answers = await ask(lab, digBinary, at, "SRV", srv);
+    const answers = await queryDns(lab, digBinary, at, "SRV", srv);
     expect(answers).toHaveLength(2);
-    const zone = (await ask(lab, digBinary, service.dns, "+noshort", "AXFR", TOKENS)).join("\n");
+    const zone = (await queryDns(lab, digBinary, service.dns, "+noshort", "AXFR", TOKENS)).join("\n");
     expect(zone).toContain(domain);
     expect(zone).not.toContain(new URL(discovery).pathname.slice(1));
     // The secondary answers every query as the primary does.
     const names = [srv, `_etcd-client._tcp.${domain}`, domain, DOMAIN, `infra0.${DOMAIN}`];
     for (const answer of answers) names.push((answer.split(" ")[3] ?? "").replace(/\.$/, ""));
     const questions = names.flatMap((name) => ["SRV", "A", "TXT", "NS"].flatMap((type) => [name, type]));
-    const recordsAt = (server: string): Promise<string[]> =>
-      ask(lab, digBinary, server, "+noshort", "+noall", "+answer", ...questions);
-    const records = await recordsAt(service.dns);
+    const queryRecords = (server: string): Promise<string[]> =>
+      queryDns(lab, digBinary, server, "+noshort", "+noall", "+answer", ...questions);
+    const records = await queryRecords(service.dns);
     expect(new Set(records.map((record) => record.split(/\s+/)[3]))).toEqual(
       new Set(["SRV", "A", "TXT", "NS"]),
     );
-    expect(await recordsAt(at)).toEqual(records);
+    expect(await queryRecords(at)).toEqual(records);
     expect(secondary.program.output).not.toMatch(/REFUSED|NOTAUTH|FORMERR|SERVFAIL|malformed/);
   });
 
   test("accepts a zone with hostile tokens", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
-    const port = await freePort();
+    const port = await getFreePort();
     const domains = [TOKENS, DOMAIN, `abc.${DOMAIN}`].join(",");
     const service = await Quorate.start(lab, {
-      dns: `127.0.0.1:${await freePort()}`,
+      dns: `127.0.0.1:${await getFreePort()}`,
       flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", domains],
     });
-    const fill = async (url: string, members: number, hostOf: (n: number) => string): Promise<void> => {
+    const fill = async (url: string, members: number, getHost: (n: number) => string): Promise<void> => {
       for (let i = 0; i < members; i++) {
         const urls = Array.from(
           { length: 16 },
-          (_, at) => `m_${i}=http://${hostOf(16 * i + at)}:${2380 + at}`,
+          (_, at) => `m_${i}=http://${getHost(16 * i + at)}:${2380 + at}`,
         );
         const body = new URLSearchParams({ value: urls.join(",") });
         expect((await fetch(`${url}/${(0xabc + i).toString(16)}`, { method: "PUT", body })).status).toBe(201);
@@ -233,11 +233,12 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     await fill(await service.newToken(`size=1&domain=${DOMAIN}`), 1, (n) => `10.0.0.${n + 1}`);
     // Each of these has 96 records a set, under the same names.
     await fill(await service.newToken(`size=6&domain=same.${TOKENS}`), 6, (n) => `${long}a${n}`);
-    await fill(await service.customToken("same", 6), 6, (n) => `${long}b${n}`);
+    await fill(await service.createCustomToken("same", 6), 6, (n) => `${long}b${n}`);
 
     const secondary = kind.start(lab, binary, port, service.dns);
-    for (const zone of [TOKENS, DOMAIN]) await secondary.says(kind.serves(zone, "\\d+"));
-    const srv = (at: string) => ask(lab, digBinary, at, "+tcp", "SRV", `_etcd-server._tcp.same.${TOKENS}`);
+    for (const zone of [TOKENS, DOMAIN]) await secondary.waitForOutput(kind.serves(zone, "\\d+"));
+    const srv = (at: string) =>
+      queryDns(lab, digBinary, at, "+tcp", "SRV", `_etcd-server._tcp.same.${TOKENS}`);
     const answers = await srv(service.dns);
     expect(answers.filter((answer) => /\.a\d+\.$/.test(answer))).toHaveLength(96);
     await expect.poll(() => srv(`127.0.0.1:${port}`)).toEqual(answers);
@@ -245,11 +246,13 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
 
   test("is refused a zone transfer when it is not allowed one", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
-    const port = await freePort();
-    const service = await Quorate.start(lab, { dns: `127.0.0.1:${await freePort()}` });
+    const port = await getFreePort();
+    const service = await Quorate.start(lab, { dns: `127.0.0.1:${await getFreePort()}` });
     const secondary = kind.start(lab, binary, port, service.dns);
-    await service.program.says(/refused a zone transfer.*"from":"127\.0\.0\.1".*--dns-allow-transfer/);
-    await secondary.says(/REFUSED|refused/i);
-    expect(await ask(lab, digBinary, `127.0.0.1:${port}`, "SOA", TOKENS)).toEqual([]);
+    await service.program.waitForOutput(
+      /refused a zone transfer.*"from":"127\.0\.0\.1".*--dns-allow-transfer/,
+    );
+    await secondary.waitForOutput(/REFUSED|refused/i);
+    expect(await queryDns(lab, digBinary, `127.0.0.1:${port}`, "SOA", TOKENS)).toEqual([]);
   });
 });

@@ -2,26 +2,26 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { hostedCtl } from "#test/interop/ctl/host.ts";
-import { common } from "#test/interop/v3/etcdctl/compare.ts";
-import { type Script, scriptsIn, type Typed, typeScript } from "#test/interop/v3/etcdctl/session.ts";
+import { startHostedCtl } from "#test/interop/ctl/host.ts";
+import { keepCommonOutput } from "#test/interop/v3/etcdctl/compare.ts";
+import { type CommandOutput, readScripts, runScript, type Script } from "#test/interop/v3/etcdctl/session.ts";
 import { replay } from "#test/node/api/v2/support/transcript.ts";
-import { gatewayPlace } from "#test/node/api/v3/gateway/support/place.ts";
-import { type EtcdBinaries, etcd36, etcd37, quorateAs } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { withGatewayMasks } from "#test/node/api/v3/gateway/support/gateway-masks.ts";
+import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo } from "#test/support/lab/binaries.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { shared } from "#test/support/lab/shared.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
 
-const sharedCtl = shared(hostedCtl);
-const pathOf = (name: string): string => join(import.meta.dirname, `recorded/${name}.txt`);
+const sharedCtl = shareAcrossTests(startHostedCtl);
+const getRecordingPath = (name: string): string => join(import.meta.dirname, `recorded/${name}.txt`);
 
 /**
  * Reads a recording.
  * @param real The real program's output. With `UPDATE=1`, it first replaces the recording.
  */
-function recorded(name: string, real?: string): string {
-  if (real !== undefined && process.env["UPDATE"] === "1") writeFileSync(pathOf(name), real);
-  return readFileSync(pathOf(name), "utf8");
+function readRecording(name: string, real?: string): string {
+  if (real !== undefined && process.env["UPDATE"] === "1") writeFileSync(getRecordingPath(name), real);
+  return readFileSync(getRecordingPath(name), "utf8");
 }
 
 /**
@@ -31,22 +31,22 @@ function recorded(name: string, real?: string): string {
 const NEW_METRICS =
   /^etcd_server_feature_enabled\{name="(?!Fast|Priority).*|^etcd_\w*server_(?:range_d|request_d|watch_send)\w+(?:_count(?!.*(?:Cluster|AuthStatus|LeaseRevoke))\S*|_bucket\{(?:success="true",(?:type="Put",)?)?le="(?:8\.192|52\.4288)"\})/gm;
 
-async function askGateway(
+async function queryGateway(
   lab: Lab,
   kind: EtcdBinaries,
   minor: string,
 ): Promise<Record<"gateway" | "metrics", string>> {
-  const { clientUrl, peerUrl, clientPort: port } = await startLoner(lab, kind, "m");
+  const { clientUrl, peerUrl, clientPort: port } = await startSingleMember(lab, kind, "m");
   const list = await fetch(`${clientUrl}/v3/cluster/member/list`, { method: "POST" });
   const { header } = (await list.json()) as { header: { cluster_id: string; member_id: string } };
-  const place = gatewayPlace({
+  const place = withGatewayMasks({
     clusterId: header.cluster_id,
     memberId: header.member_id,
     port,
     peerUrl,
     clientUrl,
   });
-  const answers = await replay(recorded(`gateway-${minor}`), place);
+  const answers = await replay(readRecording(`gateway-${minor}`), place);
   const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
   return {
     // Go's protojson puts a space after commas in some builds.
@@ -55,47 +55,47 @@ async function askGateway(
   };
 }
 
-const shown = (typed: readonly Typed[]): string =>
+const formatTranscript = (typed: readonly CommandOutput[]): string =>
   typed
-    .map(common)
+    .map(keepCommonOutput)
     .map(({ command, printed }) => `$ ${command}\n${printed}\n`)
     .join("\n");
 
-const scriptNamed = (folder: string, name: string): Script =>
+const findScript = (folder: string, name: string): Script =>
   must(
-    scriptsIn(folder).find((script) => script.name === name),
+    readScripts(folder).find((script) => script.name === name),
     () => `no script ${name}`,
   );
 
 describe.for([
-  ["3.6", etcd36, scriptNamed("scripts-36", "additions")],
-  ["3.7", etcd37, scriptNamed("scripts-37", "range-stream")],
+  ["3.6", etcd36, findScript("scripts-36", "additions")],
+  ["3.7", etcd37, findScript("scripts-37", "range-stream")],
 ] as const)("version %s", ([minor, etcd, script]) => {
   test.for([
     ["etcd", etcd],
-    ["quorate", quorateAs(minor)],
+    ["quorate", pinQuorateTo(minor)],
   ] as const)("the gateway and metrics of %s match the recording", async ([source, found], context) => {
     const [lab, kind] = openLab(context, found);
-    for (const [name, text] of Object.entries(await askGateway(lab, kind, minor)))
-      expect(text).toBe(recorded(`${name}-${minor}`, source === "etcd" ? text : undefined));
+    for (const [name, text] of Object.entries(await queryGateway(lab, kind, minor)))
+      expect(text).toBe(readRecording(`${name}-${minor}`, source === "etcd" ? text : undefined));
   });
 
   test("etcdctl's output against etcd matches the recording", async (context) => {
     const [lab, real] = openLab(context, etcd);
-    const typed = await typeScript(lab, "real", real, real.etcdctl, { ...script, variables: {} });
-    expect(shown(typed)).toBe(recorded(`etcdctl-${minor}`, shown(typed)));
+    const typed = await runScript(lab, "real", real, real.etcdctl, { ...script, variables: {} });
+    expect(formatTranscript(typed)).toBe(readRecording(`etcdctl-${minor}`, formatTranscript(typed)));
   });
 
   test("quorate ctl's output against a node matches the recording", async (context) => {
-    const [lab, node] = openLab(context, quorateAs(minor));
+    const [lab, node] = openLab(context, pinQuorateTo(minor));
     const pinned = { ...script, variables: { ETCDCTL_OUTPUT_VERSION: minor } };
-    const typed = await typeScript(lab, "ours", node, await sharedCtl(lab), pinned);
-    expect(shown(typed)).toBe(recorded(`etcdctl-${minor}`));
+    const typed = await runScript(lab, "ours", node, await sharedCtl(lab), pinned);
+    expect(formatTranscript(typed)).toBe(readRecording(`etcdctl-${minor}`));
   });
 });
 
 test("a node applies the new flags, and ctl and doctor follow the member's version by default", async (context) => {
-  const [lab, node] = openLab(context, quorateAs("3.7"));
+  const [lab, node] = openLab(context, pinQuorateTo("3.7"));
   const log = join(lab.dir, "node.log");
   const flags = [
     "--max-learners=2",
@@ -109,7 +109,7 @@ test("a node applies the new flags, and ctl and doctor follow the member's versi
     "for n in 1 2 3; do etcdctl member add l$n --learner --peer-urls http://127.0.0.1:$n; done | grep -o 'added\\|too many learner'",
     `{ etcdctl user add root:r; etcdctl auth enable; } >/dev/null; '${node.etcd}' doctor $E1 | grep -o 'no status\\|only to users\\|ERROR'`,
   ];
-  const typed = await typeScript(lab, "ours", node, await sharedCtl(lab), {
+  const typed = await runScript(lab, "ours", node, await sharedCtl(lab), {
     name: "flags",
     members: 1,
     flags,

@@ -5,26 +5,28 @@ import { describe, expect, test } from "vitest";
 import { etcdctl } from "#test/support/lab/etcd.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";
-import { LONG, openReleases, pinned } from "./releases.ts";
-import { agreedState, call, serves, V3Cluster } from "./v3-cluster.ts";
+import { LONG, openReleases, withClusterVersion } from "./releases.ts";
+import { call, V3Cluster, waitForAgreement, waitForBody } from "./v3-cluster.ts";
 
 const PAIR = { key: btoa("key"), value: btoa("value") };
 
 describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
   test("joins quorate, leads, restarts and leaves", LONG, async (context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
-    const cluster = await V3Cluster.found(lab, [minor === "3.4" ? pinned(quorate, minor) : quorate]);
-    await cluster.reaches(minor === "3.4" ? minor : "3.5");
+    const cluster = await V3Cluster.found(lab, [
+      minor === "3.4" ? withClusterVersion(quorate, minor) : quorate,
+    ]);
+    await cluster.waitForVersion(minor === "3.4" ? minor : "3.5");
     // This check puts a v2 entry in the log.
-    await serves(`${cluster.at(0).clientUrl}/health`, "true");
+    await waitForBody(`${cluster.at(0).clientUrl}/health`, "true");
     await call(cluster.at(0), "kv/put", PAIR);
     await cluster.add(etcd);
-    await cluster.reaches(minor);
-    await cluster.lead(cluster.at(1));
+    await cluster.waitForVersion(minor);
+    await cluster.makeLeader(cluster.at(1));
     for (const member of cluster.members) await cluster.restart(member);
-    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
+    expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
     await cluster.remove(cluster.at(1));
-    await cluster.reaches(minor);
+    await cluster.waitForVersion(minor);
   });
 
   test(
@@ -33,14 +35,14 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
     async (context) => {
       const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
       const cluster = await V3Cluster.found(lab, [etcd, etcd]);
-      await cluster.reaches(minor);
+      await cluster.waitForVersion(minor);
       await cluster.add(quorate);
       await runV3Faults(cluster, { seed: 1, clients: 2 }, async () => {
         await cluster.sendSnapshot(cluster.at(0), cluster.at(2));
         await cluster.sendSnapshot(cluster.at(2), cluster.at(1));
       });
-      expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
-      await cluster.reaches(minor);
+      expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
+      await cluster.waitForVersion(minor);
       await cluster.remove(cluster.at(2));
     },
   );
@@ -52,16 +54,16 @@ test(
   async (context) => {
     const [lab, quorate, previous] = openReleases(context, "quorate", "previous");
     const cluster = await V3Cluster.found(lab, [quorate, quorate, previous]);
-    await cluster.reaches("3.5");
+    await cluster.waitForVersion("3.5");
     // There is no load, because the previous release can send a wrong snapshot during a compaction.
     for (const from of [0, 1, 2]) {
       const sender = cluster.at(from);
       await call(sender, "kv/put", { key: btoa(sender.name), value: PAIR.value });
       await cluster.sendSnapshot(sender, cluster.at((from + 1) % 3));
-      if (from === 0) await sender.program.says(/sent database snapshot.*"format":"sqlite"/);
-      if (from === 1) await sender.program.says(/sent database snapshot.*"format":"bbolt"/);
+      if (from === 0) await sender.program.waitForOutput(/sent database snapshot.*"format":"sqlite"/);
+      if (from === 1) await sender.program.waitForOutput(/sent database snapshot.*"format":"bbolt"/);
     }
-    expect(await agreedState(cluster)).toContain(btoa(cluster.at(2).name));
+    expect(await waitForAgreement(cluster)).toContain(btoa(cluster.at(2).name));
     const hashes = await Promise.all(
       cluster.members.map((member) => call<{ hash: number }>(member, "maintenance/hashkv")),
     );
@@ -76,17 +78,17 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     const flags = ["--discovery-token", pathname.slice(1), "--discovery-endpoints", origin];
     const cluster = await V3Cluster.found(lab, [quorate, quorate, etcd], flags);
     const { clientUrl } = cluster.at(0);
-    await cluster.reaches(minor);
-    await serves(`${clientUrl}/v2/keys/?quorum=true`, `runs etcd ${minor}`);
-    await serves(`${clientUrl}/health`, "true");
+    await cluster.waitForVersion(minor);
+    await waitForBody(`${clientUrl}/v2/keys/?quorum=true`, `runs etcd ${minor}`);
+    await waitForBody(`${clientUrl}/health`, "true");
     await cluster.restart(cluster.at(2));
-    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
+    expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
   });
 
   test("rejects the same transactions as quorate", LONG, async (context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
     const cluster = await V3Cluster.found(lab, [etcd, quorate]);
-    await cluster.reaches(minor);
+    await cluster.waitForVersion(minor);
     const first = cluster.at(0);
     for (const name of ["root", "guest"]) await call(first, "auth/user/add", { name, password: name });
     await call(first, "auth/user/grant", { user: "root", role: "root" });
@@ -99,7 +101,7 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     };
     for (const txn of minor === "3.7" ? [unreadable] : [])
       await expect(call(first, "kv/txn", txn)).rejects.toThrow("future revision");
-    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
+    expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
   });
 
   test("exchanges data directories and backups with quorate", LONG, async (context) => {
@@ -110,10 +112,10 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [clientUrl], "3", ...args);
     const switchProgram = async (): Promise<void> => {
       await cluster.restart(member, member.kind === etcd ? quorate : etcd);
-      await cluster.reaches(minor);
+      await cluster.waitForVersion(minor);
       expect(await ctl("get", "key")).toBe("key\nvalue");
     };
-    await cluster.reaches(minor);
+    await cluster.waitForVersion(minor);
     await ctl("put", "key", "value");
     await switchProgram();
     await switchProgram();

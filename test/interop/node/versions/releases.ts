@@ -38,6 +38,6 @@ export function openReleases<const T extends readonly Name[]>(
   return [lab, ...(programs as { [K in keyof T]: EtcdBinaries })];
 }
 
-export function pinned(quorate: EtcdBinaries, minor: MinorVersion): EtcdBinaries {
+export function withClusterVersion(quorate: EtcdBinaries, minor: MinorVersion): EtcdBinaries {
   return { ...quorate, command: ["node", `--cluster-version=${minor}`] };
 }

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { etcdctl } from "#test/support/lab/etcd.ts";
 import { runV3Faults } from "#test/system/v3-faults/run.ts";
-import { LONG, openReleases, pinned } from "./releases.ts";
-import { agreedState, serves, V3Cluster } from "./v3-cluster.ts";
+import { LONG, openReleases, withClusterVersion } from "./releases.ts";
+import { V3Cluster, waitForAgreement, waitForBody } from "./v3-cluster.ts";
 
 const LOAD = { seed: 1, clients: 1 };
 
@@ -11,12 +11,12 @@ test("etcd is upgraded from 3.4 to 3.5 in a cluster with quorate", LONG, async (
   const [lab, quorate, from, to] = openReleases(context, "quorate", "3.4", "3.5");
   const cluster = await V3Cluster.found(lab, [quorate, from, from]);
   for (const member of cluster.members.slice(1)) {
-    await cluster.reaches("3.4");
+    await cluster.waitForVersion("3.4");
     await etcdctl(lab, from, [member.clientUrl], "3", "put", member.name, "value");
     await cluster.restart(member, to);
   }
-  await cluster.reaches("3.5");
-  expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
+  await cluster.waitForVersion("3.5");
+  expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
 });
 
 test.for([
@@ -31,11 +31,11 @@ test.for([
     const rollTo = async (kind: typeof v35): Promise<void> => {
       for (const member of cluster.members.slice(1)) {
         await cluster.restart(member, kind);
-        await cluster.lead(cluster.at(leader));
+        await cluster.makeLeader(cluster.at(leader));
       }
-      await cluster.reaches(kind.version.slice(0, 3));
+      await cluster.waitForVersion(kind.version.slice(0, 3));
     };
-    await cluster.reaches("3.5");
+    await cluster.waitForVersion("3.5");
     await runV3Faults(cluster, LOAD, async () => {
       // The second start of 3.6 takes a snapshot, which hides the v2 entries of 3.5 from 3.7.
       for (const kind of [v36, v36, v37]) await rollTo(kind);
@@ -51,12 +51,12 @@ test.for([
           "enable",
           target,
         );
-        await cluster.reaches(target);
+        await cluster.waitForVersion(target);
         await rollTo(kind);
-        await serves(`${cluster.at(0).peerUrl}/downgrade/enabled`, "false");
+        await waitForBody(`${cluster.at(0).peerUrl}/downgrade/enabled`, "false");
       }
     });
-    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
+    expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
   },
 );
 
@@ -72,23 +72,23 @@ test(
     await runV3Faults(cluster, LOAD, async () => {
       for (const member of cluster.members) {
         await cluster.restart(member, quorate);
-        await cluster.lead(member);
-        await cluster.reaches("3.5");
+        await cluster.makeLeader(member);
+        await cluster.waitForVersion("3.5");
       }
     });
-    await cluster.restart(first, pinned(quorate, "3.7"));
-    await cluster.reaches("3.7");
+    await cluster.restart(first, withClusterVersion(quorate, "3.7"));
+    await cluster.waitForVersion("3.7");
     await ctl("downgrade", "enable", "3.6");
-    await cluster.reaches("3.6");
+    await cluster.waitForVersion("3.6");
     expect(await ctl("downgrade", "cancel")).toContain("cluster version 3.");
-    await cluster.reaches("3.7");
+    await cluster.waitForVersion("3.7");
     await cluster.restart(first, quorate);
     for (const target of ["3.6", "3.5"]) {
       await ctl("downgrade", "enable", target);
-      await cluster.reaches(target);
-      await serves(`${first.peerUrl}/downgrade/enabled`, "false");
+      await cluster.waitForVersion(target);
+      await waitForBody(`${first.peerUrl}/downgrade/enabled`, "false");
     }
     await cluster.restart(first, previous);
-    expect(await agreedState(cluster)).toContain(cluster.at(0).clientUrl);
+    expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
   },
 );

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { must } from "#lib/assert.ts";
 import { ROOT } from "#test/linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { allReady, type Member, NOT_IN_SYNC_YET, READY, startMember } from "#test/support/lab/etcd.ts";
-import { eventually, onceAccepted } from "#test/support/lab/eventually.ts";
+import { type Member, NOT_IN_SYNC_YET, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
-import { catchUpEntries, flagsOf, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
-import { APPLIED_SNAPSHOT } from "#test/system/v3-faults/shared-life.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
+import { APPLIED_SNAPSHOT } from "#test/system/v3-faults/mixed-scenario.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 const WRITERS = 25;
@@ -41,10 +41,10 @@ export class V3Cluster {
     bootstrap?: readonly string[],
   ): Promise<V3Cluster> {
     const cluster = new V3Cluster(lab);
-    const seats = await Promise.all(kinds.map(async (kind) => ({ kind, ...(await newSeat()) })));
-    const flags = bootstrap ?? [initialCluster(seats)];
-    cluster.members = await Promise.all(seats.map((seat) => cluster.#start(seat.kind, seat, flags)));
-    await allReady(cluster.members);
+    const slots = await Promise.all(kinds.map(async (kind) => ({ kind, ...(await allocateSlot()) })));
+    const flags = bootstrap ?? [initialCluster(slots)];
+    cluster.members = await Promise.all(slots.map((slot) => cluster.#start(slot.kind, slot, flags)));
+    await waitUntilReady(cluster.members);
     return cluster;
   }
 
@@ -54,24 +54,24 @@ export class V3Cluster {
 
   /** Adds a learner and promotes it. */
   async add(kind: EtcdBinaries): Promise<void> {
-    const seat = await newSeat();
-    await this.#change("add", { peerURLs: [seat.peerUrl], isLearner: true });
+    const slot = await allocateSlot();
+    await this.#change("add", { peerURLs: [slot.peerUrl], isLearner: true });
     // The new member may ask any other for the member list.
-    for (const { peerUrl } of this.members) await serves(`${peerUrl}/members`, seat.peerUrl);
-    const flags = [initialCluster([...this.members, seat]), "--initial-cluster-state=existing"];
-    const member = await this.#start(kind, seat, flags);
-    await member.program.says(READY);
-    const ID = await this.#idOf(member);
-    await onceAccepted(NOT_IN_SYNC_YET, () => this.#change("promote", { ID }));
+    for (const { peerUrl } of this.members) await waitForBody(`${peerUrl}/members`, slot.peerUrl);
+    const flags = [initialCluster([...this.members, slot]), "--initial-cluster-state=existing"];
+    const member = await this.#start(kind, slot, flags);
+    await member.program.waitForOutput(READY);
+    const ID = await this.#fetchId(member);
+    await retryUntilAccepted(NOT_IN_SYNC_YET, () => this.#change("promote", { ID }));
     this.members.push(member);
   }
 
   async remove(member: V3Member): Promise<void> {
-    await this.lead(this.at(member === this.at(0) ? 1 : 0));
-    const ID = await this.#idOf(member);
+    await this.makeLeader(this.at(member === this.at(0) ? 1 : 0));
+    const ID = await this.#fetchId(member);
     this.members = this.members.filter((other) => other !== member);
     await this.#change("remove", { ID });
-    const { code } = await member.program.ends();
+    const { code } = await member.program.waitForExit();
     if (code !== 0) throw new Error(`${member.name} was removed, and ended with ${code}`);
   }
 
@@ -81,36 +81,36 @@ export class V3Cluster {
     if (kind.command === undefined && !existsSync(join(member.dataDir, "member/snap/db")))
       await this.#lab.ok(member.kind.etcd, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
     Object.assign(member, await this.#start(kind, member, []));
-    await member.program.says(READY);
+    await member.program.waitForOutput(READY);
   }
 
-  async lead(member: V3Member): Promise<void> {
-    const targetID = await this.#idOf(member);
-    const leader = await this.#leader();
+  async makeLeader(member: V3Member): Promise<void> {
+    const targetID = await this.#fetchId(member);
+    const leader = await this.#findLeader();
     if (leader === member) return;
     await call(leader, "maintenance/transfer-leadership", { targetID });
-    await eventually(`${member.name} leads`, async () => (await this.#leader()) === member || undefined);
+    await eventually(`${member.name} leads`, async () => (await this.#findLeader()) === member || undefined);
   }
 
   /** Keeps `to` down until the log of `from` has moved on, and checks that it then gets a snapshot. */
   async sendSnapshot(from: V3Member, to: V3Member): Promise<void> {
-    await this.lead(from);
+    await this.makeLeader(from);
     // A leader keeps its log for 30 s after it has sent a snapshot, so the log may have to grow for that long.
     do {
       await to.program.stop("SIGKILL");
-      for (let count = 0; count < catchUpEntries(from.kind) + 2 * SNAPSHOT_COUNT; count += WRITERS)
+      for (let count = 0; count < getCatchUpEntries(from.kind) + 2 * SNAPSHOT_COUNT; count += WRITERS)
         await growLog(from);
       await this.restart(to);
     } while (!APPLIED_SNAPSHOT.test(to.program.output));
   }
 
   /** Waits until every member has this cluster version, and this storage version if it reports one. */
-  async reaches(minor: string): Promise<void> {
+  async waitForVersion(minor: string): Promise<void> {
     const pattern = `"etcdcluster":"${minor}.0"(,"storage":"${minor}.0")?}`;
-    for (const { peerUrl } of this.members) await serves(`${peerUrl}/version`, pattern);
+    for (const { peerUrl } of this.members) await waitForBody(`${peerUrl}/version`, pattern);
   }
 
-  #leader(): Promise<V3Member> {
+  #findLeader(): Promise<V3Member> {
     return eventually("a member leads", async () => {
       for (const member of this.members.filter(({ program }) => program.running)) {
         const { header, leader } = await call<Status>(member, "maintenance/status");
@@ -121,25 +121,25 @@ export class V3Cluster {
   }
 
   /** Returns the member's ID as decimal text, because JSON.parse would round it. */
-  async #idOf({ peerUrl }: V3Member): Promise<string> {
-    const [, id = ""] = await serves(`${peerUrl}/members`, `"id":(\\d+),"peerURLs":\\["${peerUrl}"`);
+  async #fetchId({ peerUrl }: V3Member): Promise<string> {
+    const [, id = ""] = await waitForBody(`${peerUrl}/members`, `"id":(\\d+),"peerURLs":\\["${peerUrl}"`);
     return id;
   }
 
   async #change(action: string, body: object): Promise<void> {
-    await call(await this.#leader(), `cluster/member/${action}`, body);
+    await call(await this.#findLeader(), `cluster/member/${action}`, body);
   }
 
-  async #start(kind: EtcdBinaries, seat: Seat, bootstrap: readonly string[]): Promise<V3Member> {
+  async #start(kind: EtcdBinaries, slot: MemberSlot, bootstrap: readonly string[]): Promise<V3Member> {
     return {
       kind,
-      ...(await startMember(this.#lab, kind, { ...seat, flags: [...bootstrap, ...flagsOf(kind)] })),
+      ...(await startMember(this.#lab, kind, { ...slot, flags: [...bootstrap, ...getLoadFlags(kind)] })),
     };
   }
 }
 
 /** Waits until all members have the same keys and the same member list, and returns both as text. */
-export async function agreedState({ members }: V3Cluster): Promise<string> {
+export async function waitForAgreement({ members }: V3Cluster): Promise<string> {
   return eventually("all members agree", async () => {
     const views = await Promise.all(
       members.map(async (member) => {
@@ -152,15 +152,15 @@ export async function agreedState({ members }: V3Cluster): Promise<string> {
   });
 }
 
-type Seat = Pick<Member, "name" | "peerPort" | "peerUrl">;
+type MemberSlot = Pick<Member, "name" | "peerPort" | "peerUrl">;
 
-async function newSeat(): Promise<Seat> {
-  const peerPort = await freePort();
+async function allocateSlot(): Promise<MemberSlot> {
+  const peerPort = await getFreePort();
   return { name: `m${peerPort}`, peerPort, peerUrl: `http://127.0.0.1:${peerPort}` };
 }
 
-const initialCluster = (seats: readonly Seat[]): string =>
-  `--initial-cluster=${seats.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`;
+const initialCluster = (slots: readonly MemberSlot[]): string =>
+  `--initial-cluster=${slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`;
 
 /** Adds entries without revisions, which the checker of the load would not expect. */
 async function growLog(member: Member): Promise<unknown> {
@@ -174,7 +174,7 @@ async function growLog(member: Member): Promise<unknown> {
 }
 
 /** Waits until the body of a URL matches. */
-export function serves(url: string, pattern: string): Promise<RegExpExecArray> {
+export function waitForBody(url: string, pattern: string): Promise<RegExpExecArray> {
   return eventually(`${url} matches ${pattern}`, async () => {
     const text = await (await fetch(url, { signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })).text();
     return must(new RegExp(pattern).exec(text) ?? undefined, () => text);

@@ -1,8 +1,8 @@
 /** Compares the responses of two servers to one request. */
 
 import { maskJsonSyntaxErrors } from "#test/node/api/support/json-errors.ts";
-import { type Ask, type Identity, masked } from "./ask.ts";
-import { type Answer, headerOf } from "./raw-http.ts";
+import { findHeader, type RawResponse } from "./raw-http.ts";
+import { type Identity, maskIdentity, type RawRequest } from "./raw-request.ts";
 
 export interface Difference {
   /** `status`, `header NAME`, `body`, `expiration` … */
@@ -39,9 +39,9 @@ export class RaftIndexes {
  * Lists the differences between two responses to a request.
  * @param slowestSeconds The longest round trip so far. It can delay both a key's write and its read.
  */
-export function compareAnswers(
-  ask: Ask,
-  [expected, actual]: readonly [Answer, Answer],
+export function compareResponses(
+  request: RawRequest,
+  [expected, actual]: readonly [RawResponse, RawResponse],
   [left, right]: readonly [Identity, Identity],
   raftIndexes: RaftIndexes,
   slowestSeconds: number,
@@ -52,18 +52,18 @@ export function compareAnswers(
     if (one !== other) found.push({ field, expected: one, actual: other });
   };
   compare("status", `${expected.status} ${expected.reason}`, `${actual.status} ${actual.reason}`);
-  const plain = plainBody(ask, expected, left);
-  const otherPlain = plainBody(ask, actual, right);
+  const plain = normalizeBody(request, expected, left);
+  const otherPlain = normalizeBody(request, actual, right);
   compare("body", plain.text, otherPlain.text);
   for (const [at, time] of plain.times.entries()) {
     const apart = Math.abs(time - (otherPlain.times[at] ?? Number.NaN));
     if (!(apart <= tolerance)) compare("time", String(time), String(otherPlain.times[at]));
   }
-  const headers = headersOf(expected, left);
-  const otherHeaders = headersOf(actual, right);
+  const headers = normalizeHeaders(expected, left);
+  const otherHeaders = normalizeHeaders(actual, right);
   const raft = raftIndexes.relative(
-    Number(headerOf(expected.headers, "x-raft-index") ?? 0),
-    Number(headerOf(actual.headers, "x-raft-index") ?? 0),
+    Number(findHeader(expected.headers, "x-raft-index") ?? 0),
+    Number(findHeader(actual.headers, "x-raft-index") ?? 0),
   );
   if (headers.has("x-raft-index") && otherHeaders.has("x-raft-index"))
     compare("raft index", String(raft[0]), String(raft[1]));
@@ -71,14 +71,15 @@ export function compareAnswers(
     const values = [headers.get(name), otherHeaders.get(name)] as const;
     const isSameLength = raftIndexes.isComparable && expected.body.equals(actual.body);
     if (!isSameLength && isNearBuffer(expected.body) && FRAMING.has(name)) continue;
-    const mayDiffer = isOwn(name, isSameLength) || (name === "x-etcd-index" && ask.racesExpiry === true);
+    const mayDiffer =
+      isServerSpecific(name, isSameLength) || (name === "x-etcd-index" && request.racesExpiry === true);
     if (mayDiffer && values.every((value) => value !== undefined)) continue;
     compare(`header ${name}`, values[0] ?? "absent", values[1] ?? "absent");
   }
-  for (const answer of [expected, actual]) {
-    const length = headerOf(answer.headers, "content-length");
-    if (ask.method !== "HEAD" && length !== undefined && Number(length) !== answer.body.length)
-      compare("length of the body", length, String(answer.body.length));
+  for (const response of [expected, actual]) {
+    const length = findHeader(response.headers, "content-length");
+    if (request.method !== "HEAD" && length !== undefined && Number(length) !== response.body.length)
+      compare("length of the body", length, String(response.body.length));
   }
   return found;
 }
@@ -87,7 +88,7 @@ export function compareAnswers(
  * Whether a header's value is server-specific, so that only its presence is compared.
  * @param isSameLength False if the bodies may contain times, whose trailing zeros are omitted. That includes any HEAD.
  */
-function isOwn(name: string, isSameLength: boolean): boolean {
+function isServerSpecific(name: string, isSameLength: boolean): boolean {
   return name === "date" || name === "x-raft-index" || (name === "content-length" && !isSameLength);
 }
 
@@ -101,27 +102,27 @@ const LENGTH_TOLERANCE_BYTES = 100;
 const isNearBuffer = ({ length }: Buffer): boolean =>
   Math.abs(length - BUFFER_BYTES) < LENGTH_TOLERANCE_BYTES;
 
-function headersOf(answer: Answer, identity: Identity): Map<string, string> {
+function normalizeHeaders(response: RawResponse, identity: Identity): Map<string, string> {
   const headers = new Map<string, string>();
-  for (const [name, value] of answer.headers) {
+  for (const [name, value] of response.headers) {
     const key = name.toLowerCase();
-    const said = masked(value, identity);
-    headers.set(key, headers.has(key) ? `${headers.get(key)} | ${said}` : said);
+    const maskedValue = maskIdentity(value, identity);
+    headers.set(key, headers.has(key) ? `${headers.get(key)} | ${maskedValue}` : maskedValue);
   }
   return headers;
 }
 
-interface Plain {
+interface NormalizedBody {
   readonly text: string;
   /** Expirations and times to live, in seconds. */
   readonly times: readonly number[];
 }
 
 /** Reduces a body to the parts that must match. */
-function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
-  const text = masked(maskJsonSyntaxErrors(answer.body.toString("utf8")), identity);
-  const path = ask.target.replace(/\?.*$/s, "");
-  if (path === "/metrics") return { text: metricFamilies(text), times: [] };
+function normalizeBody(request: RawRequest, response: RawResponse, identity: Identity): NormalizedBody {
+  const text = maskIdentity(maskJsonSyntaxErrors(response.body.toString("utf8")), identity);
+  const path = request.target.replace(/\?.*$/s, "");
+  if (path === "/metrics") return { text: listMetricFamilies(text), times: [] };
   if (path === "/v2/stats/self") return { text: withoutFigures(text), times: [] };
   if (path === "/v2/stats/store") return { text: text.replace(/"watchers":\d+/, '"watchers":N'), times: [] };
   const times: number[] = [];
@@ -133,8 +134,8 @@ function plainBody(ask: Ask, answer: Answer, identity: Identity): Plain {
   });
   // If the nodes are unordered then so are their times, and only the number of times is compared.
   const isOrdered =
-    /[?&]sorted=(?:1|t|T|true|TRUE|True)(?:&|$)/.test(ask.target) || !text.includes('"nodes"');
-  return isOrdered ? { text: timeless, times } : { text: inOrder(timeless), times: times.map(() => 0) };
+    /[?&]sorted=(?:1|t|T|true|TRUE|True)(?:&|$)/.test(request.target) || !text.includes('"nodes"');
+  return isOrdered ? { text: timeless, times } : { text: sortListing(timeless), times: times.map(() => 0) };
 }
 
 interface Listing {
@@ -143,7 +144,7 @@ interface Listing {
 }
 
 /** Sorts each directory's nodes by key. etcd lists them in arbitrary order unless sorting was requested. */
-function inOrder(text: string): string {
+function sortListing(text: string): string {
   try {
     // Escapes stay as they were written.
     const event = JSON.parse(
@@ -164,7 +165,7 @@ function sort(node: Listing): void {
 }
 
 /** Returns the names and types of the v2 API's metrics. */
-function metricFamilies(text: string): string {
+function listMetricFamilies(text: string): string {
   return text
     .split("\n")
     .filter((line) => /^# TYPE etcd_(?:debugging_store|http|server_health)_/.test(line))

@@ -1,7 +1,7 @@
 /** Generates valid and invalid v2 requests from a seed and the reference server's responses. */
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
-import type { Ask } from "./ask.ts";
-import type { Answer } from "./raw-http.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
+import type { RawResponse } from "./raw-http.ts";
+import type { RawRequest } from "./raw-request.ts";
 
 const FORM = "application/x-www-form-urlencoded";
 
@@ -126,7 +126,7 @@ type Parameters = (readonly [name: string, value: string])[];
 
 export class Generator {
   readonly #random: Random;
-  readonly #kinds: readonly (readonly [weight: number, make: () => Ask])[];
+  readonly #kinds: readonly (readonly [weight: number, make: () => RawRequest])[];
   /** The store's index after the last response. */
   #index = 3;
   /** The indexes of recent changes. */
@@ -135,7 +135,7 @@ export class Generator {
 
   /** @param withTtl Whether keys may get a TTL. If they do, the Raft log also grows without requests. */
   constructor(seed: number, withTtl: boolean) {
-    this.#random = seededRandom(seed);
+    this.#random = createSeededRandom(seed);
     this.#withTtl = withTtl;
     this.#kinds = [
       [24, () => this.#get()],
@@ -143,15 +143,15 @@ export class Generator {
       [8, () => this.#post()],
       [16, () => this.#delete()],
       [10, () => this.#watch()],
-      [6, () => this.#oddity()],
+      [6, () => this.#oddRequest()],
       [4, () => this.#membership()],
       [2, () => this.#other()],
       [4, () => this.#users()],
-      [3, () => this.#mixture()],
+      [3, () => this.#mixedRequest()],
     ];
   }
 
-  next(): Ask {
+  next(): RawRequest {
     const total = this.#kinds.reduce((sum, [weight]) => sum + weight, 0);
     let at = this.#random.below(total);
     for (const [weight, make] of this.#kinds) {
@@ -162,7 +162,7 @@ export class Generator {
   }
 
   /** Records a response of the reference server, so that later requests can use its indexes. */
-  heard({ body }: Answer): void {
+  observe({ body }: RawResponse): void {
     for (const [, index] of body.toString("latin1").matchAll(/"modifiedIndex":(\d+)/g)) {
       this.#index = Math.max(this.#index, Number(index));
       this.#indexes.push(Number(index));
@@ -199,13 +199,15 @@ export class Generator {
   }
 
   /** Picks some of these parameters, and occasionally one that does not belong to the method. */
-  #some(chances: readonly (readonly [percent: number, name: string, value: () => string])[]): Parameters {
+  #pickParameters(
+    chances: readonly (readonly [percent: number, name: string, value: () => string])[],
+  ): Parameters {
     const chosen: Parameters = [];
     for (const [percent, name, value] of chances) if (this.#chance(percent)) chosen.push([name, value()]);
     return chosen;
   }
 
-  #keyAsk(method: string, key: string, query: Parameters, form?: Parameters): Ask {
+  #keyRequest(method: string, key: string, query: Parameters, form?: Parameters): RawRequest {
     const text = (pairs: Parameters): string => pairs.map(([name, value]) => `${name}=${value}`).join("&");
     const target = `/v2/keys${key}${query.length > 0 ? `?${text(query)}` : ""}`;
     if (form === undefined) return { method, target, headers: [], body: undefined };
@@ -222,8 +224,8 @@ export class Generator {
     return { method, target, headers: [["Content-Type", type]], body: text(form) };
   }
 
-  #get(): Ask {
-    const query = this.#some([
+  #get(): RawRequest {
+    const query = this.#pickParameters([
       [30, "recursive", () => this.#boolean(true)],
       [35, "sorted", () => this.#boolean(true)],
       [20, "quorum", () => this.#boolean(true)],
@@ -235,12 +237,12 @@ export class Generator {
       [1, "dir", () => this.#boolean(true)],
       [1, "unknown", () => "x"],
     ]);
-    return this.#keyAsk(this.#chance(8) ? "HEAD" : "GET", this.#chance(6) ? "/" : this.#key(), query);
+    return this.#keyRequest(this.#chance(8) ? "HEAD" : "GET", this.#chance(6) ? "/" : this.#key(), query);
   }
 
-  #put(): Ask {
+  #put(): RawRequest {
     const isCompare = this.#chance(35);
-    const parameters = this.#some([
+    const parameters = this.#pickParameters([
       [isCompare ? 55 : 3, "prevValue", () => this.#pick(VALUES)],
       [isCompare ? 55 : 3, "prevIndex", () => this.#number()],
       [isCompare ? 30 : 15, "prevExist", () => this.#boolean(true)],
@@ -257,8 +259,8 @@ export class Generator {
     return this.#write("PUT", this.#key(), parameters, value);
   }
 
-  #post(): Ask {
-    const parameters = this.#some([
+  #post(): RawRequest {
+    const parameters = this.#pickParameters([
       [15, "dir", () => this.#boolean(true)],
       [this.#withTtl ? 20 : 0, "ttl", () => this.#pick(this.#chance(80) ? LONG_TTLS : BAD_TTLS)],
       [6, "noValueOnSuccess", () => this.#boolean(true)],
@@ -275,7 +277,7 @@ export class Generator {
   }
 
   /** Puts the parameters in the query, the body, or both. */
-  #write(method: string, key: string, parameters: Parameters, value: Parameters): Ask {
+  #write(method: string, key: string, parameters: Parameters, value: Parameters): RawRequest {
     const query: Parameters = [];
     const form: Parameters = [];
     for (const pair of [...parameters, ...value]) {
@@ -284,11 +286,11 @@ export class Generator {
       else if (where < 19) query.push(pair);
       else for (const place of [query, form]) place.push([pair[0], this.#chance(50) ? pair[1] : "true"]);
     }
-    return this.#keyAsk(method, key, query, form.length > 0 || this.#chance(50) ? form : undefined);
+    return this.#keyRequest(method, key, query, form.length > 0 || this.#chance(50) ? form : undefined);
   }
 
-  #delete(): Ask {
-    const query = this.#some([
+  #delete(): RawRequest {
+    const query = this.#pickParameters([
       [45, "recursive", () => this.#boolean(true)],
       [35, "dir", () => this.#boolean(true)],
       [15, "prevValue", () => this.#pick(VALUES)],
@@ -299,16 +301,16 @@ export class Generator {
     ]);
     // Deleting everything is rare, or requests would seldom find a key.
     const key = this.#chance(2) ? "/" : `${this.#key()}/${this.#pick(NAMES)}`;
-    return this.#keyAsk("DELETE", key, query, this.#chance(8) ? [["recursive", "true"]] : undefined);
+    return this.#keyRequest("DELETE", key, query, this.#chance(8) ? [["recursive", "true"]] : undefined);
   }
 
-  #watch(): Ask {
+  #watch(): RawRequest {
     const key = `/${this.#pick(NAMES)}${this.#chance(60) ? this.#key().replace(/\/$/, "") : ""}`;
     const isStream = this.#chance(30);
     const isFromHistory = this.#chance(70);
     const back = this.#chance(5) ? this.#index : 40;
     const since = Math.max(1, this.#index - this.#random.below(back));
-    const query = this.#some([
+    const query = this.#pickParameters([
       [100, "wait", () => this.#pick(TRUE)],
       [isFromHistory ? 100 : 0, "waitIndex", () => String(since)],
       // etcd sends no further events on a stream that starts from history.
@@ -318,10 +320,10 @@ export class Generator {
       [3, "quorum", () => this.#pick(FALSE)],
       [2, "sorted", () => this.#pick(TRUE)],
     ]);
-    return { ...this.#keyAsk("GET", key, query), watched: { key, isStream, isFromHistory } };
+    return { ...this.#keyRequest("GET", key, query), watched: { key, isStream, isFromHistory } };
   }
 
-  #oddity(): Ask {
+  #oddRequest(): RawRequest {
     const target = this.#pick(ODD_PATHS);
     const method = this.#chance(60) ? "GET" : this.#pick(METHODS);
     const isForm = (method === "PUT" || method === "POST") && this.#chance(60);
@@ -335,7 +337,7 @@ export class Generator {
     };
   }
 
-  #membership(): Ask {
+  #membership(): RawRequest {
     const method = this.#pick(["GET", "GET", "POST", "PUT", "DELETE", "HEAD", "OPTIONS", "PATCH"]);
     const id = this.#pick([
       "",
@@ -363,7 +365,7 @@ export class Generator {
     };
   }
 
-  #other(): Ask {
+  #other(): RawRequest {
     const target = this.#pick([
       "/v2/machines",
       "/v2/stats/self",
@@ -381,7 +383,7 @@ export class Generator {
     return { method: isGuard ? "GET" : method, target, headers: [], body: undefined };
   }
 
-  #users(): Ask {
+  #users(): RawRequest {
     const isUser = this.#chance(50);
     const name = this.#pick(isUser ? USERS : ROLES);
     const path = `/v2/auth/${isUser ? "users" : "roles"}`;
@@ -393,9 +395,9 @@ export class Generator {
 
   #user(name: string): string {
     if (this.#chance(10)) return this.#pick(["", "{", "[]", "null", '{"user":1}', "{}"]);
-    const said = this.#chance(90) ? name : this.#pick(USERS);
+    const nameInBody = this.#chance(90) ? name : this.#pick(USERS);
     return JSON.stringify({
-      user: said,
+      user: nameInBody,
       ...(this.#chance(50) ? { password: this.#pick(["secret", "", "pw"]) } : {}),
       ...(this.#chance(20) ? { roles: [this.#pick(ROLES)] } : {}),
       ...(this.#chance(35)
@@ -407,7 +409,7 @@ export class Generator {
 
   #role(name: string): string {
     if (this.#chance(10)) return this.#pick(["", "{", "[]", "null", '{"role":1}', "{}"]);
-    const said = this.#chance(90) ? name : this.#pick(ROLES);
+    const nameInBody = this.#chance(90) ? name : this.#pick(ROLES);
     const rights = (): unknown => ({
       kv: {
         ...(this.#chance(80) ? { read: [this.#pick(PATTERNS)] } : {}),
@@ -415,7 +417,7 @@ export class Generator {
       },
     });
     return JSON.stringify({
-      role: said,
+      role: nameInBody,
       ...(this.#chance(50) ? { permissions: rights() } : {}),
       ...(this.#chance(35) ? { grant: rights() } : {}),
       ...(this.#chance(25) ? { revoke: rights() } : {}),
@@ -423,14 +425,14 @@ export class Generator {
   }
 
   /** Any method with any parameters. */
-  #mixture(): Ask {
+  #mixedRequest(): RawRequest {
     const method = this.#pick(METHODS);
-    const query = this.#some(
+    const query = this.#pickParameters(
       ["recursive", "sorted", "quorum", "dir", "noValueOnSuccess", "prevExist", "refresh"].map(
         (name) => [12, name, () => this.#boolean(true)] as const,
       ),
     );
-    const headers: Ask["headers"] = this.#chance(30)
+    const headers: RawRequest["headers"] = this.#chance(30)
       ? [
           this.#pick([
             ["Accept", "text/html"],
@@ -446,7 +448,7 @@ export class Generator {
           ] as const),
         ]
       : [];
-    const ask = this.#keyAsk(method, this.#key(), query);
-    return { ...ask, headers: [...ask.headers, ...headers] };
+    const request = this.#keyRequest(method, this.#key(), query);
+    return { ...request, headers: [...request.headers, ...headers] };
   }
 }

@@ -1,45 +1,47 @@
 /** Deliberate differences from etcd 3.4, with reasons. A difference that no longer occurs must be removed. */
-import type { Ask } from "./ask.ts";
-import type { Known } from "./lockstep.ts";
 
-const pathOf = ({ target }: Ask): string => target.replace(/\?.*$/s, "");
+import type { KnownDifference } from "./lockstep.ts";
+import type { RawRequest } from "./raw-request.ts";
+
+const getPath = ({ target }: RawRequest): string => target.replace(/\?.*$/s, "");
 const at =
   (path: string) =>
-  (ask: Ask): boolean =>
-    pathOf(ask) === path;
+  (request: RawRequest): boolean =>
+    getPath(request) === path;
 
-const HEALTH: Known = {
+const HEALTH: KnownDifference = {
   why: "/health gives the reason since etcd 3.5",
-  matches: (ask, { field, actual }) =>
-    at("/health")(ask) &&
+  matches: (request, { field, actual }) =>
+    at("/health")(request) &&
     (field === "header content-length" || (field === "body" && actual === '{"health":"true","reason":""}')),
 };
-const VERSION: Known = {
+const VERSION: KnownDifference = {
   why: "/version names another version",
-  matches: (ask, { field, actual }) =>
-    at("/version")(ask) &&
+  matches: (request, { field, actual }) =>
+    at("/version")(request) &&
     (field === "header content-length" ||
       (field === "body" && actual === '{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}')),
 };
-const LOG_LEVEL: Known = {
+const LOG_LEVEL: KnownDifference = {
   why: "/config/local/log is gone since etcd 3.5",
-  matches: (ask, { field, actual }) =>
-    at("/config/local/log")(ask) && (field !== "status" || actual === "404 Not Found"),
+  matches: (request, { field, actual }) =>
+    at("/config/local/log")(request) && (field !== "status" || actual === "404 Not Found"),
 };
 
-const METRICS: Known = {
+const METRICS: KnownDifference = {
   why: "/metrics names its escaping since etcd 3.5, and has other metrics",
-  matches: (ask, { field }) => at("/metrics")(ask) && (field === "header content-type" || field === "body"),
+  matches: (request, { field }) =>
+    at("/metrics")(request) && (field === "header content-type" || field === "body"),
 };
 
-export const ETCD_35: readonly Known[] = [HEALTH, VERSION, LOG_LEVEL, METRICS];
+export const ETCD_35: readonly KnownDifference[] = [HEALTH, VERSION, LOG_LEVEL, METRICS];
 
-const PARSER: Known = {
+const PARSER: KnownDifference = {
   why: "methods that no RFC names, and bytes above 7f in a request line, are refused before they are looked at: 400",
   matches: ({ method, target }) => method === "FOO" || method === "get" || /[\u0080-\u00ff]/.test(target),
 };
 
-const HUGE_INDEX: Known = {
+const HUGE_INDEX: KnownDifference = {
   why: "an index beyond 2^53 - 1, which no store reaches, counts as that",
   matches: (_, { field, expected, actual }) =>
     (field === "body" &&
@@ -48,13 +50,13 @@ const HUGE_INDEX: Known = {
     field === "header content-length",
 };
 
-const FAILED_TOTALS: Known = {
+const FAILED_TOTALS: KnownDifference = {
   why: "/metrics also has the counters of failures that etcd defines and never registers",
-  matches: (ask, { field, expected, actual }) =>
-    at("/metrics")(ask) &&
+  matches: (request, { field, expected, actual }) =>
+    at("/metrics")(request) &&
     field === "body" &&
     actual.replaceAll(/^.*(?:reads|writes)_failed_total.*\n/gm, "") === expected,
 };
 
 /** A node responds like etcd 3.4, but reports its version and health like etcd 3.5. */
-export const QUORATE: readonly Known[] = [HEALTH, VERSION, PARSER, HUGE_INDEX, FAILED_TOTALS];
+export const QUORATE: readonly KnownDifference[] = [HEALTH, VERSION, PARSER, HUGE_INDEX, FAILED_TOTALS];

@@ -10,7 +10,7 @@ export interface Head {
   readonly headers: readonly (readonly [name: string, value: string])[];
 }
 
-export interface Answer extends Head {
+export interface RawResponse extends Head {
   readonly body: Buffer;
 }
 
@@ -33,13 +33,13 @@ class Incoming {
   }
 
   /** Waits for the next byte. @returns false if the connection has ended. */
-  async begins(): Promise<boolean> {
-    while (this.#held.length === 0 && !this.#ended) await this.#more();
+  async waitForData(): Promise<boolean> {
+    while (this.#held.length === 0 && !this.#ended) await this.#waitForMore();
     return this.#held.length > 0;
   }
 
   /** Reads a line without its terminator. @throws Error if the connection ends first. */
-  async line(): Promise<string> {
+  async readLine(): Promise<string> {
     for (;;) {
       const end = this.#held.indexOf("\n");
       if (end >= 0)
@@ -48,20 +48,20 @@ class Incoming {
           .replace(/\r?\n$/, "");
       if (this.#ended)
         throw new Error(`the connection ended within a line: ${this.#held.toString("latin1")}`);
-      await this.#more();
+      await this.#waitForMore();
     }
   }
 
-  async exactly(count: number): Promise<Buffer> {
+  async readExactly(count: number): Promise<Buffer> {
     while (this.#held.length < count) {
       if (this.#ended) throw new Error(`the connection ended ${count - this.#held.length} bytes too early`);
-      await this.#more();
+      await this.#waitForMore();
     }
     return this.#take(count);
   }
 
-  async all(): Promise<Buffer> {
-    while (!this.#ended) await this.#more();
+  async readAll(): Promise<Buffer> {
+    while (!this.#ended) await this.#waitForMore();
     return this.#take(this.#held.length);
   }
 
@@ -71,14 +71,14 @@ class Incoming {
     return taken;
   }
 
-  #more(): Promise<void> {
+  #waitForMore(): Promise<void> {
     return new Promise((resolve) => (this.#wake = resolve));
   }
 }
 
 /** The connection ended before the first byte of a response. */
-export class UnansweredError extends Error {
-  override readonly name = "UnansweredError";
+export class NoResponseError extends Error {
+  override readonly name = "NoResponseError";
 }
 
 /** A connection without pipelining. */
@@ -95,12 +95,13 @@ export class Connection {
   }
 
   /** Sends a request, and reads the status and headers of its response. @throws Error if the connection ends first. */
-  async head(request: Buffer): Promise<Head> {
+  async sendAndReadHead(request: Buffer): Promise<Head> {
     this.isUsed = true;
     this.#socket.write(request);
-    if (!(await this.#incoming.begins())) throw new UnansweredError("the connection ended without an answer");
+    if (!(await this.#incoming.waitForData()))
+      throw new NoResponseError("the connection ended without an answer");
     for (;;) {
-      const head = await this.#head();
+      const head = await this.#readHead();
       // A 1xx response precedes the final one.
       if (head.status >= 200) return head;
     }
@@ -110,14 +111,14 @@ export class Connection {
    * Reads the body that follows `head`. @param isHead The request was a HEAD, so there is no body.
    * @param wanted Called after each chunk. It returns the number of bytes to keep, or undefined to read on.
    */
-  async body(
+  async readBody(
     { status, headers }: Head,
     isHead: boolean,
     wanted: (body: Buffer) => number | undefined = () => undefined,
   ): Promise<Buffer> {
     if (isHead || status === 204 || status === 304) return Buffer.alloc(0);
     const chunks: Buffer[] = [];
-    for await (const chunk of this.#chunks(headers)) {
+    for await (const chunk of this.#readChunks(headers)) {
       chunks.push(chunk);
       const enough = wanted(Buffer.concat(chunks));
       if (enough !== undefined) return Buffer.concat(chunks).subarray(0, enough);
@@ -125,39 +126,41 @@ export class Connection {
     return Buffer.concat(chunks);
   }
 
-  async ask(request: Buffer, isHead: boolean): Promise<Answer> {
-    const head = await this.head(request);
-    return { ...head, body: await this.body(head, isHead) };
+  async send(request: Buffer, isHead: boolean): Promise<RawResponse> {
+    const head = await this.sendAndReadHead(request);
+    return { ...head, body: await this.readBody(head, isHead) };
   }
 
   close(): void {
     this.#socket.destroy();
   }
 
-  async #head(): Promise<Head> {
-    const line = await this.#incoming.line();
+  async #readHead(): Promise<Head> {
+    const line = await this.#incoming.readLine();
     const [, status, reason] = /^HTTP\/1\.[01] (\d{3})(?: (.*))?$/.exec(line) ?? [];
     if (status === undefined) throw new Error(`not an answer: ${line}`);
     const headers: (readonly [string, string])[] = [];
     for (;;) {
-      const header = await this.#incoming.line();
+      const header = await this.#incoming.readLine();
       if (header === "") return { status: Number(status), reason: reason ?? "", headers };
       const [, name = "", value = ""] = /^([^:]*):\s*(.*)$/.exec(header) ?? [];
       headers.push([name, value]);
     }
   }
 
-  async *#chunks(headers: Head["headers"]): AsyncGenerator<Buffer> {
-    const length = headerOf(headers, "content-length");
-    if (headerOf(headers, "transfer-encoding") !== "chunked") {
-      yield length === undefined ? await this.#incoming.all() : await this.#incoming.exactly(Number(length));
+  async *#readChunks(headers: Head["headers"]): AsyncGenerator<Buffer> {
+    const length = findHeader(headers, "content-length");
+    if (findHeader(headers, "transfer-encoding") !== "chunked") {
+      yield length === undefined
+        ? await this.#incoming.readAll()
+        : await this.#incoming.readExactly(Number(length));
       return;
     }
     for (;;) {
-      const size = Number.parseInt(await this.#incoming.line(), 16);
+      const size = Number.parseInt(await this.#incoming.readLine(), 16);
       if (!(size >= 0)) throw new Error("a chunk without a size");
-      if (size > 0) yield await this.#incoming.exactly(size);
-      await this.#incoming.line();
+      if (size > 0) yield await this.#incoming.readExactly(size);
+      await this.#incoming.readLine();
       if (size === 0) return;
     }
   }
@@ -167,6 +170,6 @@ export class Connection {
  * Returns a header's value.
  * @param name Must be in lower case.
  */
-export function headerOf(headers: Head["headers"], name: string): string | undefined {
+export function findHeader(headers: Head["headers"], name: string): string | undefined {
   return headers.find(([written]) => written.toLowerCase() === name)?.[1];
 }

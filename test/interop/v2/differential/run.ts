@@ -1,14 +1,15 @@
 /** Runs one seed: generated requests without TTLs, then with TTLs, and then the fixed sequences. */
-import type { Ask } from "./ask.ts";
+
 import { Generator } from "./generator.ts";
-import { type Known, Lockstep, type Server, WATCHES_MAX } from "./lockstep.ts";
+import { type KnownDifference, Lockstep, type Server, WATCHES_MAX } from "./lockstep.ts";
+import type { RawRequest } from "./raw-request.ts";
 import { SEQUENCES } from "./sequences.ts";
 
 export interface RunOptions {
   readonly seed: number;
   /** The number of requests to generate. */
   readonly requests: number;
-  readonly known: readonly Known[];
+  readonly known: readonly KnownDifference[];
 }
 
 export interface RunResult {
@@ -28,9 +29,9 @@ export async function runDifferential(
 ): Promise<RunResult> {
   const lockstep = new Lockstep(servers, known);
   try {
-    await generated(lockstep, new Generator(seed, false), Math.ceil(requests / 2));
+    await sendGenerated(lockstep, new Generator(seed, false), Math.ceil(requests / 2));
     lockstep.forgetRaftIndexes();
-    await generated(lockstep, new Generator(seed + 1, true), Math.floor(requests / 2));
+    await sendGenerated(lockstep, new Generator(seed + 1, true), Math.floor(requests / 2));
     for (const sequence of SEQUENCES) await sequence(lockstep);
   } finally {
     lockstep.close();
@@ -38,11 +39,11 @@ export async function runDifferential(
   return { compared: lockstep.compared, met: lockstep.met };
 }
 
-async function generated(lockstep: Lockstep, generator: Generator, requests: number): Promise<void> {
+async function sendGenerated(lockstep: Lockstep, generator: Generator, requests: number): Promise<void> {
   for (let sent = 0; sent < requests; sent++) {
-    const ask: Ask = generator.next();
-    if (ask.watched === undefined) generator.heard(await lockstep.ask(ask));
-    else await lockstep.watch(ask, ask.watched);
+    const request: RawRequest = generator.next();
+    if (request.watched === undefined) generator.observe(await lockstep.send(request));
+    else await lockstep.watch(request, request.watched);
     if (lockstep.openWatches >= WATCHES_MAX) await lockstep.endWatches();
   }
   await lockstep.endWatches();

@@ -1,26 +1,27 @@
 /** Fixed request sequences for expiry, the history limit, large bodies, users and permissions. */
-import type { Ask } from "./ask.ts";
-import type { Lockstep } from "./lockstep.ts";
 
-const FORM: Ask["headers"] = [["Content-Type", "application/x-www-form-urlencoded"]];
+import type { Lockstep } from "./lockstep.ts";
+import type { RawRequest } from "./raw-request.ts";
+
+const FORM: RawRequest["headers"] = [["Content-Type", "application/x-www-form-urlencoded"]];
 
 /** Parses `METHOD TARGET [BODY]`, where the body is a form. */
-function ask(line: string, headers: Ask["headers"] = []): Ask {
+function parseRequest(line: string, headers: RawRequest["headers"] = []): RawRequest {
   const [, method = "", target = "", body] = /^(\S+) (\S+)(?: (.*))?$/s.exec(line) ?? [];
   return { method, target, headers: body === undefined ? headers : [...FORM, ...headers], body };
 }
 
-async function all(
+async function sendAll(
   lockstep: Lockstep,
   lines: readonly string[],
-  headers: Ask["headers"] = [],
+  headers: RawRequest["headers"] = [],
 ): Promise<void> {
-  for (const line of lines) await lockstep.ask(ask(line, headers));
+  for (const line of lines) await lockstep.send(parseRequest(line, headers));
 }
 
 /** A watch waits for each expiry, because the next request depends on it. */
-async function expiry(lockstep: Lockstep): Promise<void> {
-  await all(lockstep, [
+async function runExpiry(lockstep: Lockstep): Promise<void> {
+  await sendAll(lockstep, [
     "DELETE /v2/keys/ttl?recursive=true",
     "PUT /v2/keys/ttl/other value=stays",
     // The directory gets its short TTL later, so that it cannot expire before it has the child.
@@ -35,17 +36,17 @@ async function expiry(lockstep: Lockstep): Promise<void> {
     ["PUT /v2/keys/ttl/_hidden value=1&ttl=1", "/ttl/_hidden"],
   ];
   for (const [put, path] of short) {
-    const { body } = await lockstep.ask(ask(put));
+    const { body } = await lockstep.send(parseRequest(put));
     const created = JSON.parse(body.toString("utf8")) as { node: { modifiedIndex: number } };
     const since = created.node.modifiedIndex + 1;
-    const watch = ask(`GET /v2/keys${path}?wait=true&recursive=true&waitIndex=${since}`);
-    await lockstep.ask({ ...watch, racesExpiry: true });
+    const watch = parseRequest(`GET /v2/keys${path}?wait=true&recursive=true&waitIndex=${since}`);
+    await lockstep.send({ ...watch, racesExpiry: true });
     // Now both servers answer from their history, with the same index.
-    await lockstep.ask(watch);
-    await all(lockstep, [`GET /v2/keys${path}`, "GET /v2/keys/ttl?recursive=true&sorted=true"]);
+    await lockstep.send(watch);
+    await sendAll(lockstep, [`GET /v2/keys${path}`, "GET /v2/keys/ttl?recursive=true&sorted=true"]);
   }
   // A TTL is refreshed, removed and set again without expiring.
-  await all(lockstep, [
+  await sendAll(lockstep, [
     "PUT /v2/keys/ttl/renewed value=1&ttl=1000",
     "PUT /v2/keys/ttl/renewed refresh=true&ttl=2000",
     "GET /v2/keys/ttl/renewed",
@@ -66,8 +67,8 @@ async function expiry(lockstep: Lockstep): Promise<void> {
 }
 
 /** A directory may have a time to live of its own. */
-async function directories(lockstep: Lockstep): Promise<void> {
-  await all(lockstep, [
+async function runDirectories(lockstep: Lockstep): Promise<void> {
+  await sendAll(lockstep, [
     "PUT /v2/keys/folder dir=true&ttl=3000",
     "GET /v2/keys/folder",
     "PUT /v2/keys/folder dir=true&prevExist=true&ttl=4000",
@@ -88,8 +89,8 @@ async function directories(lockstep: Lockstep): Promise<void> {
 }
 
 /** Triggers each deliberate difference in `known.ts` at least once. */
-async function edges(lockstep: Lockstep): Promise<void> {
-  await all(lockstep, [
+async function runKnownDifferences(lockstep: Lockstep): Promise<void> {
+  await sendAll(lockstep, [
     "GET /v3",
     "GET /version",
     "GET /health",
@@ -102,11 +103,11 @@ async function edges(lockstep: Lockstep): Promise<void> {
 }
 
 /** The store remembers the last 1000 events. */
-async function history(lockstep: Lockstep): Promise<void> {
-  const { body } = await lockstep.ask(ask("PUT /v2/keys/history value=first"));
+async function runHistoryLimit(lockstep: Lockstep): Promise<void> {
+  const { body } = await lockstep.send(parseRequest("PUT /v2/keys/history value=first"));
   const { modifiedIndex } = (JSON.parse(body.toString("utf8")) as { node: { modifiedIndex: number } }).node;
-  for (let at = 0; at < 1000; at++) await lockstep.ask(ask(`PUT /v2/keys/events value=${at}`));
-  await all(lockstep, [
+  for (let at = 0; at < 1000; at++) await lockstep.send(parseRequest(`PUT /v2/keys/events value=${at}`));
+  await sendAll(lockstep, [
     `GET /v2/keys/history?wait=true&waitIndex=${modifiedIndex}`,
     `GET /v2/keys/events?wait=true&waitIndex=${modifiedIndex}`,
     `GET /v2/keys/events?wait=true&waitIndex=${modifiedIndex + 1}`,
@@ -117,34 +118,41 @@ async function history(lockstep: Lockstep): Promise<void> {
 }
 
 /** Requests below and above the size limits. */
-async function large(lockstep: Lockstep): Promise<void> {
+async function runLargeRequests(lockstep: Lockstep): Promise<void> {
   const value = "v".repeat(1_400_000);
-  await lockstep.ask(ask(`PUT /v2/keys/large value=${value}`));
-  await lockstep.ask(ask("GET /v2/keys/large"));
-  await lockstep.ask(ask("HEAD /v2/keys/large"));
-  await lockstep.ask(ask(`PUT /v2/keys/large value=${value}${value}`));
-  await lockstep.ask(ask(`PUT /v2/keys/large value=${"w".repeat(11_000_000)}`));
-  await lockstep.ask(ask(`PUT /v2/keys/large/${"k".repeat(3000)} value=1`));
-  await lockstep.ask(ask(`PUT /v2/keys/${"k".repeat(3000)} value=1`));
-  await lockstep.ask(ask(`DELETE /v2/keys/${"k".repeat(3000)}`));
-  await lockstep.ask(ask("DELETE /v2/keys/large"));
+  await lockstep.send(parseRequest(`PUT /v2/keys/large value=${value}`));
+  await lockstep.send(parseRequest("GET /v2/keys/large"));
+  await lockstep.send(parseRequest("HEAD /v2/keys/large"));
+  await lockstep.send(parseRequest(`PUT /v2/keys/large value=${value}${value}`));
+  await lockstep.send(parseRequest(`PUT /v2/keys/large value=${"w".repeat(11_000_000)}`));
+  await lockstep.send(parseRequest(`PUT /v2/keys/large/${"k".repeat(3000)} value=1`));
+  await lockstep.send(parseRequest(`PUT /v2/keys/${"k".repeat(3000)} value=1`));
+  await lockstep.send(parseRequest(`DELETE /v2/keys/${"k".repeat(3000)}`));
+  await lockstep.send(parseRequest("DELETE /v2/keys/large"));
 }
 
-const as = (user: string): Ask["headers"] => [
+const basicAuth = (user: string): RawRequest["headers"] => [
   ["Authorization", `Basic ${Buffer.from(user).toString("base64")}`],
 ];
 
 /** Enables auth for these requests, and disables it at the end. */
-async function guarded(lockstep: Lockstep): Promise<void> {
-  const json = (method: string, target: string, body: unknown, headers: Ask["headers"] = []): Ask => ({
+async function runWithAuth(lockstep: Lockstep): Promise<void> {
+  const json = (
+    method: string,
+    target: string,
+    body: unknown,
+    headers: RawRequest["headers"] = [],
+  ): RawRequest => ({
     method,
     target: `/v2/auth/${target}`,
     headers,
     body: JSON.stringify(body),
   });
-  for (const user of ["root", "bob", "eve"]) await lockstep.ask(ask(`DELETE /v2/auth/users/${user}`));
-  for (const role of ["reader", "writer", "guest"]) await lockstep.ask(ask(`DELETE /v2/auth/roles/${role}`));
-  await all(lockstep, [
+  for (const user of ["root", "bob", "eve"])
+    await lockstep.send(parseRequest(`DELETE /v2/auth/users/${user}`));
+  for (const role of ["reader", "writer", "guest"])
+    await lockstep.send(parseRequest(`DELETE /v2/auth/roles/${role}`));
+  await sendAll(lockstep, [
     "GET /v2/auth/users",
     "GET /v2/auth/roles",
     "PUT /v2/auth/enable",
@@ -154,21 +162,21 @@ async function guarded(lockstep: Lockstep): Promise<void> {
     "PUT /v2/keys/closed/a value=1",
   ]);
   const kv = (read: readonly string[], write: readonly string[]): unknown => ({ kv: { read, write } });
-  await lockstep.ask(json("PUT", "users/root", { user: "root", password: "r" }));
-  await lockstep.ask(json("PUT", "users/bob", { user: "bob", password: "b" }));
-  await lockstep.ask(
+  await lockstep.send(json("PUT", "users/root", { user: "root", password: "r" }));
+  await lockstep.send(json("PUT", "users/bob", { user: "bob", password: "b" }));
+  await lockstep.send(
     json("PUT", "roles/reader", { role: "reader", permissions: kv(["/open/*"], ["/open/a"]) }),
   );
-  await lockstep.ask(json("PUT", "users/bob", { user: "bob", grant: ["reader", "missing"] }));
-  await all(lockstep, [
+  await lockstep.send(json("PUT", "users/bob", { user: "bob", grant: ["reader", "missing"] }));
+  await sendAll(lockstep, [
     "GET /v2/auth/users/bob",
     "GET /v2/auth/users",
     "PUT /v2/auth/enable",
     "GET /v2/auth/enable",
   ]);
-  const root = as("root:r");
-  await lockstep.ask(json("PUT", "roles/guest", { role: "guest", revoke: kv(["/*"], ["/*"]) }, root));
-  await lockstep.ask(json("PUT", "roles/guest", { role: "guest", grant: kv(["/open/*"], []) }, root));
+  const root = basicAuth("root:r");
+  await lockstep.send(json("PUT", "roles/guest", { role: "guest", revoke: kv(["/*"], ["/*"]) }, root));
+  await lockstep.send(json("PUT", "roles/guest", { role: "guest", grant: kv(["/open/*"], []) }, root));
   const requests = [
     "GET /v2/keys/open/a",
     "GET /v2/keys/open?recursive=true",
@@ -193,22 +201,26 @@ async function guarded(lockstep: Lockstep): Promise<void> {
   ];
   for (const headers of [
     [],
-    as("bob:b"),
-    as("bob:wrong"),
-    as("nobody:x"),
-    as("root:r"),
-    as("root:"),
-    as("r"),
+    basicAuth("bob:b"),
+    basicAuth("bob:wrong"),
+    basicAuth("nobody:x"),
+    basicAuth("root:r"),
+    basicAuth("root:"),
+    basicAuth("r"),
   ])
-    await all(lockstep, requests, headers);
-  await lockstep.ask(ask("GET /v2/keys/open", [["Authorization", "Basic !"]]));
-  await lockstep.ask(ask("GET /v2/keys/open", [["Authorization", "Bearer x"]]));
-  await lockstep.ask(json("PUT", "users/bob", { user: "bob", password: "new" }, as("bob:b")));
-  await lockstep.ask(json("PUT", "users/bob", { user: "bob", password: "new" }, root));
-  await lockstep.ask(ask("GET /v2/keys/open/a", as("bob:new")));
-  await all(lockstep, ["DELETE /v2/auth/users/root", "PUT /v2/auth/enable", "DELETE /v2/auth/enable"]);
-  await all(lockstep, ["DELETE /v2/auth/users/root", "PUT /v2/auth/enable", "DELETE /v2/auth/enable"], root);
-  await all(lockstep, [
+    await sendAll(lockstep, requests, headers);
+  await lockstep.send(parseRequest("GET /v2/keys/open", [["Authorization", "Basic !"]]));
+  await lockstep.send(parseRequest("GET /v2/keys/open", [["Authorization", "Bearer x"]]));
+  await lockstep.send(json("PUT", "users/bob", { user: "bob", password: "new" }, basicAuth("bob:b")));
+  await lockstep.send(json("PUT", "users/bob", { user: "bob", password: "new" }, root));
+  await lockstep.send(parseRequest("GET /v2/keys/open/a", basicAuth("bob:new")));
+  await sendAll(lockstep, ["DELETE /v2/auth/users/root", "PUT /v2/auth/enable", "DELETE /v2/auth/enable"]);
+  await sendAll(
+    lockstep,
+    ["DELETE /v2/auth/users/root", "PUT /v2/auth/enable", "DELETE /v2/auth/enable"],
+    root,
+  );
+  await sendAll(lockstep, [
     "DELETE /v2/auth/enable",
     "GET /v2/auth/enable",
     "GET /v2/auth/users",
@@ -217,10 +229,10 @@ async function guarded(lockstep: Lockstep): Promise<void> {
 }
 
 export const SEQUENCES: readonly ((lockstep: Lockstep) => Promise<void>)[] = [
-  edges,
-  directories,
-  expiry,
-  large,
-  history,
-  guarded,
+  runKnownDifferences,
+  runDirectories,
+  runExpiry,
+  runLargeRequests,
+  runHistoryLimit,
+  runWithAuth,
 ];

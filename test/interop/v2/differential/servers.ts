@@ -1,12 +1,12 @@
 /** Starts the servers to compare: new single-member clusters, all with the same name. */
 import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Server } from "./lockstep.ts";
 
 /** Starts a server and reads its identity. */
 export async function startServer(lab: Lab, binaries: EtcdBinaries): Promise<Server> {
-  const { clientUrl, peerUrl, clientPort } = await startLoner(lab, binaries, "m");
+  const { clientUrl, peerUrl, clientPort } = await startSingleMember(lab, binaries, "m");
   const answer = await fetch(`${clientUrl}/v2/members`);
   const { members } = (await answer.json()) as { members: { id: string }[] };
   const id = members[0]?.id;

@@ -4,10 +4,10 @@
  * compares two etcd 3.4.
  */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd34, etcd35, quorateNode } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd34, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { ETCD_35, QUORATE } from "./known.ts";
-import { DifferenceError, type Known } from "./lockstep.ts";
+import { DifferenceError, type KnownDifference } from "./lockstep.ts";
 import { type RunResult, runDifferential } from "./run.ts";
 import { startServer } from "./servers.ts";
 
@@ -17,14 +17,14 @@ async function compare(
   lab: Lab,
   [reference, subject]: readonly [EtcdBinaries, EtcdBinaries],
   requests: number,
-  known: readonly Known[],
+  known: readonly KnownDifference[],
 ): Promise<RunResult> {
   const servers = await Promise.all([startServer(lab, reference), startServer(lab, subject)]);
   return runDifferential(servers, { seed: SEED, requests, known });
 }
 
 test("the v2 differential test detects a known difference of etcd 3.5", async (context) => {
-  const [lab, etcds] = openLab(context, both(etcd34, etcd35));
+  const [lab, etcds] = openLab(context, requireBoth(etcd34, etcd35));
   const failure = await compare(lab, etcds, 3000, ETCD_35).catch((error: unknown) => error);
   // etcd 3.5 has a regression that prevents updating a directory.
   expect(failure).toBeInstanceOf(DifferenceError);
@@ -32,7 +32,7 @@ test("the v2 differential test detects a known difference of etcd 3.5", async (c
 });
 
 test("a quorate node responds to generated v2 requests as etcd 3.4 does", async (context) => {
-  const [lab, servers] = openLab(context, both(etcd34, quorateNode));
+  const [lab, servers] = openLab(context, requireBoth(etcd34, quorateNode));
   const { compared, met } = await compare(lab, servers, 3000, QUORATE);
   expect(compared).toBeGreaterThan(4000);
   // A difference that no longer exists must be removed from the list.

@@ -1,32 +1,34 @@
 /** Removes the values that differ between any two clusters: IDs, terms and remaining lease times. */
 import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
-import { shown } from "./rpcs.ts";
-import type { Answer } from "./server.ts";
+import { formatMessage } from "./rpcs.ts";
+import type { RpcReply } from "./server.ts";
 
 /** Formats a reply as text that must be equal for both servers. */
-export function comparable(answer: Answer, rpc: string): string {
-  if (answer.type === "refused") return `refused with ${answer.code}: ${answer.text}`;
-  return shown(common(answer.message, rpc));
+export function toComparable(reply: RpcReply, rpc: string): string {
+  if (reply.type === "refused") return `refused with ${reply.code}: ${reply.text}`;
+  return formatMessage(normalizeMessage(reply.message, rpc));
 }
 
 /** Returns a reply's revision, or undefined for an error or a response without one. */
-export function revisionOf(answer: Answer): number | undefined {
-  if (answer.type === "refused") return undefined;
-  return (answer.message as { header?: { revision: number } }).header?.revision;
+export function getResponseRevision(reply: RpcReply): number | undefined {
+  if (reply.type === "refused") return undefined;
+  return (reply.message as { header?: { revision: number } }).header?.revision;
 }
 
 /** Formats a watch's events in order, regardless of how they were batched. */
-export function told(said: readonly WatchResponse[]): string {
-  const lines = said.flatMap((response) => {
+export function formatEvents(responses: readonly WatchResponse[]): string {
+  const lines = responses.flatMap((response) => {
     const { created, canceled, compactRevision, cancelReason, watchId, events } = response;
     const head =
-      created || canceled ? [shown({ created, canceled, compactRevision, cancelReason, watchId })] : [];
-    return [...head, ...events.map((event) => shown(event))];
+      created || canceled
+        ? [formatMessage({ created, canceled, compactRevision, cancelReason, watchId })]
+        : [];
+    return [...head, ...events.map((event) => formatMessage(event))];
   });
   return lines.join("\n");
 }
 
-function common(message: object, rpc: string): unknown {
+function normalizeMessage(message: object, rpc: string): unknown {
   const { header, ...rest } = message as { header?: { revision: number } | undefined };
   const kept: Record<string, unknown> = { revision: header?.revision, ...rest };
   switch (rpc) {

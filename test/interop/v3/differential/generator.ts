@@ -1,10 +1,10 @@
 /** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
 
-import { type Random, seededRandom } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { newPermission, newUserAddOptions } from "#wire/proto/gen/auth.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { FilterType, type RangeRequest, type WatchCreateRequest } from "#wire/proto/gen/rpc.ts";
-import { type Ask, ask } from "./rpcs.ts";
+import { buildCall, type RpcCall } from "./rpcs.ts";
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));
 
@@ -20,7 +20,7 @@ const PASSWORDS = ["p", "q"];
 const TTLS = [1000, 5000, 100_000];
 
 export type Step =
-  | { readonly type: "ask"; readonly ask: Ask }
+  | { readonly type: "ask"; readonly ask: RpcCall }
   | { readonly type: "logIn"; readonly user: string; readonly password: string }
   | { readonly type: "watch"; readonly create: WatchCreateRequest; readonly user: string | undefined }
   /** Precedes any step that could keep a watch from reading its history. */
@@ -34,7 +34,7 @@ export class Generator {
   #compacted = 0;
   #planned: Step[] = [];
   /** Auth is enabled, so requests carry a user. */
-  #isGuarded = false;
+  #isAuthEnabled = false;
   /**
    * Whether the current transaction may have a put that keeps the old value or lease. Combined with an unbounded
    * delete, that crashes a real etcd.
@@ -42,45 +42,50 @@ export class Generator {
   #mayKeep = true;
   #inTxn = false;
   /** The steps left until auth is enabled or disabled. */
-  #untilTurn: number;
+  #stepsUntilAuthToggle: number;
   readonly #hasKeysOnly: boolean;
 
   constructor(seed: number, hasKeysOnly = true) {
     this.#hasKeysOnly = hasKeysOnly;
-    this.#random = seededRandom(seed);
-    this.#untilTurn = 150 + this.#random.below(150);
+    this.#random = createSeededRandom(seed);
+    this.#stepsUntilAuthToggle = 150 + this.#random.below(150);
   }
 
   /** Records the reference server's revision. */
-  heard(revision: number): void {
+  observe(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
   }
 
   next(): Step {
     const planned = this.#planned.shift();
     if (planned !== undefined) return planned;
-    if (this.#untilTurn-- <= 0) {
-      this.#untilTurn = 100 + this.#random.below(150);
-      this.#planned = this.#isGuarded ? this.#disableAuthSteps() : this.#enableAuthSteps();
-      this.#isGuarded = !this.#isGuarded;
+    if (this.#stepsUntilAuthToggle-- <= 0) {
+      this.#stepsUntilAuthToggle = 100 + this.#random.below(150);
+      this.#planned = this.#isAuthEnabled ? this.#disableAuthSteps() : this.#enableAuthSteps();
+      this.#isAuthEnabled = !this.#isAuthEnabled;
       return this.#planned.shift() ?? { type: "endWatches" };
     }
     const kind = this.#random.below(100);
     if (kind < 26) return this.#put();
-    if (kind < 50) return this.#asked(ask("range", rpc.encodeRangeRequest, this.#range(), this.#user()));
+    if (kind < 50)
+      return this.#toStep(buildCall("range", rpc.encodeRangeRequest, this.#range(), this.#user()));
     if (kind < 58)
-      return this.#asked(ask("deleteRange", rpc.encodeDeleteRangeRequest, this.#delete(), this.#user()));
+      return this.#toStep(
+        buildCall("deleteRange", rpc.encodeDeleteRangeRequest, this.#delete(), this.#user()),
+      );
     if (kind < 76) return this.#wholeTxn();
     if (kind < 86) return this.#lease();
     if (kind < 89) return this.#watch();
     if (kind < 91) return this.#compaction();
     if (kind < 93)
-      return this.#asked(ask("hashKv", rpc.encodeHashKVRequest, { revision: this.#hashed() }, this.#user()));
+      return this.#toStep(
+        buildCall("hashKv", rpc.encodeHashKVRequest, { revision: this.#pickHashRevision() }, this.#user()),
+      );
     if (kind < 94) return this.#alarm();
     return this.#auth();
   }
 
-  #asked(one: Ask): Step {
+  #toStep(one: RpcCall): Step {
     return { type: "ask", ask: one };
   }
 
@@ -92,14 +97,14 @@ export class Generator {
 
   /** With auth enabled, this picks root most often so that requests succeed, and sometimes no user. */
   #user(): string | undefined {
-    if (!this.#isGuarded) return undefined;
+    if (!this.#isAuthEnabled) return undefined;
     if (this.#random.chance(0.5)) return "root";
     return this.#random.chance(0.05) ? undefined : this.#pick(USERS);
   }
 
   /** The user for calls that needed no permission up to etcd 3.5.27. */
   #root(): string | undefined {
-    return this.#isGuarded ? "root" : undefined;
+    return this.#isAuthEnabled ? "root" : undefined;
   }
 
   #key(): Uint8Array {
@@ -112,7 +117,7 @@ export class Generator {
   }
 
   /** Picks the current revision most often, otherwise a past, compacted or future one. */
-  #aRevision(): number {
+  #pickRevision(): number {
     if (this.#random.chance(0.6)) return 0;
     if (this.#random.chance(0.05)) return this.#revision + 1 + this.#random.below(3);
     if (this.#random.chance(0.05)) return -1;
@@ -121,8 +126,8 @@ export class Generator {
   }
 
   /** Picks a revision to hash. The hash at a compaction's revision is retained. */
-  #hashed(): number {
-    return this.#random.chance(0.3) ? this.#compacted : this.#aRevision();
+  #pickHashRevision(): number {
+    return this.#random.chance(0.3) ? this.#compacted : this.#pickRevision();
   }
 
   #bound(): number {
@@ -136,7 +141,7 @@ export class Generator {
       key,
       rangeEnd: this.#end(),
       limit: this.#random.chance(0.7) ? 0 : this.#random.below(5) - 1,
-      revision: this.#aRevision(),
+      revision: this.#pickRevision(),
       // An unknown sort order means unsorted, but an unknown sort target would crash a real etcd.
       sortOrder: this.#random.chance(0.6) ? 0 : this.#random.below(4),
       sortTarget: this.#random.chance(0.6) ? 0 : this.#random.below(5),
@@ -152,7 +157,7 @@ export class Generator {
 
   /** In transactions, a real etcd does not check permissions for the previous value or for the lease's keys. */
   #putRequest(): rpc.PutRequest {
-    const isUnchecked = this.#inTxn && this.#isGuarded;
+    const isUnchecked = this.#inTxn && this.#isAuthEnabled;
     const ignoreValue = this.#mayKeep && this.#random.chance(0.05);
     const ignoreLease = this.#mayKeep && this.#random.chance(0.05);
     return rpc.newPutRequest({
@@ -169,7 +174,7 @@ export class Generator {
   }
 
   #put(): Step {
-    return this.#asked(ask("put", rpc.encodePutRequest, this.#putRequest(), this.#user()));
+    return this.#toStep(buildCall("put", rpc.encodePutRequest, this.#putRequest(), this.#user()));
   }
 
   #delete(): rpc.DeleteRangeRequest {
@@ -203,7 +208,7 @@ export class Generator {
     if (kind < 13) return rpc.newRequestOp({ requestRange: this.#range() });
     if (kind < 16) return rpc.newRequestOp({ requestDeleteRange: this.#delete() });
     // A real etcd does not check permissions in nested transactions.
-    if (kind < 19 && depth > 0 && !this.#isGuarded)
+    if (kind < 19 && depth > 0 && !this.#isAuthEnabled)
       return rpc.newRequestOp({ requestTxn: this.#txn(depth - 1) });
     return this.#random.chance(0.1)
       ? rpc.newRequestOp({})
@@ -216,7 +221,7 @@ export class Generator {
     const txn = this.#txn(2);
     this.#inTxn = false;
     this.#mayKeep = true;
-    return this.#asked(ask("txn", rpc.encodeTxnRequest, txn, this.#user()));
+    return this.#toStep(buildCall("txn", rpc.encodeTxnRequest, txn, this.#user()));
   }
 
   #txn(depth: number): rpc.TxnRequest {
@@ -235,18 +240,18 @@ export class Generator {
     const kind = this.#random.below(10);
     if (kind < 4) {
       const ttl = this.#random.chance(0.05) ? 9_000_000_001 : this.#pick(TTLS);
-      return this.#asked(ask("leaseGrant", rpc.encodeLeaseGrantRequest, { id, ttl }, user));
+      return this.#toStep(buildCall("leaseGrant", rpc.encodeLeaseGrantRequest, { id, ttl }, user));
     }
-    if (kind < 6) return this.#asked(ask("leaseRevoke", rpc.encodeLeaseRevokeRequest, { id }, user));
+    if (kind < 6) return this.#toStep(buildCall("leaseRevoke", rpc.encodeLeaseRevokeRequest, { id }, user));
     if (kind < 9) {
       const keys = this.#random.chance(0.7);
-      return this.#asked(ask("leaseTimeToLive", rpc.encodeLeaseTimeToLiveRequest, { id, keys }, user));
+      return this.#toStep(buildCall("leaseTimeToLive", rpc.encodeLeaseTimeToLiveRequest, { id, keys }, user));
     }
-    return this.#asked(ask("leaseLeases", rpc.encodeLeaseLeasesRequest, {}, user));
+    return this.#toStep(buildCall("leaseLeases", rpc.encodeLeaseLeasesRequest, {}, user));
   }
 
   #watch(): Step {
-    const startRevision = this.#random.chance(0.5) ? 0 : Math.max(0, this.#aRevision());
+    const startRevision = this.#random.chance(0.5) ? 0 : Math.max(0, this.#pickRevision());
     const filters = this.#random.chance(0.8) ? [] : [this.#pick([FilterType.noput, FilterType.nodelete])];
     const key = this.#key();
     const create = rpc.newWatchCreateRequest({
@@ -265,16 +270,16 @@ export class Generator {
 
   #compaction(): Step {
     const revision = this.#random.chance(0.2)
-      ? this.#aRevision()
+      ? this.#pickRevision()
       : Math.max(this.#compacted, this.#revision - this.#random.below(this.#random.chance(0.7) ? 5 : 60));
     if (revision <= this.#revision) this.#compacted = Math.max(this.#compacted, revision);
     const physical = this.#random.chance(0.3);
-    const request = this.#asked(
-      ask("compact", rpc.encodeCompactionRequest, { revision, physical }, this.#root()),
+    const request = this.#toStep(
+      buildCall("compact", rpc.encodeCompactionRequest, { revision, physical }, this.#root()),
     );
     this.#planned.push(request);
     // A restart would log the users out.
-    if (!physical && !this.#isGuarded) this.#planned.push(...this.#restartSteps());
+    if (!physical && !this.#isAuthEnabled) this.#planned.push(...this.#restartSteps());
     return { type: "endWatches" };
   }
 
@@ -287,24 +292,24 @@ export class Generator {
         afterMs: this.#random.below(100),
         signal: this.#pick(["SIGKILL", "SIGTERM"] as const),
       },
-      this.#asked(ask("range", rpc.encodeRangeRequest, rpc.newRangeRequest(everything))),
-      this.#asked(ask("hashKv", rpc.encodeHashKVRequest, { revision: this.#revision })),
+      this.#toStep(buildCall("range", rpc.encodeRangeRequest, rpc.newRangeRequest(everything))),
+      this.#toStep(buildCall("hashKv", rpc.encodeHashKVRequest, { revision: this.#revision })),
     ];
   }
 
   /** Alarms are not used with auth, because an alarm disables auth in a real etcd. */
   #alarm(): Step {
     const one = (action: number): Step =>
-      this.#asked(
-        ask(
+      this.#toStep(
+        buildCall(
           "alarm",
           rpc.encodeAlarmRequest,
           { action, memberId: 7n, alarm: rpc.AlarmType.nospace },
           this.#root(),
         ),
       );
-    if (this.#isGuarded || this.#random.chance(0.3)) return one(rpc.AlarmAction.get);
-    this.#untilTurn = Math.max(this.#untilTurn, 20);
+    if (this.#isAuthEnabled || this.#random.chance(0.3)) return one(rpc.AlarmAction.get);
+    this.#stepsUntilAuthToggle = Math.max(this.#stepsUntilAuthToggle, 20);
     // A full cluster rejects writes until the alarm is disarmed.
     this.#planned.push(one(rpc.AlarmAction.get));
     for (let left = this.#random.below(8); left > 0; left--) this.#planned.push(this.#put());
@@ -314,35 +319,41 @@ export class Generator {
 
   #enableAuthSteps(): Step[] {
     const steps: Step[] = [
-      this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})),
-      this.#asked(
-        ask(
+      this.#toStep(buildCall("authEnable", rpc.encodeAuthEnableRequest, {})),
+      this.#toStep(
+        buildCall(
           "userAdd",
           rpc.encodeAuthUserAddRequest,
           rpc.newAuthUserAddRequest({ name: "root", password: "p" }),
         ),
       ),
-      this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})),
-      this.#asked(ask("roleAdd", rpc.encodeAuthRoleAddRequest, { name: "root" })),
-      this.#asked(ask("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user: "root", role: "root" })),
+      this.#toStep(buildCall("authEnable", rpc.encodeAuthEnableRequest, {})),
+      this.#toStep(buildCall("roleAdd", rpc.encodeAuthRoleAddRequest, { name: "root" })),
+      this.#toStep(
+        buildCall("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user: "root", role: "root" }),
+      ),
     ];
     for (const name of USERS)
       steps.push(
-        this.#asked(
-          ask("userAdd", rpc.encodeAuthUserAddRequest, rpc.newAuthUserAddRequest({ name, password: "p" })),
+        this.#toStep(
+          buildCall(
+            "userAdd",
+            rpc.encodeAuthUserAddRequest,
+            rpc.newAuthUserAddRequest({ name, password: "p" }),
+          ),
         ),
       );
     for (const name of ROLES) {
-      steps.push(this.#asked(ask("roleAdd", rpc.encodeAuthRoleAddRequest, { name })));
+      steps.push(this.#toStep(buildCall("roleAdd", rpc.encodeAuthRoleAddRequest, { name })));
       steps.push(this.#grant(name), this.#grant(name));
     }
     for (const [at, user] of USERS.entries())
       steps.push(
-        this.#asked(
-          ask("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role: ROLES[at] ?? "" }),
+        this.#toStep(
+          buildCall("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role: ROLES[at] ?? "" }),
         ),
       );
-    steps.push(this.#asked(ask("authEnable", rpc.encodeAuthEnableRequest, {})));
+    steps.push(this.#toStep(buildCall("authEnable", rpc.encodeAuthEnableRequest, {})));
     for (const user of ["root", ...USERS]) steps.push({ type: "logIn", user, password: "p" });
     return [{ type: "endWatches" }, ...steps];
   }
@@ -350,17 +361,17 @@ export class Generator {
   #disableAuthSteps(): Step[] {
     return [
       { type: "endWatches" },
-      this.#asked(ask("authStatus", rpc.encodeAuthStatusRequest, {}, "root")),
+      this.#toStep(buildCall("authStatus", rpc.encodeAuthStatusRequest, {}, "root")),
       { type: "logIn", user: "root", password: "p" },
-      this.#asked(ask("authDisable", rpc.encodeAuthDisableRequest, {}, "root")),
+      this.#toStep(buildCall("authDisable", rpc.encodeAuthDisableRequest, {}, "root")),
     ];
   }
 
   #grant(name: string, user?: string): Step {
     const key = bytes(this.#pick(["a", "b", "b/", "\x00"]));
     const perm = newPermission({ permType: this.#random.below(3), key, rangeEnd: this.#end() });
-    return this.#asked(
-      ask("roleGrantPermission", rpc.encodeAuthRoleGrantPermissionRequest, { name, perm }, user),
+    return this.#toStep(
+      buildCall("roleGrantPermission", rpc.encodeAuthRoleGrantPermissionRequest, { name, perm }, user),
     );
   }
 
@@ -379,45 +390,49 @@ export class Generator {
           password: options === undefined ? password : "",
           options,
         });
-        return this.#asked(ask("userAdd", rpc.encodeAuthUserAddRequest, request, caller));
+        return this.#toStep(buildCall("userAdd", rpc.encodeAuthUserAddRequest, request, caller));
       }
       case 2:
-        return this.#asked(ask("userGet", rpc.encodeAuthUserGetRequest, { name: user }, caller));
+        return this.#toStep(buildCall("userGet", rpc.encodeAuthUserGetRequest, { name: user }, caller));
       case 3:
-        return this.#asked(ask("userList", rpc.encodeAuthUserListRequest, {}, caller));
+        return this.#toStep(buildCall("userList", rpc.encodeAuthUserListRequest, {}, caller));
       case 4:
-        return this.#asked(ask("userDelete", rpc.encodeAuthUserDeleteRequest, { name: user }, caller));
+        return this.#toStep(buildCall("userDelete", rpc.encodeAuthUserDeleteRequest, { name: user }, caller));
       case 5: {
         const request = rpc.newAuthUserChangePasswordRequest({ name: user, password });
-        return this.#asked(
-          ask("userChangePassword", rpc.encodeAuthUserChangePasswordRequest, request, caller),
+        return this.#toStep(
+          buildCall("userChangePassword", rpc.encodeAuthUserChangePasswordRequest, request, caller),
         );
       }
       case 6:
-        return this.#asked(ask("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role }, caller));
+        return this.#toStep(
+          buildCall("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role }, caller),
+        );
       case 7:
-        return this.#asked(
-          ask("userRevokeRole", rpc.encodeAuthUserRevokeRoleRequest, { name: user, role }, caller),
+        return this.#toStep(
+          buildCall("userRevokeRole", rpc.encodeAuthUserRevokeRoleRequest, { name: user, role }, caller),
         );
       case 8:
-        return this.#asked(ask("roleAdd", rpc.encodeAuthRoleAddRequest, { name: role }, caller));
+        return this.#toStep(buildCall("roleAdd", rpc.encodeAuthRoleAddRequest, { name: role }, caller));
       case 9:
-        return this.#asked(ask("roleGet", rpc.encodeAuthRoleGetRequest, { role }, caller));
+        return this.#toStep(buildCall("roleGet", rpc.encodeAuthRoleGetRequest, { role }, caller));
       case 10:
-        return this.#asked(ask("roleList", rpc.encodeAuthRoleListRequest, {}, caller));
+        return this.#toStep(buildCall("roleList", rpc.encodeAuthRoleListRequest, {}, caller));
       case 11:
         return this.#grant(role, caller);
       case 12: {
         const key = bytes(this.#pick(["a", "b", "b/"]));
         const request = { role, key, rangeEnd: this.#end() };
-        return this.#asked(
-          ask("roleRevokePermission", rpc.encodeAuthRoleRevokePermissionRequest, request, caller),
+        return this.#toStep(
+          buildCall("roleRevokePermission", rpc.encodeAuthRoleRevokePermissionRequest, request, caller),
         );
       }
       case 13:
-        return this.#asked(ask("authStatus", rpc.encodeAuthStatusRequest, {}, caller));
+        return this.#toStep(buildCall("authStatus", rpc.encodeAuthStatusRequest, {}, caller));
       default:
-        return this.#asked(ask("memberList", rpc.encodeMemberListRequest, { linearizable: true }, caller));
+        return this.#toStep(
+          buildCall("memberList", rpc.encodeMemberListRequest, { linearizable: true }, caller),
+        );
     }
   }
 }

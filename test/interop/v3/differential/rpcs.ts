@@ -38,7 +38,7 @@ export type RpcName =
   | "roleRevokePermission";
 
 /** A call, ready to be sent to any server. */
-export interface Ask {
+export interface RpcCall {
   readonly rpc: RpcName;
   readonly message: Uint8Array;
   /** A description for the report. */
@@ -88,18 +88,18 @@ export const RPCS: Readonly<Record<RpcName, Rpc>> = {
  * Builds a call.
  * @param user The user whose token is sent.
  */
-export function ask<Q extends object>(
+export function buildCall<Q extends object>(
   name: RpcName,
   encode: (message: Q) => Uint8Array,
   message: Q,
   user?: string,
-): Ask {
+): RpcCall {
   const by = user === undefined ? "" : ` by ${user}`;
-  return { rpc: name, message: encode(message), text: `${name}${by} ${shown(message)}`, user };
+  return { rpc: name, message: encode(message), text: `${name}${by} ${formatMessage(message)}`, user };
 }
 
 /** Formats a message as JSON, with bytes as text and without protobuf's default values. */
-export function shown(value: unknown): string {
+export function formatMessage(value: unknown): string {
   return JSON.stringify(value, (_name, field: unknown) => {
     if (typeof field === "bigint") return field === 0n ? undefined : `${field}n`;
     if (field instanceof Uint8Array)

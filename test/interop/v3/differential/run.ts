@@ -10,10 +10,10 @@ import {
   type HashKVResponse,
   newWatchRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { comparable, revisionOf, told } from "./compare.ts";
+import { formatEvents, getResponseRevision, toComparable } from "./compare.ts";
 import { Generator, type Step } from "./generator.ts";
-import { ask, shown } from "./rpcs.ts";
-import type { Answer, Server, Watches } from "./server.ts";
+import { buildCall, formatMessage } from "./rpcs.ts";
+import type { RpcReply, Server, Watches } from "./server.ts";
 
 /** The time for watches to deliver their events. etcd serves lagging watches every 100 ms. */
 const WATCH_PATIENCE_MS = 10_000;
@@ -56,14 +56,14 @@ export async function runGenerated(
     requests,
     hasKeysOnly,
   }: { readonly seed: number; readonly requests: number; readonly hasKeysOnly?: boolean },
-  tampered: (step: Step) => Step = (step) => step,
+  tamper: (step: Step) => Step = (step) => step,
 ): Promise<number> {
   const generator = new Generator(seed, hasKeysOnly);
-  const lockstep = new Lockstep(pair, tampered);
+  const lockstep = new Lockstep(pair, tamper);
   try {
     for (let sent = 0; sent < requests; sent++) {
       const revision = await lockstep.take(generator.next());
-      if (revision !== undefined) generator.heard(revision);
+      if (revision !== undefined) generator.observe(revision);
     }
     await lockstep.finish();
   } finally {
@@ -107,7 +107,7 @@ async function replay(
   }
 }
 
-type Asked = Exclude<Step, { type: "watch" | "endWatches" | "restart" }>;
+type CallStep = Exclude<Step, { type: "watch" | "endWatches" | "restart" }>;
 
 interface OpenWatch {
   readonly text: string;
@@ -124,9 +124,9 @@ class Lockstep {
   #restartedAt = -1;
   compared = 0;
 
-  constructor(pair: Pair, tampered: (step: Step) => Step) {
+  constructor(pair: Pair, tamper: (step: Step) => Step) {
     this.#pair = pair;
-    this.#tampered = tampered;
+    this.#tampered = tamper;
   }
 
   /** Runs one step on both servers. Returns the first server's revision, if its response has one. */
@@ -136,19 +136,19 @@ class Lockstep {
       case "ask":
       case "logIn": {
         const rpc = step.type === "ask" ? step.ask.rpc : "authenticate";
-        const [left, right] = await (rpc === "hashKv" ? this.#hashes(step) : this.#both(step));
-        if (rpc === "hashKv" && this.#isForgotten(left)) return revisionOf(left);
-        this.#compare(describe(step), comparable(left, rpc), comparable(right, rpc));
+        const [left, right] = await (rpc === "hashKv" ? this.#fetchHashes(step) : this.#sendToBoth(step));
+        if (rpc === "hashKv" && this.#isForgotten(left)) return getResponseRevision(left);
+        this.#compare(describe(step), toComparable(left, rpc), toComparable(right, rpc));
         if (step.type === "ask" && rpc === "compact" && left.type === "answered")
           this.#compactRevision = decodeCompactionRequest(step.ask.message).revision;
-        return revisionOf(left);
+        return getResponseRevision(left);
       }
       case "watch": {
         const [left, right] = this.#pair.servers;
         const pair = [left.watch(step.user), right.watch(step.user)] as const;
         for (const watches of pair) watches.send(newWatchRequest({ createRequest: step.create }));
         this.#watches.push({ text: describe(step), pair });
-        await eventuallyEqual(pair, (said) => said.some(({ created }) => created));
+        await waitUntilEqual(pair, (responses) => responses.some(({ created }) => created));
         if (this.#watches.length >= WATCHES_MAX) await this.#endWatches();
         return undefined;
       }
@@ -165,40 +165,40 @@ class Lockstep {
     }
   }
 
-  async #both(step: Asked): Promise<readonly [Answer, Answer]> {
+  async #sendToBoth(step: CallStep): Promise<readonly [RpcReply, RpcReply]> {
     const [left, right] = this.#pair.servers;
-    const tampered = this.#tampered(step);
-    const send = async (server: Server, one: Step): Promise<Answer> => {
-      if (one.type === "ask") return server.ask(one.ask);
+    const tamper = this.#tampered(step);
+    const send = async (server: Server, one: Step): Promise<RpcReply> => {
+      if (one.type === "ask") return server.call(one.ask);
       if (one.type === "logIn") return server.logIn(one.user, one.password);
       throw new Error("a step became one of another kind");
     };
-    return Promise.all([send(left, step), send(right, tampered)]);
+    return Promise.all([send(left, step), send(right, tamper)]);
   }
 
   /**
    * A compaction stores its hash some time after its response, so this waits until both servers hash the same span of
    * revisions. It never waits for the hashes themselves to agree, because they must not depend on progress.
    */
-  async #hashes(step: Asked): Promise<readonly [Answer, Answer]> {
+  async #fetchHashes(step: CallStep): Promise<readonly [RpcReply, RpcReply]> {
     for (let tries = 1; ; tries++) {
-      const [left, right] = await this.#both(step);
-      const isSameSpan = hashedFrom(left) === hashedFrom(right);
+      const [left, right] = await this.#sendToBoth(step);
+      const isSameSpan = getCompactRevision(left) === getCompactRevision(right);
       if (isSameSpan || this.#isForgotten(left) || tries === HASH_TRIES) return [left, right];
       await pause(HASH_PAUSE_MS);
     }
   }
 
   /** Whether this is the stored hash of a compaction before the subject's last restart. etcd forgets those too. */
-  #isForgotten(hash: Answer): boolean {
-    return (hashedFrom(hash) ?? Number.POSITIVE_INFINITY) < this.#restartedAt;
+  #isForgotten(hash: RpcReply): boolean {
+    return (getCompactRevision(hash) ?? Number.POSITIVE_INFINITY) < this.#restartedAt;
   }
 
   /** Compares the watches and the whole history. */
   async finish(): Promise<void> {
     await this.#endWatches();
     await this.take({ type: "logIn", user: "root", password: "p" });
-    await this.take({ type: "ask", ask: ask("hashKv", encodeHashKVRequest, { revision: 0 }, "root") });
+    await this.take({ type: "ask", ask: buildCall("hashKv", encodeHashKVRequest, { revision: 0 }, "root") });
   }
 
   close(): void {
@@ -209,9 +209,9 @@ class Lockstep {
     const ending = this.#watches;
     this.#watches = [];
     for (const { text, pair } of ending) {
-      await eventuallyEqual(pair, () => true);
+      await waitUntilEqual(pair, () => true);
       for (const watches of pair) watches.close();
-      this.#compare(text, told(pair[0].said), told(pair[1].said));
+      this.#compare(text, formatEvents(pair[0].responses), formatEvents(pair[1].responses));
     }
   }
 
@@ -224,17 +224,17 @@ class Lockstep {
 }
 
 /** Returns the compact revision of a response to HashKV, or undefined for an error. */
-function hashedFrom(answer: Answer): number | undefined {
-  return answer.type === "answered" ? (answer.message as HashKVResponse).compactRevision : undefined;
+function getCompactRevision(reply: RpcReply): number | undefined {
+  return reply.type === "answered" ? (reply.message as HashKVResponse).compactRevision : undefined;
 }
 
 /** Waits until both sides are equal and complete, or the time runs out. */
-async function eventuallyEqual(
+async function waitUntilEqual(
   [left, right]: readonly [Watches, Watches],
-  isWhole: (said: Watches["said"]) => boolean,
+  isWhole: (responses: Watches["responses"]) => boolean,
 ): Promise<void> {
   const deadline = Date.now() + WATCH_PATIENCE_MS;
-  while (!isWhole(left.said) || told(left.said) !== told(right.said)) {
+  while (!isWhole(left.responses) || formatEvents(left.responses) !== formatEvents(right.responses)) {
     if (Date.now() > deadline) return;
     await pause(5);
   }
@@ -247,7 +247,7 @@ function describe(step: Step): string {
     case "logIn":
       return `log in ${step.user} with ${step.password}`;
     case "watch":
-      return `watch${step.user === undefined ? "" : ` by ${step.user}`} ${shown(step.create)}`;
+      return `watch${step.user === undefined ? "" : ` by ${step.user}`} ${formatMessage(step.create)}`;
     case "endWatches":
       return "compare the watches";
     case "restart":

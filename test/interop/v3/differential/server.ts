@@ -12,20 +12,21 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { type Ask, RPCS } from "./rpcs.ts";
+import { RPCS, type RpcCall } from "./rpcs.ts";
 
 /** A response takes at most 7 s, so a later one counts as missing. */
-const ANSWER_TIMEOUT_MS = 20_000;
+const RESPONSE_TIMEOUT_MS = 20_000;
 /** Short backoffs, because members restart quickly. */
 const RECONNECT_MS = { "grpc.initial_reconnect_backoff_ms": 50, "grpc.max_reconnect_backoff_ms": 200 };
 
-export type Answer =
+export type RpcReply =
   | { readonly type: "answered"; readonly message: object }
   | { readonly type: "refused"; readonly code: number; readonly text: string };
 
-const asIs = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
+const toBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 /** A Buffer would be serialised by its own `toJSON`. */
-const plain = (bytes: Buffer): Uint8Array => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+const toPlainBytes = (bytes: Buffer): Uint8Array =>
+  new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 
 export class Server {
   readonly address: string;
@@ -43,26 +44,26 @@ export class Server {
   }
 
   /** Waits until the connection is up again after a restart. */
-  connected(): Promise<void> {
+  waitForConnection(): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#client.waitForReady(Date.now() + ANSWER_TIMEOUT_MS, (error) =>
+      this.#client.waitForReady(Date.now() + RESPONSE_TIMEOUT_MS, (error) =>
         error ? reject(error) : resolve(),
       );
     });
   }
 
-  async ask({ rpc, message, user }: Ask): Promise<Answer> {
+  async call({ rpc, message, user }: RpcCall): Promise<RpcReply> {
     const { path, decode } = RPCS[rpc];
     return new Promise((resolve) => {
-      const deadline = Date.now() + ANSWER_TIMEOUT_MS;
+      const deadline = Date.now() + RESPONSE_TIMEOUT_MS;
       const done = (error: ServiceError | null, answer?: object): void => {
         if (error === null) resolve({ type: "answered", message: answer ?? {} });
         else resolve({ type: "refused", code: error.code, text: error.details });
       };
       this.#client.makeUnaryRequest(
         path,
-        asIs,
-        (bytes) => decode(plain(bytes)),
+        toBuffer,
+        (bytes) => decode(toPlainBytes(bytes)),
         message,
         this.#metadata(user),
         { deadline },
@@ -72,9 +73,9 @@ export class Server {
   }
 
   /** Gets a token for the user's later requests. After a failed login the old token stays. */
-  async logIn(user: string, password: string): Promise<Answer> {
+  async logIn(user: string, password: string): Promise<RpcReply> {
     const message = encodeAuthenticateRequest(newAuthenticateRequest({ name: user, password }));
-    const answer = await this.ask({ rpc: "authenticate", message, text: "", user: undefined });
+    const answer = await this.call({ rpc: "authenticate", message, text: "", user: undefined });
     if (answer.type === "refused") return answer;
     const { token, ...rest } = answer.message as { token: string };
     this.#tokens.set(user, token);
@@ -89,7 +90,7 @@ export class Server {
       this.#client.makeBidiStreamRequest(
         path,
         encode,
-        (bytes: Buffer) => decodeWatchResponse(plain(bytes)),
+        (bytes: Buffer) => decodeWatchResponse(toPlainBytes(bytes)),
         this.#metadata(user),
       ),
     );
@@ -100,8 +101,9 @@ export class Server {
     const path = "/etcdserverpb.Lease/LeaseKeepAlive";
     const encode = (request: LeaseKeepAliveRequest): Buffer =>
       Buffer.from(encodeLeaseKeepAliveRequest(request));
-    const decode = (bytes: Buffer): LeaseKeepAliveResponse => decodeLeaseKeepAliveResponse(plain(bytes));
-    const deadline = Date.now() + ANSWER_TIMEOUT_MS;
+    const decode = (bytes: Buffer): LeaseKeepAliveResponse =>
+      decodeLeaseKeepAliveResponse(toPlainBytes(bytes));
+    const deadline = Date.now() + RESPONSE_TIMEOUT_MS;
     const metadata = this.#metadata(user);
     const stream = this.#client.makeBidiStreamRequest(path, encode, decode, metadata, { deadline });
     return new Promise((resolve) => {
@@ -129,17 +131,17 @@ export class Server {
 
 /** Collects the responses of one watch stream. */
 export class Watches {
-  readonly said: WatchResponse[] = [];
+  readonly responses: WatchResponse[] = [];
   /** Called with each response. */
-  onSaid: (response: WatchResponse) => void = () => {};
+  onResponse: (response: WatchResponse) => void = () => {};
   readonly ended: Promise<void>;
   readonly #stream: ClientDuplexStream<WatchRequest, WatchResponse>;
 
   constructor(stream: ClientDuplexStream<WatchRequest, WatchResponse>) {
     this.#stream = stream;
     stream.on("data", (response: WatchResponse) => {
-      this.said.push(response);
-      this.onSaid(response);
+      this.responses.push(response);
+      this.onResponse(response);
     });
     // Either we cancelled the stream, or the failure shows up as missing events.
     stream.on("error", () => {});

@@ -3,9 +3,9 @@
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
-import { agreedVersion, READY, startMember } from "#test/support/lab/etcd.ts";
+import { READY, startMember, waitForClusterVersion } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { drawBatchFlags } from "./batch-flags.ts";
 import type { Pair } from "./run.ts";
 import { Server } from "./server.ts";
@@ -24,7 +24,7 @@ export async function openPair(
 ): Promise<Pair> {
   const members = await Promise.all(
     kinds.map(async (kind) => {
-      const peerPort = await freePort();
+      const peerPort = await getFreePort();
       const flags = [
         "--initial-cluster",
         `m=http://127.0.0.1:${peerPort}`,
@@ -34,8 +34,8 @@ export async function openPair(
       // Ports are reused, so they cannot name the directory.
       const dataDir = mkdtempSync(join(lab.dir, "m-"));
       const member = await startMember(lab, kind, { name: "m", peerPort, dataDir, flags });
-      await member.program.says(READY);
-      await agreedVersion(member.clientUrl);
+      await member.program.waitForOutput(READY);
+      await waitForClusterVersion(member.clientUrl);
       return { ...member, flags };
     }),
   );
@@ -49,8 +49,8 @@ export async function openPair(
     restartSubject: async (signal) => {
       await program.stop(signal);
       ({ program } = await startMember(lab, kinds[1], subject));
-      await program.says(READY);
-      await right.connected();
+      await program.waitForOutput(READY);
+      await right.waitForConnection();
     },
     close: async () => {
       left.close();

@@ -4,10 +4,17 @@
  * `npm run differential -- --api v3 --against 3.5` compares two etcd 3.5.
  */
 import { expect, test } from "vitest";
-import { both, etcd35, etcd36, etcd37, quorateAs, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  etcd35,
+  etcd36,
+  etcd37,
+  pinQuorateTo,
+  quorateNode,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
-import { ask } from "./rpcs.ts";
+import { buildCall } from "./rpcs.ts";
 import { DifferenceError, runGenerated } from "./run.ts";
 import { openPair } from "./servers.ts";
 
@@ -19,7 +26,7 @@ test("the v3 differential test detects a planted wrong value", async (context) =
     if (step.type !== "ask" || step.ask.rpc !== "put" || ++puts !== 20) return step;
     return {
       ...step,
-      ask: ask(
+      ask: buildCall(
         "put",
         encodePutRequest,
         newPutRequest({ key: Buffer.from("a"), value: Buffer.from("planted") }),
@@ -30,7 +37,7 @@ test("the v3 differential test detects a planted wrong value", async (context) =
 });
 
 test.for([1, 2, 3])("quorate responds to v3 requests as etcd 3.5 does (seed %i)", async (seed, context) => {
-  const [lab, [etcd, node]] = openLab(context, both(etcd35, quorateNode));
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
   const pair = await openPair(lab, [etcd, node], seed);
   expect(await runGenerated(pair, { seed, requests: 800 })).toBeGreaterThan(700);
 });
@@ -39,7 +46,7 @@ test.for([
   ["3.6", etcd36],
   ["3.7", etcd37],
 ] as const)("quorate responds to generated v3 requests as etcd %s does", async ([minor, found], context) => {
-  const [lab, kinds] = openLab(context, both(found, quorateAs(minor)));
+  const [lab, kinds] = openLab(context, requireBoth(found, pinQuorateTo(minor)));
   for (const seed of [1, 2, 3]) {
     const pair = await openPair(lab, kinds, seed);
     // etcd 3.7 omits the lease from a response with only keys.

@@ -15,13 +15,13 @@ const schema = new protobuf.Root();
 schema.resolvePath = (_origin, target): string => join(PROTOS, target);
 schema.loadSync(FILES);
 
-export interface Answer {
+export interface CallResult {
   /** `OK {…}`, or the code and the text of a rejection. */
   readonly line: string;
   readonly message: Record<string, unknown> | undefined;
 }
 
-interface Served {
+interface MethodInfo {
   readonly path: string;
   readonly request: protobuf.Type;
   readonly response: protobuf.Type;
@@ -46,27 +46,27 @@ export class RawClient {
    * Makes a unary call.
    * @param name The method, such as `etcdserverpb.KV/Put`.
    */
-  async ask(
+  async call(
     name: string,
     message: Message,
     metadata: Readonly<Record<string, string>> = {},
-  ): Promise<Answer> {
-    const { path, request, response } = served(name);
+  ): Promise<CallResult> {
+    const { path, request, response } = lookUpMethod(name);
     return new Promise((resolve) => {
       this.#client.makeUnaryRequest(
         path,
         encoder(request),
         decoder(response),
         message,
-        metadataOf(metadata),
+        toMetadata(metadata),
         within(ANSWER_MS),
-        (error, value) => resolve(error === null ? answered(response, value) : refused(error)),
+        (error, value) => resolve(error === null ? toSuccess(response, value) : toFailure(error)),
       );
     });
   }
 
   /** Sends the same request to the JSON gateway. @returns The HTTP status and the body. */
-  async askGateway(
+  async callGateway(
     name: string,
     message: Message,
     { token }: Readonly<Record<string, string>>,
@@ -82,63 +82,63 @@ export class RawClient {
   }
 
   /** Calls a path that no service has. */
-  async askUnknown(path: string): Promise<Answer> {
+  async callUnknown(path: string): Promise<CallResult> {
     return new Promise((resolve) => {
       const same = (bytes: Buffer): Buffer => bytes;
       this.#client.makeUnaryRequest(path, same, same, Buffer.alloc(0), within(ANSWER_MS), (error) =>
-        resolve(error === null ? { line: "OK", message: undefined } : refused(error)),
+        resolve(error === null ? { line: "OK", message: undefined } : toFailure(error)),
       );
     });
   }
 
   /** Collects all messages of a server stream. */
-  async listen(
+  async callServerStream(
     name: string,
     message: Message,
     metadata: Readonly<Record<string, string>> = {},
   ): Promise<readonly string[]> {
-    const { path, request, response } = served(name);
+    const { path, request, response } = lookUpMethod(name);
     const stream = this.#client.makeServerStreamRequest(
       path,
       encoder(request),
       decoder(response),
       message,
-      metadataOf(metadata),
+      toMetadata(metadata),
       within(ANSWER_MS),
     );
     const lines: string[] = [];
     return new Promise((resolve) => {
-      stream.on("data", (value: protobuf.Message) => lines.push(answered(response, value).line));
-      stream.on("error", (error: ServiceError) => resolve([...lines, refused(error).line]));
+      stream.on("data", (value: protobuf.Message) => lines.push(toSuccess(response, value).line));
+      stream.on("error", (error: ServiceError) => resolve([...lines, toFailure(error).line]));
       stream.on("end", () => resolve([...lines, "end"]));
     });
   }
 
   /** Sends messages in turn. @param steps Each message with the number of responses to wait for. */
-  async talk(
+  async callBidiStream(
     name: string,
     steps: readonly (readonly [message: Message, answers: number])[],
     metadata: Readonly<Record<string, string>> = {},
   ): Promise<readonly string[]> {
-    const { path, request, response } = served(name);
+    const { path, request, response } = lookUpMethod(name);
     const stream = this.#client.makeBidiStreamRequest(
       path,
       encoder(request),
       decoder(response),
-      metadataOf(metadata),
+      toMetadata(metadata),
       within(ANSWER_MS),
     );
     const lines: string[] = [];
-    let said: (() => void) | undefined;
+    let wake: (() => void) | undefined;
     const over = new AbortController();
     const note = (line: string): void => {
       lines.push(line);
-      said?.();
+      wake?.();
     };
-    stream.on("data", (value: protobuf.Message) => note(answered(response, value).line));
+    stream.on("data", (value: protobuf.Message) => note(toSuccess(response, value).line));
     stream.on("error", (error: ServiceError) => {
       over.abort();
-      note(refused(error).line);
+      note(toFailure(error).line);
     });
     let expected = 0;
     for (const [message, answers] of steps) {
@@ -146,7 +146,7 @@ export class RawClient {
       expected += answers;
       while (lines.length < expected && !over.signal.aborted) {
         await new Promise<void>((resolve) => {
-          said = resolve;
+          wake = resolve;
         });
       }
     }
@@ -157,7 +157,7 @@ export class RawClient {
   }
 }
 
-function served(name: string): Served {
+function lookUpMethod(name: string): MethodInfo {
   const [service = "", method = ""] = name.split("/");
   const found = schema.lookupService(service).methods[method];
   if (found === undefined) throw new Error(`${name} is not in the .proto files`);
@@ -175,16 +175,16 @@ function decoder(type: protobuf.Type): (bytes: Buffer) => protobuf.Message {
   return (bytes) => type.decode(bytes);
 }
 
-function answered(type: protobuf.Type, value: protobuf.Message | undefined): Answer {
+function toSuccess(type: protobuf.Type, value: protobuf.Message | undefined): CallResult {
   const message = type.toObject(value ?? type.create(), { longs: String, bytes: String, enums: String });
-  return { line: `OK ${JSON.stringify(masked(message))}`, message };
+  return { line: `OK ${JSON.stringify(maskFields(message))}`, message };
 }
 
-function refused({ code, details }: ServiceError): Answer {
+function toFailure({ code, details }: ServiceError): CallResult {
   return { line: `${code} ${details}`, message: undefined };
 }
 
-function metadataOf(values: Readonly<Record<string, string>>): Metadata {
+function toMetadata(values: Readonly<Record<string, string>>): Metadata {
   const metadata = new Metadata();
   for (const [key, value] of Object.entries(values)) metadata.set(key, value);
   return metadata;
@@ -215,16 +215,19 @@ const MASKED = new Set([
  * Masks the server-specific fields. Members are listed by their IDs, which also differ, so learners are moved to the
  * end.
  */
-export function masked(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(masked).toSorted(learnersLast);
+export function maskFields(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(maskFields).toSorted(learnersLast);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(
-    Object.entries(value).map(([key, each]) => [key, MASKED.has(key) ? "…" : masked(common(key, each))]),
+    Object.entries(value).map(([key, each]) => [
+      key,
+      MASKED.has(key) ? "…" : maskFields(normalizeField(key, each)),
+    ]),
   );
 }
 
 /** Normalises the remaining time of a 100 s lease, the patch release in a version, and the spaces in an alarm. */
-function common(key: string, value: unknown): unknown {
+function normalizeField(key: string, value: unknown): unknown {
   if (key === "errors" && Array.isArray(value))
     return value.map((text) => String(text).split(/ +/).join(" ").trim());
   if (key === "version" && typeof value === "string") return value.replace(/^3\.5\.\d\d$/, "3.5.…");

@@ -1,9 +1,16 @@
 /** The errors that need a second member, and the failover of clients that depends on their codes. */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, etcd35, etcd36, etcd37, quorateAs } from "#test/support/lab/binaries.ts";
-import { etcdctl, type Member, READY, startLoner, startMember } from "#test/support/lab/etcd.ts";
+import {
+  type EtcdBinaries,
+  etcd35,
+  etcd36,
+  etcd37,
+  pinQuorateTo,
+  requireBoth,
+} from "#test/support/lab/binaries.ts";
+import { etcdctl, type Member, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { RawClient } from "./client.ts";
 
 const PUTS = 20;
@@ -12,8 +19,8 @@ async function startWithLearner(
   lab: Lab,
   server: EtcdBinaries,
 ): Promise<readonly [voter: Member, learner: Member]> {
-  const voter = await startLoner(lab, server, "v");
-  const peerPort = await freePort();
+  const voter = await startSingleMember(lab, server, "v");
+  const peerPort = await getFreePort();
   const peerUrl = `http://127.0.0.1:${peerPort}`;
   await etcdctl(
     lab,
@@ -28,17 +35,17 @@ async function startWithLearner(
   );
   const flags = [`--initial-cluster=v=${voter.peerUrl},l=${peerUrl}`, "--initial-cluster-state=existing"];
   const learner = await startMember(lab, server, { name: "l", peerPort, flags });
-  await learner.program.says(READY);
+  await learner.program.waitForOutput(READY);
   return [voter, learner];
 }
 
-async function refusalsOf(lab: Lab, { clientPort }: Member): Promise<readonly string[]> {
+async function collectRejections(lab: Lab, { clientPort }: Member): Promise<readonly string[]> {
   const client = new RawClient(`127.0.0.1:${clientPort}`);
   lab.onClose(() => client.close());
   return [
-    (await client.ask("etcdserverpb.KV/Put", { key: "YQ==" })).line,
-    ...(await client.talk("etcdserverpb.Watch/Watch", [[{ createRequest: { key: "YQ==" } }, 1]])),
-    (await client.askGateway("etcdserverpb.KV/Put", { key: "YQ==" }, {})).slice(0, "HTTP 400".length),
+    (await client.call("etcdserverpb.KV/Put", { key: "YQ==" })).line,
+    ...(await client.callBidiStream("etcdserverpb.Watch/Watch", [[{ createRequest: { key: "YQ==" } }, 1]])),
+    (await client.callGateway("etcdserverpb.KV/Put", { key: "YQ==" }, {})).slice(0, "HTTP 400".length),
   ];
 }
 
@@ -49,11 +56,14 @@ test.for([
 ] as const)(
   "a learner responds like etcd %s, so that etcdctl fails over",
   async ([minor, real, client, code, status], context) => {
-    const [lab, [[etcd, ctl], node]] = openLab(context, both(both(real, client), quorateAs(minor)));
+    const [lab, [[etcd, ctl], node]] = openLab(
+      context,
+      requireBoth(requireBoth(real, client), pinQuorateTo(minor)),
+    );
     const [theirs, ours] = await Promise.all([startWithLearner(lab, etcd), startWithLearner(lab, node)]);
-    const refusal = `${code} etcdserver: rpc not supported for learner`;
+    const rejection = `${code} etcdserver: rpc not supported for learner`;
     for (const [, learner] of [theirs, ours])
-      expect(await refusalsOf(lab, learner)).toEqual([refusal, refusal, `HTTP ${status}`]);
+      expect(await collectRejections(lab, learner)).toEqual([rejection, rejection, `HTTP ${status}`]);
     const endpoints = ours.map(({ clientUrl }) => clientUrl);
     for (let put = 0; put < PUTS; put++)
       expect(await etcdctl(lab, ctl, endpoints, "3", "put", "k", "v")).toMatch(/^OK$/m);

@@ -1,32 +1,32 @@
 /** Every error of a single member has the code and text of the presented etcd, and the surrounding responses also match. */
 import { expect, test } from "vitest";
 import {
-  both,
   type EtcdBinaries,
   etcd35,
   etcd36,
   etcd37,
   hasPatch,
-  quorateAs,
+  pinQuorateTo,
   quorateNode,
+  requireBoth,
 } from "#test/support/lab/binaries.ts";
-import { startLoner } from "#test/support/lab/etcd.ts";
+import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { RawClient } from "./client.ts";
 import * as script from "./script.ts";
 
 const PARTS: readonly ((session: script.Session) => Promise<void>)[] = [
-  script.keys,
-  script.transactions,
-  script.leases,
-  script.watches,
-  script.members,
-  script.maintenance,
-  script.alarms,
-  script.concurrency,
-  script.users,
-  script.strangers,
-  script.callers,
+  script.exerciseKeys,
+  script.exerciseTransactions,
+  script.exerciseLeases,
+  script.exerciseWatches,
+  script.exerciseMembers,
+  script.exerciseMaintenance,
+  script.exerciseAlarms,
+  script.exerciseConcurrency,
+  script.exerciseUsers,
+  script.exerciseNewerChecks,
+  script.exerciseAuth,
 ];
 
 interface Played {
@@ -36,7 +36,7 @@ interface Played {
 }
 
 async function play(lab: Lab, server: EtcdBinaries, parts = PARTS, usesGateway = false): Promise<Played> {
-  const { clientPort, clientUrl } = await startLoner(lab, server, "m");
+  const { clientPort, clientUrl } = await startSingleMember(lab, server, "m");
   const client = new RawClient(`127.0.0.1:${clientPort}`);
   lab.onClose(() => client.close());
   const session = new script.Session(client, usesGateway);
@@ -53,34 +53,34 @@ const FOREIGN_METRICS = /go_version|backend_commit_(?:rebalance|spill|write)|grp
 
 test.for([
   ["3.5", etcd35, quorateNode],
-  ["3.6", etcd36, quorateAs("3.6")],
-  ["3.7", etcd37, quorateAs("3.7")],
+  ["3.6", etcd36, pinQuorateTo("3.6")],
+  ["3.7", etcd37, pinQuorateTo("3.7")],
 ] as const)(
   "etcd %s and quorate return the same errors and metric names",
   async ([minor, real, node], context) => {
-    const [lab, [etcd, quorate]] = openLab(context, both(real, node));
+    const [lab, [etcd, quorate]] = openLab(context, requireBoth(real, node));
     // Debian builds etcd 3.5 with the gateway of 3.6, so its JSON differs from that of etcd's own releases.
     const isNew = minor !== "3.5";
-    const parts = PARTS.filter((part) => part !== script.strangers || isNew || hasPatch(etcd, 30));
+    const parts = PARTS.filter((part) => part !== script.exerciseNewerChecks || isNew || hasPatch(etcd, 30));
     const [theirs, ours] = await Promise.all([
       play(lab, etcd, parts, isNew),
       play(lab, quorate, parts, isNew),
     ]);
     expect(ours.lines).toEqual(theirs.lines);
-    const refusals = new Set(ours.lines.flatMap((asked) => asked.match(/^ {2}\d+ .*/gm) ?? []));
+    const rejections = new Set(ours.lines.flatMap((exchange) => exchange.match(/^ {2}\d+ .*/gm) ?? []));
     // This guards against one mistake in the test causing all the errors.
-    expect(refusals.size).toBeGreaterThan(50);
+    expect(rejections.size).toBeGreaterThan(50);
     expect(extraMetrics(theirs, ours).filter((name) => !FOREIGN_METRICS.test(name))).toEqual([]);
   },
 );
 
 /** Lists the distinct changes between two transcripts in which an error is involved. */
-function changes(before: Played, after: Played): readonly string[] {
-  const outcome = (asked = ""): string => /^ {2}(\d+ .*)/m.exec(asked)?.[1] ?? "OK";
-  const changed = after.lines.flatMap((asked, at) => {
+function listChanges(before: Played, after: Played): readonly string[] {
+  const outcome = (exchange = ""): string => /^ {2}(\d+ .*)/m.exec(exchange)?.[1] ?? "OK";
+  const changed = after.lines.flatMap((exchange, at) => {
     const from = outcome(before.lines[at]);
-    const to = outcome(asked);
-    return from === to ? [] : [`${/\/(\w+)/.exec(asked)?.[1]}: ${from} -> ${to}`];
+    const to = outcome(exchange);
+    return from === to ? [] : [`${/\/(\w+)/.exec(exchange)?.[1]}: ${from} -> ${to}`];
   });
   return [...new Set(changed)].toSorted();
 }
@@ -89,15 +89,15 @@ function changes(before: Played, after: Played): readonly string[] {
 test("a node changes the listed errors when it presents 3.6 and 3.7", async (context) => {
   const [lab, [as35, [as36, as37]]] = openLab(
     context,
-    both(quorateNode, both(quorateAs("3.6"), quorateAs("3.7"))),
+    requireBoth(quorateNode, requireBoth(pinQuorateTo("3.6"), pinQuorateTo("3.7"))),
   );
-  const parts = [script.keys, script.maintenance, script.users, script.callers];
+  const parts = [script.exerciseKeys, script.exerciseMaintenance, script.exerciseUsers, script.exerciseAuth];
   const [v35, v36, v37] = await Promise.all([
     play(lab, as35, parts),
     play(lab, as36, parts),
     play(lab, as37, parts),
   ]);
-  expect(changes(v35, v36)).toMatchInlineSnapshot(`
+  expect(listChanges(v35, v36)).toMatchInlineSnapshot(`
     [
       "Defragment: 2 auth: invalid auth token -> 16 etcdserver: invalid auth token",
       "Defragment: 2 auth: permission denied -> 7 etcdserver: permission denied",
@@ -117,7 +117,7 @@ test("a node changes the listed errors when it presents 3.6 and 3.7", async (con
       "Snapshot: 2 auth: user name is empty -> 3 etcdserver: user name is empty",
     ]
   `);
-  expect(changes(v36, v37)).toMatchInlineSnapshot(`
+  expect(listChanges(v36, v37)).toMatchInlineSnapshot(`
     [
       "AuthStatus: 3 etcdserver: user name is empty -> OK",
       "AuthStatus: 7 etcdserver: permission denied -> OK",

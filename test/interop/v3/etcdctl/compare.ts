@@ -4,34 +4,34 @@
  * `test/interop/ctl/ctl.test.ts`, which needs the same transcripts.
  */
 import { expect, test } from "vitest";
-import { both, type EtcdBinaries, type Found, quorateNode } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, type Found, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import type { Known } from "./known.ts";
-import { type Script, scripts, type Typed, typeScript } from "./session.ts";
+import type { KnownDifference } from "./known.ts";
+import { type CommandOutput, runScript, type Script, scripts } from "./session.ts";
 
-const references = new Map<string, readonly Typed[]>();
+const references = new Map<string, readonly CommandOutput[]>();
 
 /** Returns what a script prints with a real etcd and its own etcdctl. Later tests in this process reuse the result. */
-export async function referenceTranscript(
+export async function getReferenceTranscript(
   lab: Lab,
   etcd: EtcdBinaries,
   script: Script,
-): Promise<readonly Typed[]> {
+): Promise<readonly CommandOutput[]> {
   const key = `${etcd.version} ${script.name}`;
-  const typed = references.get(key) ?? (await typeScript(lab, "real", etcd, etcd.etcdctl, script));
+  const typed = references.get(key) ?? (await runScript(lab, "real", etcd, etcd.etcdctl, script));
   references.set(key, typed);
   return typed;
 }
 
 /** Declares a test for each script. @param known The allowed differences. */
-export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known[]): void {
+export function compareScripts(found: Found<EtcdBinaries>, known: readonly KnownDifference[]): void {
   test.concurrent.for(scripts)("quorate matches etcd on etcdctl script $name", async (script, context) => {
-    const [lab, [real, ours]] = openLab(context, both(found, quorateNode));
+    const [lab, [real, ours]] = openLab(context, requireBoth(found, quorateNode));
     const [theirs, own] = await Promise.all([
-      referenceTranscript(lab, real, script),
-      typeScript(lab, "ours", ours, real.etcdctl, script),
+      getReferenceTranscript(lab, real, script),
+      runScript(lab, "ours", ours, real.etcdctl, script),
     ]);
-    const { expected, actual } = transcripts(script, theirs, own, known);
+    const { expected, actual } = pairTranscripts(script, theirs, own, known);
     expect(actual).toBe(expected);
   });
 }
@@ -40,11 +40,11 @@ export function compareScripts(found: Found<EtcdBinaries>, known: readonly Known
  * Returns both transcripts for comparison. The output of a known difference is replaced by its reason.
  * @throws Error if `known` names a command that is not in the script.
  */
-export function transcripts(
+export function pairTranscripts(
   { name }: Script,
-  expected: readonly Typed[],
-  actual: readonly Typed[],
-  known: readonly Known[],
+  expected: readonly CommandOutput[],
+  actual: readonly CommandOutput[],
+  known: readonly KnownDifference[],
 ): { readonly expected: string; readonly actual: string } {
   const meant = known.filter(({ script }) => script === name);
   const lost = meant.find((one) => !expected.some(({ command }) => command.startsWith(one.command)));
@@ -68,7 +68,7 @@ const ALONE = [
 ];
 
 /** Removes the output that only one of etcdctl and `quorate ctl` has. */
-export function common({ command, printed }: Typed): Typed {
+export function keepCommonOutput({ command, printed }: CommandOutput): CommandOutput {
   const once = printed.replaceAll(/^(Error: .*)\n(?:NAME:\n[^]*?\n|Run .* for usage\.)\n\1$/gm, "$1");
   const text = ALONE.reduce((rest, alone) => rest.replaceAll(alone, ""), once);
   return { command, printed: text.replaceAll("quorate ctl", "etcdctl").trimEnd() };

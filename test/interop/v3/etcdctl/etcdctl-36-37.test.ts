@@ -1,16 +1,16 @@
 /** Runs the scripts with etcd 3.6 and 3.7, then with a quorate node as the server, then with `quorate ctl` as the client. */
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { hostedCtl } from "#test/interop/ctl/host.ts";
-import { both, type EtcdBinaries, etcd36, etcd37, quorateAs } from "#test/support/lab/binaries.ts";
+import { startHostedCtl } from "#test/interop/ctl/host.ts";
+import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { shared } from "#test/support/lab/shared.ts";
-import { common, referenceTranscript, transcripts } from "./compare.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getReferenceTranscript, keepCommonOutput, pairTranscripts } from "./compare.ts";
 import { CTL_36 } from "./known.ts";
-import { type Script, scripts, scriptsIn, type Typed, typeScript } from "./session.ts";
+import { type CommandOutput, readScripts, runScript, type Script, scripts } from "./session.ts";
 
-const SCRIPTS_36 = [...scripts.filter(({ name }) => name !== "snapshot"), ...scriptsIn("scripts-36")];
-const sharedCtl = shared(hostedCtl);
+const SCRIPTS_36 = [...scripts.filter(({ name }) => name !== "snapshot"), ...readScripts("scripts-36")];
+const sharedCtl = shareAcrossTests(startHostedCtl);
 
 const withTools = (script: Script, { etcd }: EtcdBinaries, more = {}): Script => ({
   ...script,
@@ -27,8 +27,8 @@ const LISTED = [
 /** Go's protobuf library doubles this space in some builds of etcdctl, to keep its text format unstable on purpose. */
 const RANDOM_SPACE = /(?<=^memberID:\S+ ) (?=alarm:)/gm;
 
-function comparable(typed: Typed): Typed {
-  const { command, printed } = common(typed);
+function toComparable(typed: CommandOutput): CommandOutput {
+  const { command, printed } = keepCommonOutput(typed);
   return {
     command,
     printed: [...LISTED, RANDOM_SPACE].reduce((rest, text) => rest.replaceAll(text, ""), printed),
@@ -37,16 +37,16 @@ function comparable(typed: Typed): Typed {
 
 describe.for([
   ["3.6", etcd36, SCRIPTS_36],
-  ["3.7", etcd37, [...SCRIPTS_36, ...scriptsIn("scripts-37")]],
+  ["3.7", etcd37, [...SCRIPTS_36, ...readScripts("scripts-37")]],
 ] as const)("version %s", ([minor, found, all]) => {
   describe("node", () => {
     test.concurrent.for(all)("matches etcd on the etcdctl script $name", async (script, context) => {
-      const [lab, [etcd, node]] = openLab(context, both(found, quorateAs(minor)));
+      const [lab, [etcd, node]] = openLab(context, requireBoth(found, pinQuorateTo(minor)));
       const [theirs, own] = await Promise.all([
-        referenceTranscript(lab, etcd, withTools(script, etcd)),
-        typeScript(lab, "ours", node, etcd.etcdctl, withTools(script, etcd)),
+        getReferenceTranscript(lab, etcd, withTools(script, etcd)),
+        runScript(lab, "ours", node, etcd.etcdctl, withTools(script, etcd)),
       ]);
-      const { expected, actual } = transcripts(script, theirs, own, []);
+      const { expected, actual } = pairTranscripts(script, theirs, own, []);
       expect(actual).toBe(expected);
     });
   });
@@ -56,10 +56,15 @@ describe.for([
       const [lab, etcd] = openLab(context, found);
       const pinned = withTools(script, etcd, { ETCDCTL_OUTPUT_VERSION: minor });
       const [theirs, own] = await Promise.all([
-        referenceTranscript(lab, etcd, withTools(script, etcd)),
-        typeScript(lab, "ctl", { ...etcd, version: `${etcd.version}-ctl` }, await sharedCtl(lab), pinned),
+        getReferenceTranscript(lab, etcd, withTools(script, etcd)),
+        runScript(lab, "ctl", { ...etcd, version: `${etcd.version}-ctl` }, await sharedCtl(lab), pinned),
       ]);
-      const { expected, actual } = transcripts(script, theirs.map(comparable), own.map(comparable), CTL_36);
+      const { expected, actual } = pairTranscripts(
+        script,
+        theirs.map(toComparable),
+        own.map(toComparable),
+        CTL_36,
+      );
       expect(actual).toBe(expected);
     });
   });

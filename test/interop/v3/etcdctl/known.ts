@@ -1,13 +1,13 @@
 /** Deliberate differences from etcd 3.4's output. quorate behaves as etcd 3.5, even towards etcdctl 3.4. */
 
-export interface Known {
+export interface KnownDifference {
   readonly script: string;
   /** The beginning of the command in the script. */
   readonly command: string;
   readonly why: string;
 }
 
-export const ETCD_34: readonly Known[] = [
+export const ETCD_34: readonly KnownDifference[] = [
   {
     script: "alarm",
     command: "etcdctl alarm list -w json",
@@ -36,7 +36,7 @@ export const ETCD_34: readonly Known[] = [
 ];
 
 /** Deliberate differences between `quorate ctl` and etcdctl 3.5. */
-export const CTL: readonly Known[] = [
+export const CTL: readonly KnownDifference[] = [
   { script: "txn", command: "for c in", why: "etcdctl breaks down at a comparison of leases" },
   { script: "txn", command: 'printf \'value("a") ~', why: "etcdctl breaks down at an unknown operator" },
   {
@@ -57,4 +57,4 @@ export const CTL: readonly Known[] = [
 ];
 
 /** Deliberate differences between `quorate ctl` and etcdctl 3.6 or 3.7. */
-export const CTL_36: readonly Known[] = CTL.filter(({ script }) => script === "txn");
+export const CTL_36: readonly KnownDifference[] = CTL.filter(({ script }) => script === "txn");

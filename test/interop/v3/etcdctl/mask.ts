@@ -4,7 +4,7 @@
  */
 
 /** A number in the three forms that etcdctl prints. */
-interface Known {
+interface KnownId {
   readonly name: string;
   readonly id: bigint;
 }
@@ -37,7 +37,7 @@ const MASKS: readonly (readonly [pattern: RegExp, text: string])[] = [
 
 export class Masks {
   readonly #texts: readonly (readonly [text: string, name: string])[];
-  readonly #ids: Known[];
+  readonly #ids: KnownId[];
 
   /** @param texts Replaced before anything else. @param ids IDs that have fixed names. */
   constructor(texts: ReadonlyMap<string, string>, ids: ReadonlyMap<string, bigint>) {
@@ -46,21 +46,21 @@ export class Masks {
   }
 
   apply(printed: string): string {
-    let text = plainTables(printed)
+    let text = normalizeTables(printed)
       .split("\n")
       .map((line) =>
         (/^[+|]/.test(line) ? line.replaceAll(/ +/g, " ").replaceAll(/-+/g, "-") : line).trimEnd(),
       )
       .join("\n");
     for (const [known, name] of this.#texts) text = text.replaceAll(known, name);
-    text = text.replaceAll(ID, (word) => this.#nameOf(word));
+    text = text.replaceAll(ID, (word) => this.#maskId(word));
     for (const { name, id } of this.#ids) text = text.replaceAll(varintHex(id), `<${name}>`);
     for (const [pattern, instead] of MASKS) text = text.replaceAll(pattern, instead);
     // A race in the client decides whether it logs a call that it cancels on exit.
     return text.replaceAll(/(?:^|\n)\{[^\n]*desc = context canceled"\}(?=\n|$)/g, "").trimEnd();
   }
 
-  #nameOf(word: string): string {
+  #maskId(word: string): string {
     const readings = [BigInt(`0x${word}`), ...(/^\d+$/.test(word) ? [BigInt(word)] : [])];
     const known = this.#ids.find(({ id }) => readings.includes(id));
     if (known !== undefined) return known.name;
@@ -72,7 +72,7 @@ export class Masks {
 }
 
 /** Newer builds of etcdctl draw their tables with other characters. */
-function plainTables(printed: string): string {
+function normalizeTables(printed: string): string {
   return printed
     .replaceAll("│", "|")
     .replaceAll("─", "-")

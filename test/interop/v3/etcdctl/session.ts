@@ -16,7 +16,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { Cluster, STEADY } from "#test/support/lab/cluster.ts";
-import { agreedVersion } from "#test/support/lab/etcd.ts";
+import { waitForClusterVersion } from "#test/support/lab/etcd.ts";
 import { HERE, type Lab } from "#test/support/lab/lab.ts";
 import { PIPES, Shell } from "#test/support/lab/shell.ts";
 import { Masks } from "./mask.ts";
@@ -40,14 +40,14 @@ export interface Script {
   readonly variables?: Readonly<Record<string, string>>;
 }
 
-export interface Typed {
+export interface CommandOutput {
   readonly command: string;
   readonly printed: string;
 }
 
-export const scripts = scriptsIn("scripts");
+export const scripts = readScripts("scripts");
 
-export function scriptsIn(name: string): readonly Script[] {
+export function readScripts(name: string): readonly Script[] {
   const folder = join(import.meta.dirname, name);
   return readdirSync(folder).map((file) => readScript(join(folder, file)));
 }
@@ -66,14 +66,14 @@ function readScript(file: string): Script {
  * @param etcdctl The client to run.
  * @param front Starts a proxy for the members' client URLs. All commands then use the URL that it returns.
  */
-export async function typeScript(
+export async function runScript(
   lab: Lab,
   name: string,
   kind: EtcdBinaries,
   etcdctl: string,
   { members, flags, commands, variables = { ETCDCTL_API: "3" } }: Script,
   front?: (endpoints: readonly string[]) => Promise<string>,
-): Promise<readonly Typed[]> {
+): Promise<readonly CommandOutput[]> {
   const cluster = await Cluster.found(
     lab,
     Array.from({ length: members }, () => kind),
@@ -81,7 +81,7 @@ export async function typeScript(
   );
   const leader = await cluster.leader();
   const ordered = cluster.members.toSorted((a, b) => (BigInt(`0x${a.id}`) < BigInt(`0x${b.id}`) ? -1 : 1));
-  await agreedVersion(leader.clientUrl);
+  await waitForClusterVersion(leader.clientUrl);
   const urls = ordered.map(({ clientUrl }) => clientUrl);
   const environment: Record<string, string> = {
     ...variables,
@@ -126,7 +126,7 @@ export async function typeScript(
   const shell = new Shell(lab, HERE, environment);
   await shell.run(`${PIPES}\ncd ${name}\n${WORDS}`);
   const masks = new Masks(texts, ids);
-  const typed: Typed[] = [];
+  const typed: CommandOutput[] = [];
   for (const command of commands) typed.push({ command, printed: masks.apply(await shell.run(command)) });
   return typed;
 }

@@ -6,7 +6,7 @@ import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 /**
  * Feeds the text to the splitter in pieces of these lengths. Returns the offsets at which its values end, or the error.
  */
-function ends(text: string, pieces: readonly number[] = []): readonly number[] | string {
+function findValueEnds(text: string, pieces: readonly number[] = []): readonly number[] | string {
   const bytes = utf8Encode(text);
   const splitter = new JsonSplitter();
   const found: number[] = [];
@@ -31,11 +31,11 @@ function ends(text: string, pieces: readonly number[] = []): readonly number[] |
 }
 
 test("the JSON splitter finds the end of each of several consecutive values", () => {
-  expect(ends('{"a":[1,{}]}{} []')).toEqual([12, 14, 17]);
-  expect(ends('"a"true 12 -0.5e+7 ')).toEqual([3, 7, 10, 18]);
-  expect(ends("  ")).toEqual([]);
-  expect(ends('{"a":1')).toEqual([]);
-  expect(ends("12")).toEqual([]);
+  expect(findValueEnds('{"a":[1,{}]}{} []')).toEqual([12, 14, 17]);
+  expect(findValueEnds('"a"true 12 -0.5e+7 ')).toEqual([3, 7, 10, 18]);
+  expect(findValueEnds("  ")).toEqual([]);
+  expect(findValueEnds('{"a":1')).toEqual([]);
+  expect(findValueEnds("12")).toEqual([]);
 });
 
 test("the JSON splitter gives the same result however the input is chunked", () => {
@@ -43,14 +43,14 @@ test("the JSON splitter gives the same result however the input is chunked", () 
   const text = fc.array(fc.json(), { maxLength: 4 }).map((values) => values.join(" "));
   fc.assert(
     fc.property(text, lengths, (values, pieces) => {
-      expect(ends(values, pieces)).toEqual(ends(values));
+      expect(findValueEnds(values, pieces)).toEqual(findValueEnds(values));
     }),
   );
 });
 
 test("the JSON splitter handles a chunk boundary inside an escape", () => {
   const text = String.raw`["\\","\"]"]`;
-  for (let cut = 0; cut < text.length; cut++) expect(ends(text, [cut, 0, 1])).toEqual([text.length]);
+  for (let cut = 0; cut < text.length; cut++) expect(findValueEnds(text, [cut, 0, 1])).toEqual([text.length]);
 });
 
 test.each([
@@ -72,7 +72,7 @@ test.each([
   '{"a":1:',
   "]",
 ])("the JSON splitter rejects %j without waiting for more input", (text) =>
-  expect(ends(text)).toMatch(/^invalid JSON: unexpected /),
+  expect(findValueEnds(text)).toMatch(/^invalid JSON: unexpected /),
 );
 
 test("the JSON splitter's value limit applies to each top-level value and ignores keys", () => {

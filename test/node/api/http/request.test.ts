@@ -6,36 +6,38 @@ import { expect, onTestFinished, test } from "vitest";
 import { BodyLostError, IncomingRequest } from "#node/api/http/request.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 
-const filesOf = ({ certFile, keyFile }: Issued): { cert: Buffer; key: Buffer } => ({
+const readKeyPair = ({ certFile, keyFile }: Issued): { cert: Buffer; key: Buffer } => ({
   cert: readFileSync(certFile),
   key: readFileSync(keyFile),
 });
 
 test.runIf(HAS_OPENSSL)(
-  "certificateNames lists the client's common name first, even when it is empty",
+  "getCertificateNames lists the client's common name first, even when it is empty",
   async () => {
     const authority = makeAuthority();
     const ca = readFileSync(authority.caFile);
     const server = createServer(
-      { ...filesOf(authority.issue("server")), ca, requestCert: true },
+      { ...readKeyPair(authority.issue("server")), ca, requestCert: true },
       (incoming, outgoing) => {
-        outgoing.end(JSON.stringify(new IncomingRequest(incoming).certificateNames()));
+        outgoing.end(JSON.stringify(new IncomingRequest(incoming).getCertificateNames()));
       },
     );
     onTestFinished(() => void server.close());
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const { port } = server.address() as AddressInfo;
-    const namesOf = (client: Issued): Promise<string> =>
+    const fetchNames = (client: Issued): Promise<string> =>
       new Promise((resolve, reject) => {
-        const options = { host: "127.0.0.1", port, ca, agent: false, ...filesOf(client) };
-        const asked = request(options, (incoming) => incoming.on("data", (text) => resolve(String(text))));
-        asked.on("error", reject).end();
+        const options = { host: "127.0.0.1", port, ca, agent: false, ...readKeyPair(client) };
+        const clientRequest = request(options, (incoming) =>
+          incoming.on("data", (text) => resolve(String(text))),
+        );
+        clientRequest.on("error", reject).end();
       });
-    expect(await namesOf(authority.issue("alice"))).toBe('["alice","test authority"]');
+    expect(await fetchNames(authority.issue("alice"))).toBe('["alice","test authority"]');
     // Like Go, use the last of several common names.
-    expect(await namesOf(authority.issue("bob+CN=root"))).toBe('["root","test authority"]');
+    expect(await fetchNames(authority.issue("bob+CN=root"))).toBe('["root","test authority"]');
     // This certificate has an organization, but no common name.
-    expect(await namesOf(authority.issue("/O=nobody"))).toBe('["","test authority"]');
+    expect(await fetchNames(authority.issue("/O=nobody"))).toBe('["","test authority"]');
   },
 );
 

@@ -1,11 +1,11 @@
 import { assert, property, string, uint8Array } from "fast-check";
 import { expect, test } from "vitest";
-import { keyOfText, textOfKey, textOfValue } from "#node/api/ui/key-text.ts";
+import { formatKeyText, parseKeyText, toPrintableText } from "#node/api/ui/key-text.ts";
 
 test("any key survives a round trip through its display text", () => {
   assert(
     property(uint8Array(), (key) => {
-      expect(keyOfText(textOfKey(key))).toEqual(key);
+      expect(parseKeyText(formatKeyText(key))).toEqual(key);
     }),
   );
 });
@@ -15,13 +15,13 @@ test("a typed key is taken literally, except for escapes", () => {
     property(
       string({ unit: "grapheme" }).filter((text) => !text.includes("\\")),
       (text) => {
-        expect(keyOfText(text)).toEqual(new Uint8Array(Buffer.from(text)));
+        expect(parseKeyText(text)).toEqual(new Uint8Array(Buffer.from(text)));
       },
     ),
   );
-  expect(keyOfText(String.raw`C:\Windows`)).toEqual(new Uint8Array(Buffer.from(String.raw`C:\Windows`)));
-  expect(keyOfText(String.raw`a\x00"`)).toEqual(new Uint8Array([97, 0, 34]));
-  expect(textOfKey(new Uint8Array([47, 0xff, 0]))).toBe(String.raw`/\xff\x00`);
+  expect(parseKeyText(String.raw`C:\Windows`)).toEqual(new Uint8Array(Buffer.from(String.raw`C:\Windows`)));
+  expect(parseKeyText(String.raw`a\x00"`)).toEqual(new Uint8Array([97, 0, 34]));
+  expect(formatKeyText(new Uint8Array([47, 0xff, 0]))).toBe(String.raw`/\xff\x00`);
 });
 
 test.for([
@@ -33,5 +33,5 @@ test.for([
   [Buffer.from([0x61, 0xc3]), false],
 ] as const)("the key browser shows the value %j as text: %s", ([value, isText]) => {
   const bytes = new Uint8Array(Buffer.from(value));
-  expect(textOfValue(bytes)).toBe(isText ? value : undefined);
+  expect(toPrintableText(bytes)).toBe(isText ? value : undefined);
 });

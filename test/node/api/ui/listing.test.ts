@@ -1,8 +1,8 @@
 /** Compares the listing of one level of keys with a simple reference implementation. */
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
-import { type ListEntry, listLevel } from "#node/api/ui/listing.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { type ListEntry, listV3Folder } from "#node/api/ui/listing.ts";
 import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 
@@ -10,32 +10,32 @@ import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 function keyspace(
   keys: readonly string[],
   value = new Uint8Array(),
-): { ask: Parameters<typeof listLevel>[0]; asked: () => number } {
+): { ask: Parameters<typeof listV3Folder>[0]; asked: () => number } {
   const sorted = [...new Set(keys)].toSorted();
   let asked = 0;
   return {
     asked: () => asked,
     ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0, countOnly }) => {
       asked++;
-      const from = latin1Of(key);
-      const end = latin1Of(rangeEnd);
+      const from = decodeLatin1(key);
+      const end = decodeLatin1(rangeEnd);
       const found = sorted.filter((each) => each >= from && (end === "\0" || each < end));
       const kvs = found
         .slice(0, countOnly ? 0 : limit)
-        .map((each) => newKeyValue({ key: bytesOfLatin1(each), value }));
+        .map((each) => newKeyValue({ key: encodeLatin1(each), value }));
       return Promise.resolve(newRangeResponse({ kvs, count: found.length }));
     },
   };
 }
 
-async function all(
-  ask: Parameters<typeof listLevel>[0],
+async function listAllPages(
+  range: Parameters<typeof listV3Folder>[0],
   prefix: string,
   limit: number,
 ): Promise<ListEntry[]> {
   const entries: ListEntry[] = [];
   for (let from = ""; ; ) {
-    const level = await listLevel(ask, prefix, from, limit);
+    const level = await listV3Folder(range, prefix, from, limit);
     entries.push(...level.entries);
     if (level.next === undefined) return entries;
     from = level.next;
@@ -44,9 +44,9 @@ async function all(
 
 test("listing a level costs two range requests per folder, however many keys the folder has", async () => {
   const many = Array.from({ length: 500 }, (_, at) => `/registry/pods/p${at}`);
-  const { ask, asked } = keyspace([...many, "/registry/nodes/n1", "/registry/x", "config"]);
+  const { ask: range, asked } = keyspace([...many, "/registry/nodes/n1", "/registry/x", "config"]);
   const names = async (prefix: string): Promise<string[]> =>
-    (await all(ask, prefix, 100)).map(({ key }) => key);
+    (await listAllPages(range, prefix, 100)).map(({ key }) => key);
   expect(await names("")).toEqual(["/registry/", "config"]);
   expect(await names("/registry/")).toEqual(["/registry/nodes/", "/registry/pods/", "/registry/x"]);
   expect(await names("/registry/po")).toEqual(["/registry/pods/"]);
@@ -54,12 +54,12 @@ test("listing a level costs two range requests per folder, however many keys the
 });
 
 test("a page of large values ends early, and the next pages have the rest", async () => {
-  const { ask } = keyspace(
+  const { ask: range } = keyspace(
     Array.from({ length: 40 }, (_, at) => `k${at}`),
     new Uint8Array(1_500_000),
   );
-  expect((await listLevel(ask, "", "", 50)).entries).toHaveLength(11);
-  expect(await all(ask, "", 50)).toHaveLength(40);
+  expect((await listV3Folder(range, "", "", 50)).entries).toHaveLength(11);
+  expect(await listAllPages(range, "", 50)).toHaveLength(40);
 });
 
 test("a listing covers each key with exactly one entry, for any keys and page size", async () => {
@@ -72,7 +72,7 @@ test("a listing covers each key with exactly one entry, for any keys and page si
       constantFrom(1, 3, 100),
       async (made, prefix, limit) => {
         const texts = made.map((each) => each.join(""));
-        const entries = await all(keyspace(texts).ask, prefix, limit);
+        const entries = await listAllPages(keyspace(texts).ask, prefix, limit);
         const shown = texts.filter((key) => key.startsWith(prefix));
         for (const key of shown)
           expect(

@@ -17,9 +17,9 @@ import { createOneMemberNode, type OneMemberNode } from "#test/support/one-membe
 import { serve } from "#test/wire/grpc/support/serving.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { serveApi } from "../v2/support/serve.ts";
-import { ask } from "../v3/support/calls.ts";
+import { callUnary } from "../v3/support/calls.ts";
 import { GRANT, PUT } from "../v3/support/methods.ts";
-import { enableAuth, type Opened, openApi, valueOf } from "../v3/support/open.ts";
+import { enableAuth, getValue, type Opened, openApi } from "../v3/support/open.ts";
 
 interface Served {
   readonly url: string;
@@ -48,7 +48,7 @@ async function serveUi(
     node,
     v3: v3.node,
     methods: v3.api.methods,
-    metrics: v3.api.ofMethod,
+    metrics: v3.api.getMethodMetrics,
     mayWrite: false,
     reports: () => Promise.resolve(new Map()),
     quotaBytes: Number.POSITIVE_INFINITY,
@@ -100,7 +100,7 @@ test("the status page's headline reports health, unreachable members, alarms and
 });
 
 /** Returns the text of each list item. */
-function rowsOf(page: string): string[] {
+function extractRows(page: string): string[] {
   return (page.match(/<li\b.*?<\/li>/gs) ?? []).map((row) =>
     row
       .replaceAll(/(?:<[^>]*>|\s)+/g, " ")
@@ -118,7 +118,7 @@ test("a follower's status page shows each member's role, version and lag, or say
   for (const id of [1n, 2n, 3n])
     node.members.push({ id, name: `m${id}`, peerUrls: [], clientUrls: [], isLearner: id === 2n });
   Object.assign(node, { leader: 1n, isConnected: (id: bigint) => id !== 3n });
-  expect(rowsOf((await get("/ui/"))[2])).toEqual([
+  expect(extractRows((await get("/ui/"))[2])).toEqual([
     "default this member Follower http://localhost:2379 Version unknown 1 entry behind",
     "m1 Leader quorate 0.2.0 as etcd 3.5.16 No lag",
     "m2 does not vote Learner etcd 3.4.23 250 entries behind",
@@ -134,30 +134,34 @@ test("the database chart is drawn against the quota", async () => {
 });
 
 function putKey({ api }: Opened, key: string, value: string, lease = 0n): Promise<unknown> {
-  return ask(api, PUT, newPutRequest({ key: Buffer.from(key), value: Buffer.from(value, "latin1"), lease }));
+  return callUnary(
+    api,
+    PUT,
+    newPutRequest({ key: Buffer.from(key), value: Buffer.from(value, "latin1"), lease }),
+  );
 }
 
 test("a listing shows values, sizes, the key counts of folders, and leases with their remaining time", async () => {
   const { get, node, v3 } = await serveUi();
-  await ask(v3.api, GRANT, { id: 0xabcn, ttl: 5400 });
+  await callUnary(v3.api, GRANT, { id: 0xabcn, ttl: 5400 });
   for (const key of ["a/1", "a/b/2"]) await putKey(v3, key, "");
   await putKey(v3, "b", "\0\xff");
   await putKey(v3, "c", '{\n"<i>": 1}', 0xabcn);
   const [, , page] = await get("/ui/keys");
   expect(page).toContain(">4 keys<");
-  expect(rowsOf(page)).toEqual([
+  expect(extractRows(page)).toEqual([
     "a/ 2 keys",
     String.raw`b 2 B \x00\xff`,
     expect.stringMatching(/^c 11 B { "&lt;i&gt;": 1} lease 0000000000000abc, 1h(29|30)m\d+s left$/),
   ]);
   expect((await get("/ui/keys?key=c"))[2]).toMatch(/<dt>Expires in<\/dt><dd>1h/);
   node.leader = 0n;
-  expect(rowsOf((await get("/ui/keys"))[2])[2]).toMatch(/abc, time left unknown$/);
+  expect(extractRows((await get("/ui/keys"))[2])[2]).toMatch(/abc, time left unknown$/);
 });
 
 test("a listing does not wait for a leader that never reports a lease", async () => {
   const { get, v3 } = await serveUi();
-  await ask(v3.api, GRANT, { id: 1n, ttl: 60 });
+  await callUnary(v3.api, GRANT, { id: 1n, ttl: 60 });
   await putKey(v3, "a", "", 1n);
   const answer = Promise.withResolvers<LeaseTimes>();
   v3.node.leaseTimeToLive = () => answer.promise;
@@ -183,7 +187,7 @@ test("pages stay small whatever the keys and values are, and paging reaches ever
   for (let query: string | undefined = ""; query !== undefined; ) {
     const [, , page] = await get(`/ui/keys${query}`);
     expect(page.length).toBeLessThan(35_000);
-    rows.push(...rowsOf(page));
+    rows.push(...extractRows(page));
     query = /href="([^"]+)">Next page/.exec(page)?.[1]?.replace("&amp;", "&");
   }
   expect([rows.length, new Set(rows).size]).toEqual([60, 60]);
@@ -207,19 +211,19 @@ test("the status page streams its content as server-sent events", async () => {
 test("the key browser changes keys only if writes are enabled, and detects conflicting edits", async () => {
   const { get, post, v3 } = await serveUi();
   expect((await post("/ui/keys", { key: "a", revision: "0", value: "1" })).status).toBe(403);
-  expect(await valueOf(v3.api, "a")).toBeUndefined();
+  expect(await getValue(v3.api, "a")).toBeUndefined();
   expect(await get("/ui/keys")).toEqual([200, "Keys", expect.not.stringContaining("New key")]);
 
   const open = await serveUi({ mayWrite: true });
   const saved = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "1\r\n2" });
   expect([saved.status, saved.headers.get("location")]).toEqual([303, "?key=a%2Fb"]);
-  expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");
+  expect(await getValue(open.v3.api, "a/b")).toBe("1\n2");
   expect(await open.get("/ui/keys")).toEqual([200, "Keys", expect.stringContaining('href="?folder=a%2F"')]);
 
   // Another client has created the key in the meantime, and its value must not be overwritten.
   const late = await open.post("/ui/keys", { key: "a/b", revision: "0", value: "3" });
   expect([late.status, await late.text()]).toEqual([409, expect.stringContaining("Another client changed")]);
-  expect(await valueOf(open.v3.api, "a/b")).toBe("1\n2");
+  expect(await getValue(open.v3.api, "a/b")).toBe("1\n2");
   const revision = String(open.v3.node.machine.kv.revision);
   expect((await open.post("/ui/keys", { key: "a/b", revision, delete: "yes" })).status).toBe(303);
   expect((await open.get("/ui/keys?key=a/b"))[0]).toBe(404);
@@ -230,7 +234,7 @@ test("the key browser rejects a form with an invalid revision", async () => {
   const { post, v3 } = await serveUi({ mayWrite: true });
   for (const revision of ["Infinity", "1e99", "1.5", "-1", "x"])
     expect((await post("/ui/keys", { key: "a", revision, value: "1" })).status).toBe(400);
-  expect(await valueOf(v3.api, "a")).toBeUndefined();
+  expect(await getValue(v3.api, "a")).toBeUndefined();
 });
 
 test("the key browser rejects forms from another origin", async () => {
@@ -239,7 +243,7 @@ test("the key browser rejects forms from another origin", async () => {
   for (const Origin of ["http://evil.example", "null", url.replace("http", "https").replace(/\d+$/, "1")])
     expect((await post("/ui/keys", fields, { Origin })).status).toBe(403);
   expect((await post("/ui/keys", fields, {})).status).toBe(403);
-  expect(await valueOf(v3.api, "a")).toBeUndefined();
+  expect(await getValue(v3.api, "a")).toBeUndefined();
 });
 
 test("with auth enabled, the key browser requires sign-in and enforces the user's permissions", async () => {
@@ -296,8 +300,8 @@ test("the v2 key browser reads and changes keys, keeps TTLs, and enforces v2 aut
   const basic = { Authorization: `Basic ${btoa("root:r")}` };
   await fetch(`${url}/v2/auth/enable`, { method: "PUT" });
   await fetch(`${url}/v2/auth/roles/guest`, { method: "DELETE", headers: basic });
-  const refused = await fetch(`${url}/ui/v2?key=/app/one`);
-  expect([refused.status, refused.headers.get("www-authenticate")]).toEqual([
+  const rejected = await fetch(`${url}/ui/v2?key=/app/one`);
+  expect([rejected.status, rejected.headers.get("www-authenticate")]).toEqual([
     401,
     'Basic realm="v2 keys", charset="UTF-8"',
   ]);
@@ -361,7 +365,7 @@ test("a page grows in proportion to its key, and a very long key is rejected", a
 
 test("a listing shows only the start of a very long key", async () => {
   const { get, v3 } = await serveUi();
-  await ask(v3.api, PUT, newPutRequest({ key: Buffer.alloc(100_000, "k") }));
+  await callUnary(v3.api, PUT, newPutRequest({ key: Buffer.alloc(100_000, "k") }));
   const [, , page] = await get("/ui/keys");
   expect(page.length).toBeLessThan(10_000);
   expect(page).toContain("kkk…");
@@ -393,7 +397,7 @@ test("the charts show activity from before the page was opened", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
   const { get, v3 } = await serveUi();
-  await ask(v3.api, PUT, newPutRequest({ key: Buffer.from("k") }));
+  await callUnary(v3.api, PUT, newPutRequest({ key: Buffer.from("k") }));
   vi.advanceTimersByTime(2000);
   vi.useRealTimers();
   expect((await get("/ui/"))[2]).toContain("Writes <b>0.5/s</b>");

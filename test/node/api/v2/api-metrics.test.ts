@@ -91,8 +91,8 @@ test("the node's Raft, disk and apply metrics are exported under etcd's names", 
   metrics.compactionPaused("index", 0.2);
   metrics.compactionFinished(150);
   for (const isGood of [true, true, false]) {
-    metrics.applyBegins();
-    metrics.applyEnds("v3", "Put", isGood);
+    metrics.onApplyStart();
+    metrics.onApplyEnd("v3", "Put", isGood);
   }
   const lines = (await registry.metrics()).split("\n").filter((line) => !line.startsWith("#"));
   for (const line of [

@@ -25,43 +25,47 @@ const CORS = {
   "access-control-allow-origin": "*",
 };
 
-function corsOf(response: Response): Record<string, string> {
+function getCorsHeaders(response: Response): Record<string, string> {
   return Object.fromEntries([...response.headers].filter(([name]) => name.startsWith("access-control")));
 }
 
 test("CORS allows every origin by default", async () => {
   const { url } = await serveApi();
   for (const path of ["/version", "/v2/keys/none", "/nope", "/v2/keys//x"]) {
-    expect(corsOf(await fetch(`${url}${path}`, { redirect: "manual" }))).toEqual(CORS);
+    expect(getCorsHeaders(await fetch(`${url}${path}`, { redirect: "manual" }))).toEqual(CORS);
   }
   const options = await fetch(`${url}/anything`, { method: "OPTIONS" });
-  expect([options.status, options.headers.get("content-length"), corsOf(options)]).toEqual([200, "0", CORS]);
+  expect([options.status, options.headers.get("content-length"), getCorsHeaders(options)]).toEqual([
+    200,
+    "0",
+    CORS,
+  ]);
 });
 
 test("CORS headers are sent only to the listed origins", async () => {
   const { url } = await serveApi({ cors: ["http://a.example:80"] });
   const from = (Origin: string): Promise<Response> => fetch(`${url}/version`, { headers: { Origin } });
-  expect(corsOf(await from("http://a.example:80"))).toEqual({
+  expect(getCorsHeaders(await from("http://a.example:80"))).toEqual({
     ...CORS,
     "access-control-allow-origin": "http://a.example:80",
   });
-  expect(corsOf(await from("http://b.example:80"))).toEqual({});
-  expect(corsOf(await fetch(`${url}/version`))).toEqual({});
+  expect(getCorsHeaders(await from("http://b.example:80"))).toEqual({});
+  expect(getCorsHeaders(await fetch(`${url}/version`))).toEqual({});
 });
 
 test("a host outside --host-whitelist gets 421 with a message that names the flag", async () => {
   const { port, url, logged } = await serveApi({ hostWhitelist: ["good.example", "::1"] });
-  const as = (host: string): Promise<string> =>
+  const requestWithHost = (host: string): Promise<string> =>
     exchange(port, `GET /version HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
   for (const host of ["good.example", "good.example:2379", "[::1]:2379"]) {
-    expect(await as(host)).toMatch(/^HTTP\/1\.1 200 OK/);
+    expect(await requestWithHost(host)).toMatch(/^HTTP\/1\.1 200 OK/);
   }
-  const refused = await as("evil.example:2379");
-  expect(refused).toMatch(/^HTTP\/1\.1 421 Misdirected Request/);
-  expect(refused).toContain('--host-whitelist "evil.example"');
-  expect(refused).not.toContain("Access-Control");
+  const rejected = await requestWithHost("evil.example:2379");
+  expect(rejected).toMatch(/^HTTP\/1\.1 421 Misdirected Request/);
+  expect(rejected).toContain('--host-whitelist "evil.example"');
+  expect(rejected).not.toContain("Access-Control");
   expect(logged.join("")).toContain("rejecting HTTP request to prevent DNS rebinding attacks");
-  expect(await as("good.example:1:2")).toMatch(/^HTTP\/1\.1 421/);
+  expect(await requestWithHost("good.example:1:2")).toMatch(/^HTTP\/1\.1 421/);
   // An absolute URL as the request target overrides the Host header.
   const absolute = `GET http://evil.example/version HTTP/1.1\r\nHost: good.example\r\nConnection: close\r\n\r\n`;
   expect(await exchange(port, absolute)).toMatch(/^HTTP\/1\.1 421/);
@@ -118,7 +122,7 @@ test("the metrics listener serves metrics and health only", async () => {
   for (const path of ["/metrics", "/health", "/livez", "/readyz"]) expect((await get(path)).status).toBe(200);
   for (const path of ["/version", "/v2/keys", "/config/local/log"]) {
     const response = await get(path);
-    expect([response.status, corsOf(response)]).toEqual([404, {}]);
+    expect([response.status, getCorsHeaders(response)]).toEqual([404, {}]);
   }
 });
 
@@ -127,7 +131,7 @@ test("the v2 API gives the same responses over HTTP/2", async () => {
   const { address } = await serve({ fallback: api.listener });
   const session = connectHttp2(`http://${address}`);
   onTestFinished(() => session.destroy());
-  const ask = async (headers: Record<string, string>, body?: string): Promise<[number, string, string]> => {
+  const send = async (headers: Record<string, string>, body?: string): Promise<[number, string, string]> => {
     const stream = session.request({ ...headers });
     stream.end(body);
     const [head] = (await once(stream, "response")) as [Record<string, string | number>];
@@ -136,17 +140,17 @@ test("the v2 API gives the same responses over HTTP/2", async () => {
     return [Number(head[":status"]), String(head["x-etcd-index"]), text];
   };
   const form = { "content-type": "application/x-www-form-urlencoded" };
-  expect(await ask({ ":method": "PUT", ":path": "/v2/keys/a", ...form }, "value=1")).toEqual([
+  expect(await send({ ":method": "PUT", ":path": "/v2/keys/a", ...form }, "value=1")).toEqual([
     201,
     "4",
     '{"action":"set","node":{"key":"/a","value":"1","modifiedIndex":4,"createdIndex":4}}\n',
   ]);
-  expect(await ask({ ":path": "/v2/keys/a?wait=true&waitIndex=4" })).toEqual([
+  expect(await send({ ":path": "/v2/keys/a?wait=true&waitIndex=4" })).toEqual([
     200,
     "4",
     expect.stringContaining('"action":"set"'),
   ]);
-  const large = await ask(
+  const large = await send(
     { ":method": "PUT", ":path": "/v2/keys/a", ...form },
     `value=${"v".repeat(10_485_760)}`,
   );
@@ -224,16 +228,16 @@ test("random v2 requests all get a response, and no internal error that etcd wou
     type,
   });
   await assert(
-    asyncProperty(request, async (asked) => {
-      const payload = Buffer.from(asked.body).toString("latin1");
-      const target = Buffer.from(`${asked.path}?${asked.parameters}`).toString("latin1");
+    asyncProperty(request, async (generated) => {
+      const payload = Buffer.from(generated.body).toString("latin1");
+      const target = Buffer.from(`${generated.path}?${generated.parameters}`).toString("latin1");
       const answer = await exchange(
         served.port,
-        `${asked.method} ${target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n` +
-          `Content-Type: ${asked.type}\r\nContent-Length: ${payload.length}\r\n\r\n${payload}`,
+        `${generated.method} ${target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n` +
+          `Content-Type: ${generated.type}\r\nContent-Length: ${payload.length}\r\n\r\n${payload}`,
       );
       // Like etcd, the lists of users and roles fail on a malformed query.
-      const isEtcds = asked.path.startsWith("/v2/auth/") && /%zz|;/.test(asked.parameters);
+      const isEtcds = generated.path.startsWith("/v2/auth/") && /%zz|;/.test(generated.parameters);
       expect(answer).toMatch(isEtcds ? /^HTTP\/1\.1 [2-5]\d\d / : /^HTTP\/1\.1 [2-4]\d\d /);
     }),
     { numRuns: 400 },

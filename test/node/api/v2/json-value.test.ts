@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { assert, constantFrom, json, nat, property, tuple } from "fast-check";
 import { expect, test } from "vitest";
 import { JsonError } from "#node/api/http/json-splitter.ts";
-import { fieldOf, firstJsonValue, onlyJsonValue } from "#node/api/v2/json-value.ts";
+import { findJsonField, parseFirstJsonValue, parseSingleJsonValue } from "#node/api/v2/json-value.ts";
 
 const parse = (text: string): { value: unknown } | undefined => {
   try {
@@ -15,7 +15,7 @@ const parse = (text: string): { value: unknown } | undefined => {
 
 /** Whether both parsers return the same value, or both reject the text. */
 function isReadAlike(text: string): boolean {
-  const result = onlyJsonValue(text);
+  const result = parseSingleJsonValue(text);
   const expected = parse(text);
   if (result instanceof JsonError || expected === undefined)
     return result instanceof JsonError && expected === undefined;
@@ -41,20 +41,20 @@ test("the v2 JSON reader agrees with JSON.parse on corrupted JSON", () => {
   expect(() => assert(isAlike, { numRuns: 2000 })).not.toThrow();
 });
 
-test("firstJsonValue ignores text after the first value", () => {
-  expect(firstJsonValue(' {"a":1} rest')).toEqual({ a: 1 });
+test("parseFirstJsonValue ignores text after the first value", () => {
+  expect(parseFirstJsonValue(' {"a":1} rest')).toEqual({ a: 1 });
 });
 
 test("the v2 JSON reader limits nesting to 10,000 levels", () => {
   const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
-  expect(onlyJsonValue(nested(10_000)) instanceof JsonError).toBe(false);
-  expect(onlyJsonValue(nested(10_001))).toEqual(new JsonError("exceeded max depth"));
-  expect(onlyJsonValue("[".repeat(1_000_000))).toBeInstanceOf(JsonError);
+  expect(parseSingleJsonValue(nested(10_000)) instanceof JsonError).toBe(false);
+  expect(parseSingleJsonValue(nested(10_001))).toEqual(new JsonError("exceeded max depth"));
+  expect(parseSingleJsonValue("[".repeat(1_000_000))).toBeInstanceOf(JsonError);
 });
 
-test("fieldOf matches names case-insensitively, and the last match wins", () => {
-  expect(fieldOf({ Name: "a", name: "b" }, "name")).toBe("b");
-  expect(fieldOf({ name: "b", NAME: "a" }, "name")).toBe("a");
-  expect(fieldOf({ other: 1 }, "name")).toBeUndefined();
-  expect(fieldOf(["name"], "name")).toBeUndefined();
+test("findJsonField matches names case-insensitively, and the last match wins", () => {
+  expect(findJsonField({ Name: "a", name: "b" }, "name")).toBe("b");
+  expect(findJsonField({ name: "b", NAME: "a" }, "name")).toBe("a");
+  expect(findJsonField({ other: 1 }, "name")).toBeUndefined();
+  expect(findJsonField(["name"], "name")).toBeUndefined();
 });

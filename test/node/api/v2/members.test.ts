@@ -37,7 +37,7 @@ test.each<Row>([
 
 test("/v2/members adds, updates, lists and removes a member", async () => {
   const { url } = await serveApi();
-  const ask = async (method: string, path: string, peerURLs?: string[]): Promise<[number, string]> => {
+  const send = async (method: string, path: string, peerURLs?: string[]): Promise<[number, string]> => {
     const response = await fetch(`${url}/v2/members${path}`, {
       method,
       headers: { "Content-Type": "application/json" },
@@ -46,17 +46,20 @@ test("/v2/members adds, updates, lists and removes a member", async () => {
     return [response.status, await response.text()];
   };
   const b = "http://b:2380";
-  const shown = (urls: string[]): string =>
+  const memberJson = (urls: string[]): string =>
     `{"id":"1","name":"","peerURLs":${JSON.stringify(urls)},"clientURLs":[]}`;
-  expect(await ask("POST", "", [b, " HTTP://a:2380 "])).toEqual([201, `${shown(["http://a:2380", b])}\n`]);
-  expect(await ask("POST", "", [b])).toEqual([409, '{"message":"membership: peerURL exists"}']);
-  expect(await ask("PUT", "/1", [b])).toEqual([204, ""]);
-  const [, list] = await ask("GET", "");
+  expect(await send("POST", "", [b, " HTTP://a:2380 "])).toEqual([
+    201,
+    `${memberJson(["http://a:2380", b])}\n`,
+  ]);
+  expect(await send("POST", "", [b])).toEqual([409, '{"message":"membership: peerURL exists"}']);
+  expect(await send("PUT", "/1", [b])).toEqual([204, ""]);
+  const [, list] = await send("GET", "");
   expect(list).toMatch(
-    new RegExp(`^\\{"members":\\[${shown([b]).replace(/[[\]{}.]/g, "\\$&")},\\{"id":"8e9e05c52164694d"`),
+    new RegExp(`^\\{"members":\\[${memberJson([b]).replace(/[[\]{}.]/g, "\\$&")},\\{"id":"8e9e05c52164694d"`),
   );
-  expect(await ask("DELETE", "/1")).toEqual([204, ""]);
-  expect((await ask("GET", ""))[1]).not.toContain('"1"');
+  expect(await send("DELETE", "/1")).toEqual([204, ""]);
+  expect((await send("GET", ""))[1]).not.toContain('"1"');
 });
 
 test("/v2/members/leader answers 503 while no known member leads", async () => {

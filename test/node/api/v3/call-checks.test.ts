@@ -2,7 +2,14 @@
 import { expect, test } from "vitest";
 import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ask, openServerStream, openStream, refusalOf, TestCall, turns } from "./support/calls.ts";
+import {
+  callUnary,
+  describeRejection,
+  openServerStream,
+  openStream,
+  TestCall,
+  waitTurns,
+} from "./support/calls.ts";
 import { KEEP_ALIVE, MEMBER_LIST, PUT, RANGE, SNAPSHOT, STATUS, WATCH } from "./support/methods.ts";
 import { bytes, openApi } from "./support/open.ts";
 
@@ -12,16 +19,16 @@ const range = newRangeRequest({ key: bytes("a") });
 test("a learner serves only serializable reads, status and snapshots", async () => {
   const { api, node } = openApi();
   node.isLearner = true;
-  const refusal = `14 ${RPC_ERRORS.learnerUnsupported.message}`;
-  expect(await refusalOf(ask(api, PUT, put))).toBe(refusal);
-  expect(await refusalOf(ask(api, RANGE, range))).toBe(refusal);
-  expect(await refusalOf(ask(api, MEMBER_LIST, { linearizable: false }))).toBe(refusal);
+  const rejection = `14 ${RPC_ERRORS.learnerUnsupported.message}`;
+  expect(await describeRejection(callUnary(api, PUT, put))).toBe(rejection);
+  expect(await describeRejection(callUnary(api, RANGE, range))).toBe(rejection);
+  expect(await describeRejection(callUnary(api, MEMBER_LIST, { linearizable: false }))).toBe(rejection);
   expect(() => openStream(api, WATCH)).toThrow(RPC_ERRORS.learnerUnsupported);
   expect(() => openStream(api, KEEP_ALIVE)).toThrow(RPC_ERRORS.learnerUnsupported);
-  expect((await ask(api, RANGE, { ...range, serializable: true })).count).toBe(0);
-  expect((await ask(api, STATUS, {})).isLearner).toBe(true);
+  expect((await callUnary(api, RANGE, { ...range, serializable: true })).count).toBe(0);
+  expect((await callUnary(api, STATUS, {})).isLearner).toBe(true);
   const snapshot = openServerStream(api, SNAPSHOT, new Uint8Array(0));
-  await turns(20);
+  await waitTurns(20);
   expect(snapshot.status).toBe("ok");
 });
 
@@ -35,38 +42,42 @@ test.each([
   node.serverVersion = version;
   node.clusterVersion = "3.4.0";
   node.isLearner = true;
-  expect(await refusalOf(ask(api, PUT, put))).toBe(`${code} etcdserver: rpc not supported for learner`);
+  expect(await describeRejection(callUnary(api, PUT, put))).toBe(
+    `${code} etcdserver: rpc not supported for learner`,
+  );
   node.clusterVersion = "3.8.0";
-  expect(await refusalOf(ask(api, STATUS, {}))).toBe(`${code} etcdserver: not capable`);
+  expect(await describeRejection(callUnary(api, STATUS, {}))).toBe(`${code} etcdserver: not capable`);
 });
 
 test("a client API version that is not UTF-8 is rejected from etcd 3.6 on", async () => {
   const { api, node } = openApi();
   const status = (version: string): Promise<unknown> =>
-    ask(api, STATUS, {}, new TestCall("", { "client-api-version": version }));
+    callUnary(api, STATUS, {}, new TestCall("", { "client-api-version": version }));
   await status("\xff");
   node.serverVersion = "3.6.14";
   await status("\xc3\xa9");
-  expect(await refusalOf(status("\xff"))).toBe("3 etcdserver: invalid client api version");
+  expect(await describeRejection(status("\xff"))).toBe("3 etcdserver: invalid client api version");
 });
 
 test("a call that requires a leader fails when there is none", async () => {
   const { api, node } = openApi();
   node.leader = 0n;
-  const needy = (): TestCall => new TestCall("", { hasleader: "true" });
-  expect(await refusalOf(ask(api, STATUS, {}, needy()))).toBe(`14 ${RPC_ERRORS.noLeader.message}`);
-  expect(() => openStream(api, KEEP_ALIVE, needy())).toThrow(RPC_ERRORS.noLeader);
-  await ask(api, STATUS, {}, new TestCall("", { hasleader: "false" }));
+  const callRequiringLeader = (): TestCall => new TestCall("", { hasleader: "true" });
+  expect(await describeRejection(callUnary(api, STATUS, {}, callRequiringLeader()))).toBe(
+    `14 ${RPC_ERRORS.noLeader.message}`,
+  );
+  expect(() => openStream(api, KEEP_ALIVE, callRequiringLeader())).toThrow(RPC_ERRORS.noLeader);
+  await callUnary(api, STATUS, {}, new TestCall("", { hasleader: "false" }));
 });
 
 test.each([undefined, "3.0.0", "3.5.0"])("the v3 API is served at cluster version %s", async (version) => {
   const { api, node } = openApi();
   node.clusterVersion = version;
-  expect((await ask(api, STATUS, {})).isLearner).toBe(false);
+  expect((await callUnary(api, STATUS, {})).isLearner).toBe(false);
 });
 
 test.each(["3.6.0", "2.3.0", "4.0.0"])("the v3 API is rejected at cluster version %s", async (version) => {
   const { api, node } = openApi();
   node.clusterVersion = version;
-  expect(await refusalOf(ask(api, STATUS, {}))).toBe(`14 ${RPC_ERRORS.notCapable.message}`);
+  expect(await describeRejection(callUnary(api, STATUS, {}))).toBe(`14 ${RPC_ERRORS.notCapable.message}`);
 });

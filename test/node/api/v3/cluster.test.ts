@@ -1,7 +1,7 @@
 /** The Cluster service: adding, changing and listing members. */
 import { expect, test, vi } from "vitest";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ask, refusalOf } from "./support/calls.ts";
+import { callUnary, describeRejection } from "./support/calls.ts";
 import {
   ALARM,
   MEMBER_ADD,
@@ -10,13 +10,13 @@ import {
   MEMBER_REMOVE,
   MEMBER_UPDATE,
 } from "./support/methods.ts";
-import { callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
+import { enableAuth, logIn, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
 const URLS = ["http://127.0.0.1:2", " http://127.0.0.1:1"];
 
 test("the Cluster service adds, updates, promotes and removes members, with no revision in the header", async () => {
   const { api, node } = openApi();
-  const added = await ask(api, MEMBER_ADD, { peerUrls: URLS, isLearner: true });
+  const added = await callUnary(api, MEMBER_ADD, { peerUrls: URLS, isLearner: true });
   const peerUrls = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
   expect(added.header).toEqual({
     clusterId: node.clusterId,
@@ -26,11 +26,13 @@ test("the Cluster service adds, updates, promotes and removes members, with no r
   });
   expect(added.member).toEqual({ id: 5n, name: "", peerUrls, clientUrls: [], isLearner: true });
   expect(added.members.map(({ id }) => id)).toEqual([5n, node.memberId]);
-  const changed = await ask(api, MEMBER_UPDATE, { id: 5n, peerUrls: ["http://127.0.0.1:3"] });
+  const changed = await callUnary(api, MEMBER_UPDATE, { id: 5n, peerUrls: ["http://127.0.0.1:3"] });
   expect(changed.members[0]?.peerUrls).toEqual(["http://127.0.0.1:3"]);
-  expect((await ask(api, MEMBER_PROMOTE, { id: 5n })).members[0]?.isLearner).toBe(false);
-  expect((await ask(api, MEMBER_REMOVE, { id: 5n })).members).toHaveLength(1);
-  expect(await refusalOf(ask(api, MEMBER_REMOVE, { id: 5n }))).toBe("5 etcdserver: member not found");
+  expect((await callUnary(api, MEMBER_PROMOTE, { id: 5n })).members[0]?.isLearner).toBe(false);
+  expect((await callUnary(api, MEMBER_REMOVE, { id: 5n })).members).toHaveLength(1);
+  expect(await describeRejection(callUnary(api, MEMBER_REMOVE, { id: 5n }))).toBe(
+    "5 etcdserver: member not found",
+  );
 });
 
 test("a client's member changes and other rare entries reach the log one at a time", async () => {
@@ -45,17 +47,17 @@ test("a client's member changes and other rare entries reach the log one at a ti
   const propose = node.propose.bind(node);
   vi.spyOn(node, "updateMember").mockImplementation(() => slowly(undefined));
   vi.spyOn(node, "propose").mockImplementation((...args) => slowly(propose(...args)));
-  const update = () => ask(api, MEMBER_UPDATE, { id: node.memberId, peerUrls: URLS });
-  const alarms = () => ask(api, ALARM, { action: 0, memberId: 0n, alarm: 0 });
+  const update = () => callUnary(api, MEMBER_UPDATE, { id: node.memberId, peerUrls: URLS });
+  const alarms = () => callUnary(api, ALARM, { action: 0, memberId: 0n, alarm: 0 });
   await Promise.all([update(), update(), alarms(), alarms()]);
   expect(seen.most).toBe(1);
 });
 
 test("MemberList is served locally unless the request is linearizable", async () => {
   const { api, node } = openApi();
-  expect((await ask(api, MEMBER_LIST, { linearizable: false })).members).toHaveLength(1);
+  expect((await callUnary(api, MEMBER_LIST, { linearizable: false })).members).toHaveLength(1);
   expect(node.linearized).toBe(0);
-  await ask(api, MEMBER_LIST, { linearizable: true });
+  await callUnary(api, MEMBER_LIST, { linearizable: true });
   expect(node.linearized).toBe(1);
 });
 
@@ -67,30 +69,34 @@ test.each([
   [["http://127.0.0.1:1", "ftp://127.0.0.1:1"]],
 ])("MemberAdd and MemberUpdate reject the invalid peer URLs %j", async (peerUrls) => {
   const { api } = openApi();
-  const refusal = "3 etcdserver: given member URLs are invalid";
-  expect(await refusalOf(ask(api, MEMBER_ADD, { peerUrls, isLearner: false }))).toBe(refusal);
-  expect(await refusalOf(ask(api, MEMBER_UPDATE, { id: 5n, peerUrls }))).toBe(refusal);
+  const rejection = "3 etcdserver: given member URLs are invalid";
+  expect(await describeRejection(callUnary(api, MEMBER_ADD, { peerUrls, isLearner: false }))).toBe(rejection);
+  expect(await describeRejection(callUnary(api, MEMBER_UPDATE, { id: 5n, peerUrls }))).toBe(rejection);
 });
 
 test("only root may change the membership", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   const peerUrls = ["http://127.0.0.1:1"];
   for (const [call, error] of [
     [undefined, RPC_ERRORS.userEmpty],
     [alice, RPC_ERRORS.permissionDenied],
   ] as const) {
-    const refusal = `${error.code} ${error.message}`;
-    expect(await refusalOf(ask(api, MEMBER_ADD, { peerUrls, isLearner: false }, call?.()))).toBe(refusal);
-    expect(await refusalOf(ask(api, MEMBER_REMOVE, { id: 5n }, call?.()))).toBe(refusal);
-    expect(await refusalOf(ask(api, MEMBER_UPDATE, { id: 5n, peerUrls }, call?.()))).toBe(refusal);
-    expect(await refusalOf(ask(api, MEMBER_PROMOTE, { id: 5n }, call?.()))).toBe(refusal);
+    const rejection = `${error.code} ${error.message}`;
+    expect(
+      await describeRejection(callUnary(api, MEMBER_ADD, { peerUrls, isLearner: false }, call?.())),
+    ).toBe(rejection);
+    expect(await describeRejection(callUnary(api, MEMBER_REMOVE, { id: 5n }, call?.()))).toBe(rejection);
+    expect(await describeRejection(callUnary(api, MEMBER_UPDATE, { id: 5n, peerUrls }, call?.()))).toBe(
+      rejection,
+    );
+    expect(await describeRejection(callUnary(api, MEMBER_PROMOTE, { id: 5n }, call?.()))).toBe(rejection);
   }
   expect(node.members).toHaveLength(1);
-  const root = await callOf(api, "root", ROOT_PASSWORD);
-  expect((await ask(api, MEMBER_ADD, { peerUrls, isLearner: true }, root())).members).toHaveLength(2);
+  const root = await logIn(api, "root", ROOT_PASSWORD);
+  expect((await callUnary(api, MEMBER_ADD, { peerUrls, isLearner: true }, root())).members).toHaveLength(2);
   // The token is passed on, because a remote leader also checks it.
-  await ask(api, MEMBER_PROMOTE, { id: 5n }, root());
+  await callUnary(api, MEMBER_PROMOTE, { id: 5n }, root());
   expect(node.promotedBy).toBe(root().metadata("token"));
 });

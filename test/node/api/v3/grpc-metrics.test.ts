@@ -19,7 +19,7 @@ async function lines(registry: Registry, pattern: RegExp): Promise<readonly stri
 }
 
 test("gRPC metrics start at zero and count calls by status code", async () => {
-  const { registry, ofMethod } = open();
+  const { registry, getMethodMetrics: ofMethod } = open();
   const put = ofMethod("/etcdserverpb.KV/Put", "unary");
   const labels = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"';
   expect(await lines(registry, /grpc_server_started_total/)).toEqual([
@@ -45,12 +45,12 @@ test("gRPC metrics start at zero and count calls by status code", async () => {
 });
 
 test("a method keeps one set of counters, however often the web pages ask for it", () => {
-  const { ofMethod } = open();
+  const { getMethodMetrics: ofMethod } = open();
   expect(ofMethod("/etcdserverpb.KV/Range", "unary")).toBe(ofMethod("/etcdserverpb.KV/Range", "unary"));
 });
 
 test("slow unary calls are logged at a limited rate, and long streams are not logged", () => {
-  const { logged, ofMethod } = open();
+  const { logged, getMethodMetrics: ofMethod } = open();
   ofMethod("/etcdserverpb.Watch/Watch", "bidi_stream").handled(Code.ok, 100);
   expect(logged).toEqual([]);
   const put = ofMethod("/etcdserverpb.KV/Put", "unary");
@@ -65,7 +65,7 @@ test("slow unary calls are logged at a limited rate, and long streams are not lo
 });
 
 test("call durations are reported with extensive metrics", async () => {
-  const { registry, ofMethod } = open(true);
+  const { registry, getMethodMetrics: ofMethod } = open(true);
   ofMethod("/etcdserverpb.KV/Put", "unary").handled(Code.ok, 0.1);
   expect(await lines(registry, /grpc_server_handling_seconds_count/)).toHaveLength(1);
 });

@@ -15,7 +15,7 @@ const WATCH = "/grpc.health.v1.Health/Watch";
 function check({ api }: Opened, service = ""): ServingStatus {
   const method = api.methods.get(CHECK);
   if (method?.type !== "unary") throw new Error("no check");
-  const answer = method.answer(
+  const answer = method.handle(
     encodeHealthCheckRequest(newHealthCheckRequest({ service })),
     new TestCall(CHECK),
   );
@@ -31,7 +31,7 @@ function watch({ api }: Opened, service = ""): TestStream {
   return stream;
 }
 
-const told = (stream: TestStream): ServingStatus[] =>
+const listStatuses = (stream: TestStream): ServingStatus[] =>
   stream.written.map((message) => decodeHealthCheckResponse(message).status);
 
 test("the gRPC health check reports SERVING, and NotFound for a named service", () => {
@@ -63,8 +63,8 @@ test("a gRPC health watch gets each change until it is canceled or the server st
     opened.node.isDefragmenting = false;
     vi.advanceTimersByTime(1000);
     const { serving, notServing } = ServingStatus;
-    expect(told(stays)).toEqual([serving, notServing, serving]);
-    expect(told(leaves)).toEqual([serving, notServing]);
+    expect(listStatuses(stays)).toEqual([serving, notServing, serving]);
+    expect(listStatuses(leaves)).toEqual([serving, notServing]);
     opened.api.close();
     expect(stays.status).toMatchObject({ message: "etcdserver: server stopped" });
     expect(leaves.status).toBeUndefined();
@@ -75,6 +75,6 @@ test("a gRPC health watch gets each change until it is canceled or the server st
 
 test("a gRPC health watch of an unknown service reports SERVICE_UNKNOWN and stays open", () => {
   const stream = watch(openApi(), "other");
-  expect(told(stream)).toEqual([ServingStatus.serviceUnknown]);
+  expect(listStatuses(stream)).toEqual([ServingStatus.serviceUnknown]);
   expect(stream.status).toBeUndefined();
 });

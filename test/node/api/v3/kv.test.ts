@@ -15,9 +15,9 @@ import {
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ask, refusalOf, TestCall, turns } from "./support/calls.ts";
+import { callUnary, describeRejection, TestCall, waitTurns } from "./support/calls.ts";
 import { COMPACT, DELETE, PUT, RANGE, TXN } from "./support/methods.ts";
-import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, valueOf } from "./support/open.ts";
+import { bytes, enableAuth, getValue, logIn, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
 const put = (key: string, value = ""): RequestOp =>
   newRequestOp({ requestPut: newPutRequest({ key: bytes(key), value: bytes(value) }) });
@@ -28,13 +28,13 @@ const nested = (...success: RequestOp[]): RequestOp =>
 
 test("KV response headers carry the cluster ID, member ID, term and current revision", async () => {
   const { api, node } = openApi();
-  const { header } = await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
+  const { header } = await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
   const { clusterId, memberId } = node;
   expect(header).toEqual({ clusterId, memberId, revision: 2, raftTerm: 2 });
-  const range = await ask(api, RANGE, newRangeRequest({ key: bytes("a"), revision: 1 }));
+  const range = await callUnary(api, RANGE, newRangeRequest({ key: bytes("a"), revision: 1 }));
   // The header has the current revision, not the requested one.
   expect([range.header?.revision, range.count]).toEqual([2, 0]);
-  const deleted = await ask(api, DELETE, newDeleteRangeRequest({ key: bytes("none") }));
+  const deleted = await callUnary(api, DELETE, newDeleteRangeRequest({ key: bytes("none") }));
   expect([deleted.header?.revision, deleted.deleted]).toEqual([2, 0]);
 });
 
@@ -44,22 +44,22 @@ test("a range is linearizable unless the request is serializable", async () => {
     node.applyNow("put", newPutRequest({ key: bytes("a"), value: bytes("new") }));
   };
   const serializable = newRangeRequest({ key: bytes("a"), serializable: true });
-  expect((await ask(api, RANGE, serializable)).count).toBe(0);
+  expect((await callUnary(api, RANGE, serializable)).count).toBe(0);
   expect(node.linearized).toBe(0);
-  expect(await valueOf(api, "a")).toBe("new");
+  expect(await getValue(api, "a")).toBe("new");
   expect(node.linearized).toBe(1);
 });
 
 test("a read-only transaction is not proposed to Raft, unless it is nested", async () => {
   const { api, node } = openApi();
   const ranges = newTxnRequest({ success: [get("a")] });
-  await ask(api, TXN, ranges);
+  await callUnary(api, TXN, ranges);
   expect([node.linearized, node.proposed.length]).toEqual([1, 0]);
   const requestRange = newRangeRequest({ key: bytes("a"), serializable: true });
-  await ask(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange })] }));
-  await ask(api, TXN, newTxnRequest());
+  await callUnary(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange })] }));
+  await callUnary(api, TXN, newTxnRequest());
   expect([node.linearized, node.proposed.length]).toEqual([1, 0]);
-  await ask(api, TXN, newTxnRequest({ success: [nested(get("a"))] }));
+  await callUnary(api, TXN, newTxnRequest({ success: [nested(get("a"))] }));
   expect(node.proposed.map(({ kind }) => kind)).toEqual(["txn"]);
 });
 
@@ -111,7 +111,7 @@ test.each([
   ],
 ] as const)("%s is rejected before it is proposed", async (_what, method, request, error) => {
   const { api, node } = openApi();
-  expect(await refusalOf(ask(api, method as typeof RANGE, request as never))).toBe(
+  expect(await describeRejection(callUnary(api, method as typeof RANGE, request as never))).toBe(
     `${error.code} ${error.message}`,
   );
   expect([node.proposed.length, node.linearized]).toEqual([0, 0]);
@@ -119,20 +119,22 @@ test.each([
 
 test("a transaction that reads a future or compacted revision is rejected before it is proposed", async () => {
   const { api, node } = openApi();
-  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
   const future = newTxnRequest({ success: [put("b"), get("a", 10)] });
-  expect(await refusalOf(ask(api, TXN, future))).toContain(
+  expect(await describeRejection(callUnary(api, TXN, future))).toContain(
     "11 etcdserver: mvcc: required revision is a future",
   );
-  await ask(api, COMPACT, newCompactionRequest({ revision: 2 }));
+  await callUnary(api, COMPACT, newCompactionRequest({ revision: 2 }));
   const compacted = newTxnRequest({ success: [put("b"), get("a", 1)] });
-  expect(await refusalOf(ask(api, TXN, compacted))).toContain("required revision has been compacted");
+  expect(await describeRejection(callUnary(api, TXN, compacted))).toContain(
+    "required revision has been compacted",
+  );
   expect(node.proposed.filter(({ kind }) => kind === "txn")).toEqual([]);
-  expect(await valueOf(api, "b")).toBeUndefined();
+  expect(await getValue(api, "b")).toBeUndefined();
   // The same read is accepted if it is in the branch that is not taken.
   const compare = [newCompare({ key: bytes("a"), target: CompareTarget.version, version: 5 })];
-  await ask(api, TXN, newTxnRequest({ compare, success: [get("a", 10)], failure: [put("b", "2")] }));
-  expect(await valueOf(api, "b")).toBe("2");
+  await callUnary(api, TXN, newTxnRequest({ compare, success: [get("a", 10)], failure: [put("b", "2")] }));
+  expect(await getValue(api, "b")).toBe("2");
 });
 
 test("a member that is behind catches up before it rejects a future revision", async () => {
@@ -140,32 +142,32 @@ test("a member that is behind catches up before it rejects a future revision", a
   node.catchUp = () => {
     node.applyNow("put", newPutRequest({ key: bytes("a"), value: bytes("1") }));
   };
-  const { responses } = await ask(api, TXN, newTxnRequest({ success: [get("a", 2), put("b")] }));
+  const { responses } = await callUnary(api, TXN, newTxnRequest({ success: [get("a", 2), put("b")] }));
   expect(responses[0]?.responseRange?.count).toBe(1);
 });
 
 test("a put over the quota is rejected and raises the NOSPACE alarm", async () => {
   const { api, node } = openApi({ quotaBytes: 2000 });
-  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(1000) }));
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(1000) }));
   const error = `${RPC_ERRORS.noSpace.code} ${RPC_ERRORS.noSpace.message}`;
   const large = newPutRequest({ key: bytes("a"), value: new Uint8Array(1000) });
-  expect(await refusalOf(ask(api, PUT, large))).toBe(error);
+  expect(await describeRejection(callUnary(api, PUT, large))).toBe(error);
   expect(node.proposed.map(({ kind }) => kind)).toEqual(["put", "alarm"]);
   expect(node.machine.alarms.get(0)).toEqual([{ memberId: node.memberId, alarm: 1 }]);
   // During the alarm, even a put that would fit is rejected.
-  expect(await refusalOf(ask(api, PUT, newPutRequest({ key: bytes("b") })))).toBe(error);
-  await ask(api, DELETE, newDeleteRangeRequest({ key: bytes("a") }));
+  expect(await describeRejection(callUnary(api, PUT, newPutRequest({ key: bytes("b") })))).toBe(error);
+  await callUnary(api, DELETE, newDeleteRangeRequest({ key: bytes("a") }));
 });
 
 test("a physical compaction is answered only after it has finished", async () => {
   const { api, node } = openApi();
   for (const value of ["1", "2", "3"])
-    await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes(value) }));
-  await ask(api, COMPACT, newCompactionRequest({ revision: 3 }));
-  const { header } = await ask(api, COMPACT, newCompactionRequest({ revision: 4, physical: true }));
+    await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes(value) }));
+  await callUnary(api, COMPACT, newCompactionRequest({ revision: 3 }));
+  const { header } = await callUnary(api, COMPACT, newCompactionRequest({ revision: 4, physical: true }));
   expect(header?.revision).toBe(4);
   expect(node.machine.kv.finishedCompactRevision).toBe(4);
-  expect(await refusalOf(ask(api, COMPACT, newCompactionRequest({ revision: 4 })))).toContain(
+  expect(await describeRejection(callUnary(api, COMPACT, newCompactionRequest({ revision: 4 })))).toContain(
     "has been compacted",
   );
 });
@@ -176,13 +178,13 @@ test("a long range is read in slices at one revision, while writes continue", as
   for (let at = 0; at < keys; at += 1)
     node.machine.kv.put(newPutRequest({ key: bytes(`k${String(at).padStart(5, "0")}`), value: bytes("1") }));
   const request = newRangeRequest({ key: bytes("k"), rangeEnd: bytes("l") });
-  const reading = ask(api, RANGE, request);
-  await ask(api, DELETE, newDeleteRangeRequest({ key: bytes("k29999") }));
+  const reading = callUnary(api, RANGE, request);
+  await callUnary(api, DELETE, newDeleteRangeRequest({ key: bytes("k29999") }));
   const { kvs, count } = await reading;
   expect([kvs.length, count]).toEqual([keys, keys]);
   // A cancelled call stops reading.
   const call = new TestCall(RANGE.path);
-  const lost = ask(api, RANGE, request, call);
+  const lost = callUnary(api, RANGE, request, call);
   call.cancel();
   await expect(lost).rejects.toThrow("context canceled");
 });
@@ -201,12 +203,12 @@ test("a short read is answered before the long reads that began a turn earlier",
   const order: string[] = [];
   const requestRange = newRangeRequest(ALL_KEYS);
   const long = [
-    ask(api, RANGE, requestRange),
-    ask(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange })] })),
-    ask(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange }), put("z")] })),
+    callUnary(api, RANGE, requestRange),
+    callUnary(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange })] })),
+    callUnary(api, TXN, newTxnRequest({ success: [newRequestOp({ requestRange }), put("z")] })),
   ].map((answer) => answer.then(() => order.push("long")));
-  await turns(1);
-  await valueOf(api, "k1");
+  await waitTurns(1);
+  await getValue(api, "k1");
   order.push("short");
   await Promise.all(long);
   expect(order).toEqual(["short", "long", "long", "long"]);
@@ -215,8 +217,8 @@ test("a short read is answered before the long reads that began a turn earlier",
 test("a long deletion returns all previous values, even if a compaction follows at once", async () => {
   const { api, node } = openWithKeys(30_000);
   const { kv } = node.machine;
-  const deleting = ask(api, DELETE, newDeleteRangeRequest({ ...ALL_KEYS, prevKv: true }));
-  while (kv.keyCount > 0) await turns(1);
+  const deleting = callUnary(api, DELETE, newDeleteRangeRequest({ ...ALL_KEYS, prevKv: true }));
+  while (kv.keyCount > 0) await waitTurns(1);
   kv.compact(kv.revision);
   for (let at = 0; at < 100; at += 1) kv.compactSlice();
   expect((await deleting).prevKvs).toHaveLength(30_000);
@@ -231,8 +233,8 @@ test("a slow read-only transaction delays a compaction for a minute at most", as
   onTestFinished(() => void vi.useRealTimers());
   const holds = vi.spyOn(kv, "hold");
   const read = newRequestOp({ requestRange: newRangeRequest({ ...ALL_KEYS, keysOnly: true }) });
-  const reading = refusalOf(ask(api, TXN, newTxnRequest({ success: [read, read, read] })));
-  while (holds.mock.calls.length === 0) await turns(1);
+  const reading = describeRejection(callUnary(api, TXN, newTxnRequest({ success: [read, read, read] })));
+  while (holds.mock.calls.length === 0) await waitTurns(1);
   kv.compact(kv.revision);
   vi.advanceTimersByTime(60_000);
   for (let at = 0; at < 100; at += 1) kv.compactSlice();
@@ -243,9 +245,9 @@ test("a slow read-only transaction delays a compaction for a minute at most", as
 test("a transaction may compare more than 10,000 values only if it does not write", async () => {
   const { api } = openWithKeys(10_001);
   const compare = [newCompare({ ...ALL_KEYS, target: CompareTarget.value })];
-  expect((await ask(api, TXN, newTxnRequest({ compare }))).succeeded).toBe(true);
-  const writing = ask(api, TXN, newTxnRequest({ compare, success: [put("z")] }));
-  expect(await refusalOf(writing)).toContain("cover too many keys");
+  expect((await callUnary(api, TXN, newTxnRequest({ compare }))).succeeded).toBe(true);
+  const writing = callUnary(api, TXN, newTxnRequest({ compare, success: [put("z")] }));
+  expect(await describeRejection(writing)).toContain("cover too many keys");
 });
 
 const comparing = (count: number, compare: Partial<Compare>): TxnRequest =>
@@ -254,28 +256,32 @@ const comparing = (count: number, compare: Partial<Compare>): TxnRequest =>
 test("deleted keys count towards the limit on conditions until they are compacted", async () => {
   const { api, node } = openWithKeys(2000);
   const { kv } = node.machine;
-  await ask(api, DELETE, newDeleteRangeRequest(ALL_KEYS));
-  expect(await refusalOf(ask(api, TXN, comparing(128, ALL_KEYS)))).toContain("cover too many keys");
-  await ask(api, PUT, newPutRequest({ key: bytes("a") }));
+  await callUnary(api, DELETE, newDeleteRangeRequest(ALL_KEYS));
+  expect(await describeRejection(callUnary(api, TXN, comparing(128, ALL_KEYS)))).toContain(
+    "cover too many keys",
+  );
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a") }));
   kv.compact(kv.revision);
   while (kv.compactSlice());
-  expect((await ask(api, TXN, comparing(128, ALL_KEYS))).responses).toBeDefined();
+  expect((await callUnary(api, TXN, comparing(128, ALL_KEYS))).responses).toBeDefined();
 });
 
 test("a transaction that writes may compare 64 MiB of stored values at most", async () => {
   const { api } = openApi();
   const compare = { key: bytes("a"), target: CompareTarget.lease };
-  await ask(api, PUT, newPutRequest({ key: compare.key, value: new Uint8Array(2 ** 20) }));
-  expect((await ask(api, TXN, comparing(63, compare))).succeeded).toBe(true);
-  expect(await refusalOf(ask(api, TXN, comparing(64, compare)))).toContain("cover too many keys");
+  await callUnary(api, PUT, newPutRequest({ key: compare.key, value: new Uint8Array(2 ** 20) }));
+  expect((await callUnary(api, TXN, comparing(63, compare))).succeeded).toBe(true);
+  expect(await describeRejection(callUnary(api, TXN, comparing(64, compare)))).toContain(
+    "cover too many keys",
+  );
 });
 
 test("conditions are also limited for keys that appear after their transaction has arrived", async () => {
   const { api, node } = openApi();
   const inner = newRequestOp({ requestTxn: newTxnRequest({ compare: comparing(60, ALL_KEYS).compare }) });
   const many = newTxnRequest({ success: [put("z"), ...Array.from({ length: 60 }, () => inner)] });
-  expect(await refusalOf(ask(api, TXN, many))).toContain("cover too many keys");
-  const waiting = refusalOf(ask(api, TXN, comparing(128, ALL_KEYS)));
+  expect(await describeRejection(callUnary(api, TXN, many))).toContain("cover too many keys");
+  const waiting = describeRejection(callUnary(api, TXN, comparing(128, ALL_KEYS)));
   for (let at = 0; at < 2000; at++) node.machine.kv.put(newPutRequest({ key: bytes(`k${at}`) }));
   expect(await waiting).toContain("cover too many keys");
 });
@@ -283,26 +289,26 @@ test("conditions are also limited for keys that appear after their transaction h
 test("a KV request without permission, even a nested one, is rejected before it is proposed", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   const before = node.proposed.length;
   const denied = `${RPC_ERRORS.permissionDenied.code} ${RPC_ERRORS.permissionDenied.message}`;
-  for (const asking of [
-    () => ask(api, PUT, newPutRequest({ key: bytes("z") }), alice()),
-    () => ask(api, RANGE, newRangeRequest({ key: bytes("z") }), alice()),
-    () => ask(api, TXN, newTxnRequest({ success: [get("z")] }), alice()),
-    () => ask(api, TXN, newTxnRequest({ success: [put("a"), get("z")] }), alice()),
-    () => ask(api, TXN, newTxnRequest({ success: [nested(put("z"))] }), alice()),
-    () => ask(api, TXN, newTxnRequest({ success: [nested(get("z"))] }), alice()),
+  for (const pending of [
+    () => callUnary(api, PUT, newPutRequest({ key: bytes("z") }), alice()),
+    () => callUnary(api, RANGE, newRangeRequest({ key: bytes("z") }), alice()),
+    () => callUnary(api, TXN, newTxnRequest({ success: [get("z")] }), alice()),
+    () => callUnary(api, TXN, newTxnRequest({ success: [put("a"), get("z")] }), alice()),
+    () => callUnary(api, TXN, newTxnRequest({ success: [nested(put("z"))] }), alice()),
+    () => callUnary(api, TXN, newTxnRequest({ success: [nested(get("z"))] }), alice()),
   ])
-    expect(await refusalOf(asking())).toBe(denied);
+    expect(await describeRejection(pending())).toBe(denied);
   expect(node.proposed.length).toBe(before);
-  await ask(api, TXN, newTxnRequest({ success: [nested(put("a", "1"))] }), alice());
-  expect(await valueOf(api, "a", alice())).toBe("1");
+  await callUnary(api, TXN, newTxnRequest({ success: [nested(put("a", "1"))] }), alice());
+  expect(await getValue(api, "a", alice())).toBe("1");
   expect(node.proposed.at(-1)?.caller).toEqual({
     username: "alice",
     authRevision: node.machine.auth.revision,
   });
-  expect(await refusalOf(ask(api, PUT, newPutRequest({ key: bytes("a") })))).toBe(
+  expect(await describeRejection(callUnary(api, PUT, newPutRequest({ key: bytes("a") })))).toBe(
     `${RPC_ERRORS.userEmpty.code} ${RPC_ERRORS.userEmpty.message}`,
   );
 });
@@ -310,24 +316,24 @@ test("a KV request without permission, even a nested one, is rejected before it 
 test("a lagging member catches up before it denies a request or allows a nested transaction", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   const call = alice();
   node.catchUp = () => {
-    const root = node.machine.auth.callerNamed("root");
+    const root = node.machine.auth.createCaller("root");
     const perm = { permType: 2, key: bytes("z"), rangeEnd: bytes("") };
     node.applyNow("authRoleGrantPermission", { name: "ofA", perm }, root);
   };
-  await ask(api, PUT, newPutRequest({ key: bytes("z"), value: bytes("1") }), call);
+  await callUnary(api, PUT, newPutRequest({ key: bytes("z"), value: bytes("1") }), call);
   node.catchUp = () => {
-    const root = node.machine.auth.callerNamed("root");
+    const root = node.machine.auth.createCaller("root");
     const given = { role: "ofA", key: bytes("z"), rangeEnd: bytes("") };
     node.applyNow("authRoleRevokePermission", given, root);
   };
   const before = node.proposed.length;
-  expect(await refusalOf(ask(api, TXN, newTxnRequest({ success: [nested(put("z"))] }), alice()))).toContain(
-    "permission denied",
-  );
+  expect(
+    await describeRejection(callUnary(api, TXN, newTxnRequest({ success: [nested(put("z"))] }), alice())),
+  ).toContain("permission denied");
   expect(node.proposed.length).toBe(before);
-  const root = await callOf(api, "root", ROOT_PASSWORD);
-  expect(await valueOf(api, "z", root())).toBe("1");
+  const root = await logIn(api, "root", ROOT_PASSWORD);
+  expect(await getValue(api, "z", root())).toBe("1");
 });

@@ -7,48 +7,57 @@ import {
   newPutRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { ask, openStream, refusalOf, type TestCall, type TestStream, turns } from "./support/calls.ts";
+import {
+  callUnary,
+  describeRejection,
+  openStream,
+  type TestCall,
+  type TestStream,
+  waitTurns,
+} from "./support/calls.ts";
 import { GRANT, KEEP_ALIVE, LEASES, PUT, REVOKE, TIME_TO_LIVE } from "./support/methods.ts";
-import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD, text } from "./support/open.ts";
+import { bytes, enableAuth, logIn, openApi, ROOT_PASSWORD, text } from "./support/open.ts";
 
 const renew = (stream: TestStream, id: bigint): void => stream.send(encodeLeaseKeepAliveRequest({ id }));
 
-function said(stream: TestStream): readonly string[] {
-  return stream.written.splice(0).map((answer) => {
-    const { header, id, ttl } = decodeLeaseKeepAliveResponse(answer);
+function takeResponses(stream: TestStream): readonly string[] {
+  return stream.written.splice(0).map((response) => {
+    const { header, id, ttl } = decodeLeaseKeepAliveResponse(response);
     return `${id}: ${ttl} @${header?.revision}`;
   });
 }
 
 test("LeaseGrant generates a missing ID, raises a short TTL to the minimum, and rejects a duplicate ID", async () => {
   const { api } = openApi();
-  const { id, ttl, header } = await ask(api, GRANT, { id: 0n, ttl: 100 });
+  const { id, ttl, header } = await callUnary(api, GRANT, { id: 0n, ttl: 100 });
   expect([id > 0n, ttl, header?.revision]).toEqual([true, 100, 1]);
-  expect((await ask(api, GRANT, { id: 7n, ttl: 1 })).ttl).toBe(2);
-  expect((await ask(api, LEASES, {})).leases).toEqual([{ id: 7n }, { id }]);
-  expect(await refusalOf(ask(api, GRANT, { id: 7n, ttl: 1 }))).toBe("9 etcdserver: lease already exists");
+  expect((await callUnary(api, GRANT, { id: 7n, ttl: 1 })).ttl).toBe(2);
+  expect((await callUnary(api, LEASES, {})).leases).toEqual([{ id: 7n }, { id }]);
+  expect(await describeRejection(callUnary(api, GRANT, { id: 7n, ttl: 1 }))).toBe(
+    "9 etcdserver: lease already exists",
+  );
 });
 
 test("the remaining TTL is reported, with the keys for users who may read them", async () => {
   stopClock();
   const { api } = openApi();
-  await ask(api, GRANT, { id: 7n, ttl: 100 });
-  await ask(api, PUT, newPutRequest({ key: bytes("a"), lease: 7n }));
-  await ask(api, PUT, newPutRequest({ key: bytes("z"), lease: 7n }));
+  await callUnary(api, GRANT, { id: 7n, ttl: 100 });
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), lease: 7n }));
+  await callUnary(api, PUT, newPutRequest({ key: bytes("z"), lease: 7n }));
   vi.advanceTimersByTime(1);
-  const { ttl, grantedTtl, keys, header } = await ask(api, TIME_TO_LIVE, { id: 7n, keys: true });
+  const { ttl, grantedTtl, keys, header } = await callUnary(api, TIME_TO_LIVE, { id: 7n, keys: true });
   expect([ttl, grantedTtl, keys.map(text), header?.revision]).toEqual([99, 100, ["a", "z"], 3]);
-  expect(await ask(api, TIME_TO_LIVE, { id: 8n, keys: true })).toMatchObject({
+  expect(await callUnary(api, TIME_TO_LIVE, { id: 8n, keys: true })).toMatchObject({
     id: 8n,
     ttl: -1,
     grantedTtl: 0,
   });
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
-  expect(await refusalOf(ask(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(denied);
-  expect((await ask(api, TIME_TO_LIVE, { id: 7n, keys: false }, alice())).grantedTtl).toBe(100);
-  expect(await refusalOf(ask(api, REVOKE, { id: 7n }, alice()))).toBe(denied);
+  expect(await describeRejection(callUnary(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(denied);
+  expect((await callUnary(api, TIME_TO_LIVE, { id: 7n, keys: false }, alice())).grantedTtl).toBe(100);
+  expect(await describeRejection(callUnary(api, REVOKE, { id: 7n }, alice()))).toBe(denied);
 });
 
 test("with auth enabled, lease calls need a user, and listing or renewing needs access to the keys", async () => {
@@ -57,31 +66,31 @@ test("with auth enabled, lease calls need a user, and listing or renewing needs 
     [7n, "a"],
     [8n, "z"],
   ] as const) {
-    await ask(api, GRANT, { id, ttl: 100 });
-    await ask(api, PUT, newPutRequest({ key: bytes(key), lease: id }));
+    await callUnary(api, GRANT, { id, ttl: 100 });
+    await callUnary(api, PUT, newPutRequest({ key: bytes(key), lease: id }));
   }
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
-  const root = await callOf(api, "root", ROOT_PASSWORD);
+  const alice = await logIn(api, "alice", "a");
+  const root = await logIn(api, "root", ROOT_PASSWORD);
   const nobody = `3 ${RPC_ERRORS.userEmpty.message}`;
   const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
   const asked = [
-    ask(api, GRANT, { id: 9n, ttl: 100 }),
-    ask(api, REVOKE, { id: 9n }),
-    ask(api, TIME_TO_LIVE, { id: 7n, keys: false }),
-    ask(api, LEASES, {}),
+    callUnary(api, GRANT, { id: 9n, ttl: 100 }),
+    callUnary(api, REVOKE, { id: 9n }),
+    callUnary(api, TIME_TO_LIVE, { id: 7n, keys: false }),
+    callUnary(api, LEASES, {}),
   ];
-  expect(await Promise.all(asked.map(refusalOf))).toEqual(Array(4).fill(nobody));
-  expect(await refusalOf(ask(api, LEASES, {}, alice()))).toBe(denied);
-  expect((await ask(api, LEASES, {}, root())).leases).toHaveLength(2);
+  expect(await Promise.all(asked.map(describeRejection))).toEqual(Array(4).fill(nobody));
+  expect(await describeRejection(callUnary(api, LEASES, {}, alice()))).toBe(denied);
+  expect((await callUnary(api, LEASES, {}, root())).leases).toHaveLength(2);
 
   const renewals = async (call?: TestCall): Promise<readonly unknown[]> => {
     const stream = openStream(api, KEEP_ALIVE, call);
     renew(stream, 7n);
-    await turns();
+    await waitTurns();
     renew(stream, 8n);
-    await turns();
-    return [...said(stream), stream.status instanceof RpcError && stream.status.message];
+    await waitTurns();
+    return [...takeResponses(stream), stream.status instanceof RpcError && stream.status.message];
   };
   expect(await renewals()).toEqual([RPC_ERRORS.userEmpty.message]);
   expect(await renewals(alice())).toEqual(["7: 100 @3", RPC_ERRORS.permissionDenied.message]);
@@ -92,26 +101,26 @@ test("LeaseTimeToLive withholds the keys if permissions change during the call",
   const { api, node } = openApi();
   await enableAuth(api);
   await node.propose("leaseGrant", { id: 7n, ttl: 100 });
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   node.catchUp = () => {
-    node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.callerNamed("root"));
+    node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.createCaller("root"));
   };
-  expect(await refusalOf(ask(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(
+  expect(await describeRejection(callUnary(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(
     `3 ${RPC_ERRORS.authOldRevision.message}`,
   );
 });
 
 test("keep-alives are answered in order, each with the revision at its arrival", async () => {
   const { api, node } = openApi();
-  await ask(api, GRANT, { id: 7n, ttl: 100 });
+  await callUnary(api, GRANT, { id: 7n, ttl: 100 });
   const stream = openStream(api, KEEP_ALIVE);
   renew(stream, 7n);
   renew(stream, 8n);
   node.applyNow("put", newPutRequest({ key: bytes("a") }));
   renew(stream, 7n);
   stream.sendEnd();
-  await turns();
-  expect([said(stream), stream.status]).toEqual([["7: 100 @1", "8: 0 @1", "7: 100 @2"], "ok"]);
+  await waitTurns();
+  expect([takeResponses(stream), stream.status]).toEqual([["7: 100 @1", "8: 0 @1", "7: 100 @2"], "ok"]);
 });
 
 test("a slow keep-alive response delays the later ones on its stream", async () => {
@@ -122,11 +131,11 @@ test("a slow keep-alive response delays the later ones on its stream", async () 
   for (const id of [1n, 2n, 3n]) renew(stream, id);
   later[2]?.();
   later[1]?.();
-  await turns();
-  expect(said(stream)).toEqual([]);
+  await waitTurns();
+  expect(takeResponses(stream)).toEqual([]);
   later[0]?.();
-  await turns();
-  expect(said(stream)).toEqual(["1: 1 @1", "2: 2 @1", "3: 3 @1"]);
+  await waitTurns();
+  expect(takeResponses(stream)).toEqual(["1: 1 @1", "2: 2 @1", "3: 3 @1"]);
 });
 
 test("a keep-alive stream is paused while too many renewals are pending or the client reads slowly", async () => {
@@ -138,26 +147,26 @@ test("a keep-alive stream is paused while too many renewals are pending or the c
   expect([later.length, stream.isPaused]).toEqual([256, true]);
   stream.room = 10;
   for (const settle of later.splice(0)) settle();
-  await turns();
+  await waitTurns();
   expect([stream.written.length, stream.isPaused]).toEqual([10, true]);
   stream.drain();
   expect(stream.written.length).toBe(256);
   for (const settle of later.splice(0)) settle();
-  await turns();
+  await waitTurns();
   expect(stream.written.length).toBe(300);
 });
 
 test("a failed keep-alive ends the stream after the earlier responses", async () => {
   const { api, node } = openApi();
   node.leaseKeepAlive = async (id) => {
-    await turns(1);
+    await waitTurns(1);
     if (id === 2n) throw RPC_ERRORS.notPrimaryLessor;
     return 5;
   };
   const stream = openStream(api, KEEP_ALIVE);
   for (const id of [1n, 2n, 3n]) renew(stream, id);
-  await turns();
-  expect([said(stream), stream.status]).toEqual([["1: 5 @1"], RPC_ERRORS.notPrimaryLessor]);
+  await waitTurns();
+  expect([takeResponses(stream), stream.status]).toEqual([["1: 5 @1"], RPC_ERRORS.notPrimaryLessor]);
   const closed = openStream(api, KEEP_ALIVE);
   api.close();
   expect(closed.status).toBe(RPC_ERRORS.stopped);

@@ -3,7 +3,14 @@ import { createHash } from "node:crypto";
 import { expect, test, vi } from "vitest";
 import { AlarmAction, AlarmType, decodeSnapshotResponse, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "./support/calls.ts";
+import {
+  callUnary,
+  describeRejection,
+  openServerStream,
+  TestCall,
+  type TestStream,
+  waitTurns,
+} from "./support/calls.ts";
 import {
   ALARM,
   DEFRAGMENT,
@@ -15,17 +22,17 @@ import {
   SNAPSHOT,
   STATUS,
 } from "./support/methods.ts";
-import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
+import { bytes, enableAuth, logIn, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
 const NOTHING = new Uint8Array(0);
 
 test("Status reports the member's version, indexes, database size, leader and alarms", async () => {
   const { api, node } = openApi();
-  await ask(api, PUT, newPutRequest({ key: bytes("a") }));
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a") }));
   node.leader = 0n;
-  await ask(api, ALARM, { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace });
+  await callUnary(api, ALARM, { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace });
   node.machine.alarms.activate(0n, AlarmType.corrupt);
-  expect(await ask(api, STATUS, {})).toEqual({
+  expect(await callUnary(api, STATUS, {})).toEqual({
     header: { clusterId: node.clusterId, memberId: node.memberId, revision: 2, raftTerm: 2 },
     version: "3.5.16",
     dbSize: node.dbSize,
@@ -49,7 +56,9 @@ test("Alarm rejects an unknown action or type, which would crash etcd, before it
     { action: 3, memberId: 7n, alarm: AlarmType.nospace },
     { action: -1, memberId: 7n, alarm: AlarmType.nospace },
   ]) {
-    expect(await refusalOf(ask(api, ALARM, request))).toBe(`3 ${RPC_ERRORS.invalidAlarm.message}`);
+    expect(await describeRejection(callUnary(api, ALARM, request))).toBe(
+      `3 ${RPC_ERRORS.invalidAlarm.message}`,
+    );
   }
   expect(node.proposed).toEqual([]);
 });
@@ -57,32 +66,32 @@ test("Alarm rejects an unknown action or type, which would crash etcd, before it
 test("any client may list alarms, but only root may activate or deactivate them", async () => {
   const { api } = openApi();
   const raised = { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace };
-  expect((await ask(api, ALARM, raised)).alarms).toEqual([{ memberId: 7n, alarm: AlarmType.nospace }]);
+  expect((await callUnary(api, ALARM, raised)).alarms).toEqual([{ memberId: 7n, alarm: AlarmType.nospace }]);
   await enableAuth(api);
   const all = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
-  const { alarms, header } = await ask(api, ALARM, all);
+  const { alarms, header } = await callUnary(api, ALARM, all);
   expect([alarms.length, header?.revision]).toEqual([1, 1]);
   const ended = { ...raised, action: AlarmAction.deactivate };
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   for (const request of [raised, ended]) {
-    expect(await refusalOf(ask(api, ALARM, request))).toBe(`3 ${RPC_ERRORS.userEmpty.message}`);
-    expect(await refusalOf(ask(api, ALARM, request, alice()))).toBe(
+    expect(await describeRejection(callUnary(api, ALARM, request))).toBe(`3 ${RPC_ERRORS.userEmpty.message}`);
+    expect(await describeRejection(callUnary(api, ALARM, request, alice()))).toBe(
       `7 ${RPC_ERRORS.permissionDenied.message}`,
     );
   }
-  const root = await callOf(api, "root", ROOT_PASSWORD);
-  expect((await ask(api, ALARM, ended, root())).alarms).toHaveLength(1);
-  expect((await ask(api, ALARM, all)).alarms).toEqual([]);
+  const root = await logIn(api, "root", ROOT_PASSWORD);
+  expect((await callUnary(api, ALARM, ended, root())).alarms).toHaveLength(1);
+  expect((await callUnary(api, ALARM, all)).alarms).toEqual([]);
 });
 
 test("HashKV covers the keys up to a revision, and differs from the database Hash", async () => {
   const { api } = openApi();
-  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
-  const before = await ask(api, HASH_KV, { revision: 0 });
-  await ask(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("2") }));
-  const now = await ask(api, HASH_KV, { revision: 2 });
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
+  const before = await callUnary(api, HASH_KV, { revision: 0 });
+  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("2") }));
+  const now = await callUnary(api, HASH_KV, { revision: 2 });
   expect([now.hash, now.compactRevision, now.header?.revision]).toEqual([before.hash, -1, 3]);
-  const { hash, header } = await ask(api, HASH, {});
+  const { hash, header } = await callUnary(api, HASH, {});
   expect([hash === now.hash, header?.revision]).toEqual([false, 3]);
 });
 
@@ -90,68 +99,72 @@ test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's 
   const { api, node } = openApi();
   const defragment = vi.spyOn(node, "defragment");
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   for (const [call, refusal] of [
     [undefined, "2 auth: user name is empty"],
     [alice, "2 auth: permission denied"],
     [(): TestCall => new TestCall("", { token: "x.1" }), "2 auth: invalid auth token"],
   ] as const) {
-    expect(await refusalOf(ask(api, HASH, {}, call?.()))).toBe(refusal);
-    expect(await refusalOf(ask(api, HASH_KV, { revision: 0 }, call?.()))).toBe(refusal);
-    expect(await refusalOf(ask(api, DEFRAGMENT, {}, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, HASH, {}, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, HASH_KV, { revision: 0 }, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, DEFRAGMENT, {}, call?.()))).toBe(refusal);
     const stream = openServerStream(api, SNAPSHOT, NOTHING, call?.());
-    await turns();
+    await waitTurns();
     expect([stream.status instanceof RpcError && stream.status.message, stream.written.length]).toEqual([
       refusal.slice(2),
       0,
     ]);
   }
-  const root = await callOf(api, "root", ROOT_PASSWORD);
-  expect(await ask(api, DEFRAGMENT, {}, root())).toEqual({ header: undefined });
+  const root = await logIn(api, "root", ROOT_PASSWORD);
+  expect(await callUnary(api, DEFRAGMENT, {}, root())).toEqual({ header: undefined });
   expect(defragment).toHaveBeenCalledOnce();
 });
 
 test("only root may call MoveLeader and Downgrade", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   for (const [call, refusal] of [
     [undefined, `3 ${RPC_ERRORS.userEmpty.message}`],
     [alice, `7 ${RPC_ERRORS.permissionDenied.message}`],
   ] as const) {
-    expect(await refusalOf(ask(api, MOVE_LEADER, { targetId: 7n }, call?.()))).toBe(refusal);
-    expect(await refusalOf(ask(api, DOWNGRADE, { action: 0, version: "3.4" }, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, MOVE_LEADER, { targetId: 7n }, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, DOWNGRADE, { action: 0, version: "3.4" }, call?.()))).toBe(
+      refusal,
+    );
   }
-  const root = await callOf(api, "root", ROOT_PASSWORD);
-  await ask(api, MOVE_LEADER, { targetId: 7n }, root());
+  const root = await logIn(api, "root", ROOT_PASSWORD);
+  await callUnary(api, MOVE_LEADER, { targetId: 7n }, root());
   expect(node.transfers).toEqual([7n]);
-  expect((await ask(api, DOWNGRADE, { action: 0, version: "3.4" }, root())).version).toBe("3.5.0");
+  expect((await callUnary(api, DOWNGRADE, { action: 0, version: "3.4" }, root())).version).toBe("3.5.0");
 });
 
 test("MoveLeader succeeds only on the leader", async () => {
   const { api, node } = openApi();
-  expect(await ask(api, MOVE_LEADER, { targetId: 7n })).toEqual({ header: undefined });
+  expect(await callUnary(api, MOVE_LEADER, { targetId: 7n })).toEqual({ header: undefined });
   expect(node.transfers).toEqual([7n]);
   node.isLeader = false;
-  expect(await refusalOf(ask(api, MOVE_LEADER, { targetId: 7n }))).toBe("9 etcdserver: not leader");
+  expect(await describeRejection(callUnary(api, MOVE_LEADER, { targetId: 7n }))).toBe(
+    "9 etcdserver: not leader",
+  );
 });
 
 test("Downgrade responds with the cluster version", async () => {
   const { api } = openApi();
-  const { version, header } = await ask(api, DOWNGRADE, { action: 0, version: "3.4" });
+  const { version, header } = await callUnary(api, DOWNGRADE, { action: 0, version: "3.4" });
   expect([version, header?.revision]).toEqual(["3.5.0", 1]);
 });
 
 /** Yields chunks of these sizes, with varying bytes. */
-async function* chunksOf(sizes: readonly number[]): AsyncGenerator<Uint8Array, void> {
+async function* generateChunks(sizes: readonly number[]): AsyncGenerator<Uint8Array, void> {
   let next = 0;
   for (const size of sizes) {
-    await turns(1);
+    await waitTurns(1);
     yield Uint8Array.from({ length: size }, () => (next += 7) & 0xff);
   }
 }
 
-async function over(stream: TestStream): Promise<void> {
+async function waitForEnd(stream: TestStream): Promise<void> {
   await expect.poll(() => stream.status).toBeDefined();
 }
 
@@ -159,9 +172,9 @@ test("a snapshot is sent in blobs of 32 KiB, followed by its SHA-256 hash", asyn
   const { api, node } = openApi();
   for (const sizes of [[100_000], [10, 40_000, 1, 65_536, 20_000], [32_768, 32_768], [5]]) {
     const size = sizes.reduce((sum, each) => sum + each);
-    Object.assign(node, { snapshotChunks: chunksOf(sizes), snapshotSize: size });
+    Object.assign(node, { snapshotChunks: generateChunks(sizes), snapshotSize: size });
     const stream = openServerStream(api, SNAPSHOT, NOTHING);
-    await over(stream);
+    await waitForEnd(stream);
     const sent = stream.written.map(decodeSnapshotResponse);
     const blobs = sent.slice(0, -1).map(({ blob }) => Buffer.from(blob));
     const whole = Buffer.concat(blobs);
@@ -186,7 +199,7 @@ test("Snapshot applies back-pressure to a slow reader, and is released when the 
   async function* endless(): AsyncGenerator<Uint8Array, void> {
     try {
       for (;;) {
-        await turns(1);
+        await waitTurns(1);
         yield new Uint8Array(32_768);
       }
     } finally {
@@ -197,12 +210,12 @@ test("Snapshot applies back-pressure to a slow reader, and is released when the 
   const call = new TestCall(SNAPSHOT);
   const stream = openServerStream(api, SNAPSHOT, NOTHING, call);
   stream.room = 3;
-  await turns(20);
+  await waitTurns(20);
   expect([stream.written.length, isOpen]).toEqual([3, true]);
   stream.drain(2);
-  await turns(20);
+  await waitTurns(20);
   expect(stream.written.length).toBe(5);
   call.cancel();
-  await turns(20);
+  await waitTurns(20);
   expect([stream.written.length, isOpen]).toEqual([5, false]);
 });

@@ -8,10 +8,10 @@ import { Reservation } from "#lib/limits/reservation.ts";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { message } from "#test/wire/grpc/support/frames.ts";
-import { NO_ROOM } from "#wire/grpc/when-room.ts";
+import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import { ask, type Method, TestCall } from "./support/calls.ts";
+import { callUnary, type Method, TestCall } from "./support/calls.ts";
 import { TestNode } from "./support/node.ts";
 import { bytes, openApi } from "./support/open.ts";
 import { serveV3 } from "./support/serve.ts";
@@ -40,7 +40,7 @@ function openConnection() {
   const send = async <Q, R>(method: Method<Q, R>, request: Q): Promise<R> => {
     const call = Object.assign(new TestCall(method.path), { reservation: new Reservation(account) });
     try {
-      return await ask(api, method, request, call);
+      return await callUnary(api, method, request, call);
     } finally {
       unread.push(call.reservation);
     }
@@ -48,16 +48,23 @@ function openConnection() {
   const read = (): void => {
     for (const reservation of unread.splice(0)) reservation.release();
   };
-  const readAll = async <T>(answers: readonly Promise<T>[]): Promise<T[]> => {
+  const readAll = async <T>(responses: readonly Promise<T>[]): Promise<T[]> => {
     const reading = setInterval(read, 1);
-    return Promise.all(answers).finally(() => clearInterval(reading));
+    return Promise.all(responses).finally(() => clearInterval(reading));
   };
-  const settled = async (count: number): Promise<void> => {
+  const waitForUnread = async (count: number): Promise<void> => {
     await expect.poll(() => unread.length).toBe(count);
     for (let at = 0; at < 20; at++) await turn();
     expect(unread).toHaveLength(count);
   };
-  return { node, send, read, readAll, settled, megabytes: () => Math.round(budget.room.heldBytes / MB) };
+  return {
+    node,
+    send,
+    read,
+    readAll,
+    waitForUnread,
+    megabytes: () => Math.round(budget.room.heldBytes / MB),
+  };
 }
 
 type Send = ReturnType<typeof openConnection>["send"];
@@ -73,16 +80,16 @@ const REQUESTS: Readonly<Record<string, (send: Send) => Promise<unknown>>> = {
 test.for(Object.entries(REQUESTS))(
   "unread %s make further ones wait, and small calls pass",
   async ([, start]) => {
-    const { node, send, read, readAll, settled, megabytes } = openConnection();
+    const { node, send, read, readAll, waitForUnread, megabytes } = openConnection();
     store(node, KEY, MB);
     node.applyNow("leaseGrant", { id: 1n, ttl: 100 });
     node.applyNow("put", rpc.newPutRequest({ key: new Uint8Array(MB).fill(1), lease: 1n }));
-    const answers = Array.from({ length: 12 }, () => start(send));
-    await settled(4);
+    const responses = Array.from({ length: 12 }, () => start(send));
+    await waitForUnread(4);
     expect(megabytes()).toBe(4);
     expect(node.proposed.length).toBeLessThanOrEqual(4);
     await send(KV.Put, rpc.newPutRequest({ key: bytes("small"), value: new Uint8Array(5000) }));
-    await readAll(answers);
+    await readAll(responses);
     read();
     expect(megabytes()).toBe(0);
   },
@@ -91,12 +98,12 @@ test.for(Object.entries(REQUESTS))(
 test.for(["puts with prevKv", "transactions", "nested transactions"])(
   "%s whose value has grown since they were proposed read it only when there is room",
   async (name) => {
-    const { node, send, readAll, settled, megabytes } = openConnection();
+    const { node, send, readAll, waitForUnread, megabytes } = openConnection();
     store(node, KEY, 1);
-    const answers = Array.from({ length: 12 }, async () => REQUESTS[name]?.(send));
+    const responses = Array.from({ length: 12 }, async () => REQUESTS[name]?.(send));
     store(node, KEY, MB);
     const reads = vi.spyOn(node.backend, "getRevision");
-    await settled(4);
+    await waitForUnread(4);
     // A put that keeps its value also reads it.
     expect([node.proposed.length, megabytes(), reads.mock.calls.length]).toEqual([
       12,
@@ -106,15 +113,15 @@ test.for(["puts with prevKv", "transactions", "nested transactions"])(
     node.applyNow("deleteRange", rpc.newDeleteRangeRequest(ALL));
     node.applyNow("compaction", { revision: node.machine.kv.revision, physical: false });
     for (let at = 0; at < 20; at++) node.machine.kv.compactSlice();
-    await readAll(answers);
+    await readAll(responses);
   },
 );
 
 test("a deletion whose previous values need more than 64 MiB is rejected before it deletes", async () => {
   const { api, node } = openApi();
   for (let at = 0; at < 68; at++) store(node, bytes(`a${at}`), MB);
-  const refused = ask(api, KV.DeleteRange, rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }));
-  await expect(refused).rejects.toMatchObject({
+  const rejected = callUnary(api, KV.DeleteRange, rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }));
+  await expect(rejected).rejects.toMatchObject({
     code: Code.resourceExhausted,
     message: expect.stringContaining("in pages"),
   });
@@ -123,7 +130,7 @@ test("a deletion whose previous values need more than 64 MiB is rejected before 
 
 test("a write whose response has grown too large is not answered as if it was rejected", async () => {
   const { api, node } = openApi();
-  const answer = ask(api, KV.Txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
+  const answer = callUnary(api, KV.Txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
   store(node, KEY, MB);
   await expect(answer).rejects.toMatchObject({
     code: Code.unknown,
@@ -204,7 +211,7 @@ test.for([
   const body = await buffer(stream);
   const found = rpc.decodeRangeResponse(new Uint8Array(body.subarray(5)));
   expect([body.readUInt32BE(1), found.count, found.more]).toEqual([body.length - 5, 40, more]);
-  const listOf = (list: typeof kvs): Uint8Array =>
+  const encodeKvs = (list: typeof kvs): Uint8Array =>
     rpc.encodeRangeResponse(rpc.newRangeResponse({ kvs: list }));
-  expect(Buffer.compare(listOf(found.kvs), listOf(kvs))).toBe(0);
+  expect(Buffer.compare(encodeKvs(found.kvs), encodeKvs(kvs))).toBe(0);
 });

@@ -10,8 +10,8 @@ import {
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ask, openServerStream, TestCall, type TestStream, turns } from "./support/calls.ts";
-import { bytes, callOf, enableAuth, openApi, ROOT_PASSWORD } from "./support/open.ts";
+import { callUnary, openServerStream, TestCall, type TestStream, waitTurns } from "./support/calls.ts";
+import { bytes, enableAuth, logIn, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
 const ALL = newRangeRequest({ key: bytes("a"), rangeEnd: bytes("b") });
 
@@ -26,16 +26,16 @@ function withKeys(count: number, valueBytes = 1) {
   const stall = async (call?: TestCall): Promise<TestStream> => {
     const stream = open(ALL, call);
     stream.room = 1;
-    await turns(20);
+    await waitTurns(20);
     expect(stream.written).toHaveLength(1);
     return stream;
   };
   return { api, put, open, stall };
 }
 
-async function partsOf(stream: TestStream): Promise<RangeResponse[]> {
+async function readParts(stream: TestStream): Promise<RangeResponse[]> {
   stream.drain();
-  while (stream.status === undefined) await turns();
+  while (stream.status === undefined) await waitTurns();
   return stream.written.map(
     (message) => KV.RangeStream.decodeResponse(message).rangeResponse ?? RANGE_RESPONSE,
   );
@@ -61,55 +61,55 @@ test("RangeStream's messages add up to the response of Range", async () => {
     { keysOnly: true, revision: 99, limit: -1 },
   ]) {
     const request = { ...ALL, ...more };
-    expect(merged(await partsOf(open(request)))).toEqual(await ask(api, KV.Range, request));
+    expect(merged(await readParts(open(request)))).toEqual(await callUnary(api, KV.Range, request));
   }
 });
 
 test("RangeStream's messages double in size as in etcd, and only the last has a header and a count", async () => {
-  const parts = await partsOf(withKeys(75).open(ALL));
+  const parts = await readParts(withKeys(75).open(ALL));
   expect(parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 40, 5]);
   expect(parts.filter(({ header, count }) => header !== undefined || count > 0)).toEqual(parts.slice(-1));
 });
 
 test("RangeStream ends a message early when values are large", async () => {
-  const parts = await partsOf(withKeys(5, 600_000).open(ALL));
+  const parts = await readParts(withKeys(5, 600_000).open(ALL));
   expect(parts.map(({ kvs }) => kvs.length)).toEqual([2, 2, 1]);
 });
 
 test("RangeStream gives a slow client the starting revision, and fails if that is compacted", async () => {
   const { api, put, stall } = withKeys(40);
-  const before = await ask(api, KV.Range, ALL);
+  const before = await callUnary(api, KV.Range, ALL);
   const first = await stall();
   const second = await stall();
   put("a9");
   put("az");
-  expect(merged(await partsOf(first))).toEqual(before);
-  await ask(api, KV.Compact, { revision: 43, physical: false });
-  expect(await partsOf(second)).toHaveLength(1);
+  expect(merged(await readParts(first))).toEqual(before);
+  await callUnary(api, KV.Compact, { revision: 43, physical: false });
+  expect(await readParts(second)).toHaveLength(1);
   expect(second.status).toBe(RPC_ERRORS.compacted);
 });
 
 test("RangeStream stops sending after the caller's role is revoked", async () => {
   const { api, stall } = withKeys(40);
   await enableAuth(api);
-  const stream = await stall((await callOf(api, "alice", "a"))());
-  await ask(
+  const stream = await stall((await logIn(api, "alice", "a"))());
+  await callUnary(
     api,
     Auth.UserRevokeRole,
     { name: "alice", role: "ofA" },
-    (await callOf(api, "root", ROOT_PASSWORD))(),
+    (await logIn(api, "root", ROOT_PASSWORD))(),
   );
-  expect(await partsOf(stream)).toHaveLength(1);
+  expect(await readParts(stream)).toHaveLength(1);
   expect(stream.status).toBe(RPC_ERRORS.authOldRevision);
 });
 
 test("RangeStream sends nothing while the client's other responses fill its budget", async () => {
   const stream = withKeys(1).open(ALL);
   stream.hasRoom = false;
-  await turns(20);
+  await waitTurns(20);
   expect(stream.written).toEqual([]);
   stream.hasRoom = true;
-  expect(await partsOf(stream)).toHaveLength(1);
+  expect(await readParts(stream)).toHaveLength(1);
 });
 
 test("RangeStream ends when its client cancels or the server stops", async () => {
@@ -117,13 +117,13 @@ test("RangeStream ends when its client cancels or the server stops", async () =>
   const left = await stall();
   const stayed = await stall();
   left.call.cancel();
-  await turns();
+  await waitTurns();
   api.close();
   expect([left.written.length, left.status, stayed.status]).toEqual([1, undefined, RPC_ERRORS.stopped]);
 });
 
 test("RangeStream rejects a sort target without an order", async () => {
   const stream = withKeys(1).open({ ...ALL, sortTarget: SortTarget.value });
-  expect(await partsOf(stream)).toEqual([]);
+  expect(await readParts(stream)).toEqual([]);
   expect(stream.status).toMatchObject({ code: Code.unimplemented });
 });

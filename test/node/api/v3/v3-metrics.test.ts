@@ -11,7 +11,7 @@ import {
   newWatchCreateRequest,
   newWatchRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { ask, openServerStream, openStream, turns } from "./support/calls.ts";
+import { callUnary, openServerStream, openStream, waitTurns } from "./support/calls.ts";
 import {
   COMPACT,
   DEFRAGMENT,
@@ -35,28 +35,28 @@ test("operations, leases, watches and the database have metrics", async () => {
   const createRequest = newWatchCreateRequest({ key });
   stream.send(encodeWatchRequest(newWatchRequest({ createRequest })));
   const put = newPutRequest({ key, value: bytes("123") });
-  await ask(api, PUT, put);
-  await ask(api, RANGE, newRangeRequest({ key }));
-  await ask(api, RANGE, newRangeRequest({ key, rangeEnd: bytes("b") }));
+  await callUnary(api, PUT, put);
+  await callUnary(api, RANGE, newRangeRequest({ key }));
+  await callUnary(api, RANGE, newRangeRequest({ key, rangeEnd: bytes("b") }));
   const success = [
     newRequestOp({ requestPut: put }),
     newRequestOp({ requestRange: newRangeRequest({ key }) }),
   ];
-  await ask(api, TXN, newTxnRequest({ success }));
-  await ask(api, TXN, newTxnRequest({ success: success.slice(0, 1) }));
-  await ask(api, DELETE, newDeleteRangeRequest({ key }));
-  await ask(api, COMPACT, newCompactionRequest({ revision: 3 }));
-  for (const id of [1n, 2n]) await ask(api, GRANT, { id, ttl: 100 });
-  await ask(api, REVOKE, { id: 1n });
+  await callUnary(api, TXN, newTxnRequest({ success }));
+  await callUnary(api, TXN, newTxnRequest({ success: success.slice(0, 1) }));
+  await callUnary(api, DELETE, newDeleteRangeRequest({ key }));
+  await callUnary(api, COMPACT, newCompactionRequest({ revision: 3 }));
+  for (const id of [1n, 2n]) await callUnary(api, GRANT, { id, ttl: 100 });
+  await callUnary(api, REVOKE, { id: 1n });
   node.machine.lessor.renew(2n, performance.now());
-  await ask(api, HASH, {});
-  await ask(api, HASH_KV, { revision: 0 });
-  await ask(api, DEFRAGMENT, {});
+  await callUnary(api, HASH, {});
+  await callUnary(api, HASH_KV, { revision: 0 });
+  await callUnary(api, DEFRAGMENT, {});
   openServerStream(api, SNAPSHOT, new Uint8Array(0));
-  await turns(20);
-  const said = (await registry.metrics()).split("\n");
+  await waitTurns(20);
+  const lines = (await registry.metrics()).split("\n");
   const value = (name: string): number =>
-    Number(said.find((line) => line.startsWith(`${name} `))?.split(" ")[1]);
+    Number(lines.find((line) => line.startsWith(`${name} `))?.split(" ")[1]);
   expect({
     puts: value("etcd_mvcc_put_total"),
     putBytes: value("etcd_debugging_mvcc_total_put_size_in_bytes"),

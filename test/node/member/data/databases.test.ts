@@ -17,7 +17,7 @@ test("a database that was installed during shutdown and never adopted is closed 
   kv.put(newPutRequest({ key }));
   backend.setConsistentIndex(9, 1);
   const view = backend.takeView();
-  const { chunks } = await view.bboltFile();
+  const { chunks } = await view.streamBboltFile();
   await writeFile(join(folder, "0000000000000009.snap.db"), chunks);
   view.close();
   await databases.install(9);

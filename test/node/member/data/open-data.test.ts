@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
 import { createWal } from "#etcd/wal/wal.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { Cluster } from "#node/membership/cluster.ts";
+import { RaftCluster } from "#node/membership/raft-cluster.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { readMembers } from "#node/replica/member-buckets.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
@@ -19,20 +19,20 @@ import { write } from "#test/node/storage/support/key-values.ts";
 import { encodeInternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { put } from "../group.ts";
-import { Lab, neverAsked, newCluster, type Place } from "../running.ts";
+import { failIfBootstrapped, Lab, type MemberSlot, newCluster } from "../running.ts";
 
 let lab: Lab;
-let place: Place;
+let place: MemberSlot;
 beforeEach(async () => {
   lab = new Lab();
-  place = await lab.place("a");
+  place = await lab.reserveSlot("a");
 });
 afterEach(() => lab.end());
 
-const inMember = (name: string): string => join(place.dataDir, "member", name);
+const memberPath = (name: string): string => join(place.dataDir, "member", name);
 
 /** Reads in chunks, because a WAL segment has 64 MB. */
-function checksumOf(path: string): number {
+function computeChecksum(path: string): number {
   const chunk = Buffer.allocUnsafe(256 * 1024);
   const fd = openSync(path, "r");
   let crc = 0;
@@ -43,18 +43,18 @@ function checksumOf(path: string): number {
 }
 
 /** A checksum of each file, except for the empty lock files. */
-function checksums(): Record<string, number> {
+function computeChecksums(): Record<string, number> {
   const paths = readdirSync(lab.dir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && !entry.name.endsWith("lock"))
     .map(({ parentPath, name }) => join(parentPath, name));
-  return Object.fromEntries(paths.map((path) => [path, checksumOf(path)]));
+  return Object.fromEntries(paths.map((path) => [path, computeChecksum(path)]));
 }
 
 /** Starts the member, checks that no file changed, and returns the error message. */
-async function refusal(flags: readonly string[] = []): Promise<string> {
-  const before = checksums();
+async function expectStartToFail(flags: readonly string[] = []): Promise<string> {
+  const before = computeChecksums();
   const message = await lab.start(place, newCluster([place]), flags).then(() => "started", String);
-  expect(checksums()).toEqual(before);
+  expect(computeChecksums()).toEqual(before);
   return message;
 }
 
@@ -62,7 +62,7 @@ const setVersion = (version: string) => ({ ...put(VERSION_KEY, version), id: 1n 
 
 function treeAt(version: string): Uint8Array {
   const store = new TreeStore();
-  new Cluster(1n, store).applyRequest(setVersion(version), 0n);
+  new RaftCluster(1n, store).applyRequest(setVersion(version), 0n);
   return store.save();
 }
 
@@ -77,14 +77,14 @@ async function writeEtcdData({
   databaseIndex?: number;
 } = {}): Promise<void> {
   const mark = { index: 10, term: 2, confState: { ...EMPTY_CONF_STATE, voters: [1n] } };
-  const snapshots = await SnapshotFolder.open(inMember("snap"), silentLogger);
+  const snapshots = await SnapshotFolder.open(memberPath("snap"), silentLogger);
   await snapshots.save({ ...mark, data: tree });
-  await writeBbolt(inMember("snap/db"), (backend) => {
+  await writeBbolt(memberPath("snap/db"), (backend) => {
     write(backend, 2, 0);
     backend.setConsistentIndex(databaseIndex, 2);
   });
   const wal = await createWal(
-    { directory: inMember("wal"), logger: silentLogger },
+    { directory: memberPath("wal"), logger: silentLogger },
     { nodeId: 1n, clusterId: 1n },
   );
   await wal.mark(mark);
@@ -102,30 +102,30 @@ test.each([
   ],
 ])("rejects data of a newer etcd, with the version in %s", async (_, data) => {
   await writeEtcdData(data);
-  expect(await refusal(["--force-new-cluster", "--cluster-version=3.5"])).toMatch(
+  expect(await expectStartToFail(["--force-new-cluster", "--cluster-version=3.5"])).toMatch(
     /invalid downgrade.*3\.[67]\.0.*etcdctl downgrade enable/,
   );
 });
 
 test("rejects etcd data with an unreadable v2 store", async () => {
   await writeEtcdData({ tree: Buffer.from("{") });
-  expect(await refusal()).toMatch(/snapshot/);
+  expect(await expectStartToFail()).toMatch(/snapshot/);
 });
 
 test("rejects an etcd database that is older than the snapshot", async () => {
   await writeEtcdData({ databaseIndex: 9 });
-  expect(await refusal()).toMatch(/does not match with snapshot/);
+  expect(await expectStartToFail()).toMatch(/does not match with snapshot/);
 });
 
 test("rejects an etcd database without its log", async () => {
   await writeEtcdData();
-  rmSync(inMember("wal"), { recursive: true });
-  expect(await refusal()).toMatch(/its log is missing/);
+  rmSync(memberPath("wal"), { recursive: true });
+  expect(await expectStartToFail()).toMatch(/its log is missing/);
 });
 
 test("does not import an etcd database if the metrics port is in use", async () => {
   await writeEtcdData();
-  const before = checksums();
+  const before = computeChecksums();
   const urls = ["listen-peer", "listen-client", "advertise-client"].map(
     (name) => `--${name}-urls=http://127.0.0.1:0`,
   );
@@ -136,7 +136,7 @@ test("does not import an etcd database if the metrics port is in use", async () 
     `--listen-metrics-urls=${place.peerUrl}`,
   ]);
   expect(stderr).toContain("cannot listen on --listen-metrics-urls");
-  expect(checksums()).toEqual(before);
+  expect(computeChecksums()).toEqual(before);
 });
 
 test("a member does not replay an old --wal-dir over a restored snapshot", async () => {
@@ -146,20 +146,22 @@ test("a member does not replay an old --wal-dir over a restored snapshot", async
   const node = await lab.start(place, newCluster([place]), ["--wal-dir", oldLog]);
   await node.ready;
   await node.stop();
-  await exportSnapshot(inMember("snap"), file);
+  await exportSnapshot(memberPath("snap"), file);
   rmSync(place.dataDir, { recursive: true });
   const { stderr } = await quorate(["ctl", "snapshot", "restore", file, "--data-dir", place.dataDir]);
   expect.soft(stderr).toContain("without --wal-dir");
-  expect(await refusal(["--wal-dir", oldLog])).toMatch(
+  expect(await expectStartToFail(["--wal-dir", oldLog])).toMatch(
     /both .*member\/wal and .*old \(--wal-dir\) hold a log/,
   );
 
-  renameSync(inMember("wal"), newLog);
-  expect(await refusal(["--wal-dir", oldLog])).toMatch(/restored from a snapshot, but the log in .*old/);
+  renameSync(memberPath("wal"), newLog);
+  expect(await expectStartToFail(["--wal-dir", oldLog])).toMatch(
+    /restored from a snapshot, but the log in .*old/,
+  );
 
   // Two paths to the same log must not be mistaken for two logs.
-  symlinkSync(newLog, inMember("wal"));
-  const restored = await lab.start(place, neverAsked, ["--wal-dir", newLog]);
+  symlinkSync(newLog, memberPath("wal"));
+  const restored = await lab.start(place, failIfBootstrapped, ["--wal-dir", newLog]);
   await restored.ready;
   expect(readMembers(restored.v3.node.machine.backend)).toEqual(restored.port.members);
 });

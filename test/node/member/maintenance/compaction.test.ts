@@ -36,7 +36,7 @@ test("a large compaction waits for its own hash, but not for the hash of a later
   runner.begin(hash.promise);
   runner.begin(ENDLESS);
   await vi.runAllTimersAsync();
-  const leftWhenDone = runner.done(9).then(() => work.left);
+  const leftWhenDone = runner.waitUntilDone(9).then(() => work.left);
   expect(work.left).toBe(30);
   hash.resolve();
   await vi.runAllTimersAsync();
@@ -48,7 +48,7 @@ test("a compaction that is stopped while it waits for its hash releases its clie
   const hash = Promise.withResolvers<void>();
   runner.begin(hash.promise);
   await vi.runAllTimersAsync();
-  const done = runner.done(9);
+  const done = runner.waitUntilDone(9);
   runner.stop();
   await done;
   hash.resolve();

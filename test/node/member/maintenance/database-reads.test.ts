@@ -66,10 +66,10 @@ test("a read is rejected if the queue is full, and all queued reads are when the
   const end = Promise.withResolvers<void>();
   const busy = Array.from({ length: AT_ONCE }, () => reads.read(() => end.promise));
   const waiting = Array.from({ length: WAITING_MAX }, () => reads.read(() => Promise.resolve()));
-  const told = Promise.allSettled(waiting);
+  const results = Promise.allSettled(waiting);
   await expect(reads.read(() => Promise.resolve())).rejects.toBe(RPC_ERRORS.tooManyRequests);
   reads.stop();
-  for (const each of await told) expect(each).toEqual({ status: "rejected", reason: RPC_ERRORS.stopped });
+  for (const each of await results) expect(each).toEqual({ status: "rejected", reason: RPC_ERRORS.stopped });
   await expect(reads.read(() => Promise.resolve())).rejects.toBe(RPC_ERRORS.stopped);
   end.resolve();
   await Promise.all(busy);

@@ -15,10 +15,10 @@ test("a compaction's client waits for the hash, but at most half a second", asyn
   const hashes = new KeyspaceHashes(() => machine as unknown as V3Machine, {} as DatabaseReads, silentLogger);
   const released: string[] = [];
 
-  void hashes.compacted(5, -1);
-  void hashes.stored().then(() => released.push("late"));
+  void hashes.onCompacted(5, -1);
+  void hashes.waitUntilStored().then(() => released.push("late"));
   await vi.advanceTimersByTimeAsync(499);
-  void hashes.stored().then(() => released.push("stored"));
+  void hashes.waitUntilStored().then(() => released.push("stored"));
   expect(released).toEqual([]);
   await vi.advanceTimersByTimeAsync(1);
   expect(released).toEqual(["late"]);
@@ -34,9 +34,9 @@ test("after an upgrade, a compaction does not scan the database, and the log ask
   const logger = createLogger("warn", (line) => lines.push(line));
   const hashes = new KeyspaceHashes(() => machine, {} as DatabaseReads, logger);
 
-  await hashes.compacted(5, -1);
+  await hashes.onCompacted(5, -1);
   vi.mocked(isUpgraded).mockReturnValue(true);
-  await hashes.compacted(9, 5);
+  await hashes.onCompacted(9, 5);
 
   expect(takeView).toHaveBeenCalledOnce();
   expect(hashes.compactionHashes).toEqual([{ revision: 5, compactRevision: -1, hash: 7 }]);

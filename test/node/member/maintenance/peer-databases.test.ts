@@ -2,10 +2,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { PeerDatabases } from "#node/member/maintenance/peer-databases.ts";
-import { generationPath } from "#node/storage/generations.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile } from "#node/storage/sqlite-file.ts";
-import { snapFolder } from "#test/node/storage/support/files.ts";
+import { createSnapFolder } from "#test/node/storage/support/files.ts";
 
 test.for([
   ["in place to a peer that accepts SQLite", { accepts: true, deleted: 5 }, { isSqlite: true, views: 1 }],
@@ -16,8 +16,8 @@ test.for([
     { isSqlite: false, views: 0 },
   ],
 ] as const)("a leader sends its database %s", async ([, { accepts, deleted }, expected]) => {
-  const folder = snapFolder();
-  createFile(generationPath(folder, 1));
+  const folder = createSnapFolder();
+  createFile(getGenerationPath(folder, 1));
   const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
   onTestFinished(() => backend.close());
   for (let main = 1; main <= 10; main += 1) backend.putRevision(main, 0, false, new Uint8Array(100_000));

@@ -1,9 +1,16 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MsgAppDecoder, MsgAppEncoder } from "#node/peer/streams/msgapp-stream.ts";
-import { type Entry, type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
+import { type Entry, type Message, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
-import { cut, frameOf, heartbeatOf, isRefusal, refusalOf, take } from "../support/codec.ts";
+import {
+  catchDecodeError,
+  decodeAll,
+  encodeFrame,
+  encodeLinkHeartbeat,
+  isCleanResult,
+  splitIntoChunks,
+} from "../support/codec.ts";
 
 const MIB = 1024 * 1024;
 const LOCAL = 2n;
@@ -16,21 +23,21 @@ function entry(index: number, data = NO_BYTES, term = 3): Entry {
 
 function append(index: number, entries: readonly Entry[], fields: Partial<Message> = {}): Message {
   const { term = 3, logTerm = 3, commit = 0 } = fields;
-  return message(MessageType.app, REMOTE, LOCAL, term, { logTerm, index, entries, commit });
+  return raftMessage(MessageType.app, REMOTE, LOCAL, term, { logTerm, index, entries, commit });
 }
 
-const decoderOf = (): MsgAppDecoder => new MsgAppDecoder(LOCAL, REMOTE, MIB);
+const createDecoder = (): MsgAppDecoder => new MsgAppDecoder(LOCAL, REMOTE, MIB);
 
 test("msgapp sends the first append in full, and only entries and commit index for consecutive ones", () => {
   const encoder = new MsgAppEncoder();
   const first = append(6, [entry(7)]);
-  expect(hex(frameOf(encoder, first))).toBe(`020000000000000026${hex(encodeMessage(first))}`);
-  expect(hex(frameOf(encoder, append(7, [entry(8, Uint8Array.of(0xaa))], { commit: 7 })))).toBe(
+  expect(hex(encodeFrame(encoder, first))).toBe(`020000000000000026${hex(encodeMessage(first))}`);
+  expect(hex(encodeFrame(encoder, append(7, [entry(8, Uint8Array.of(0xaa))], { commit: 7 })))).toBe(
     ["01", "0000000000000001", "0000000000000009", "0800100318082201aa", "0000000000000007"].join(""),
   );
   // This append only advances the commit index.
-  expect(hex(frameOf(encoder, append(8, [], { commit: 8 })))).toBe(`01${"0".repeat(16)}0000000000000008`);
-  expect(hex(heartbeatOf(encoder))).toBe("00");
+  expect(hex(encodeFrame(encoder, append(8, [], { commit: 8 })))).toBe(`01${"0".repeat(16)}0000000000000008`);
+  expect(hex(encodeLinkHeartbeat(encoder))).toBe("00");
 });
 
 test.for([
@@ -39,15 +46,15 @@ test.for([
   ["a change of the log term", append(7, [], { logTerm: 2 })],
 ] as const)("msgapp sends a full message again after %s", ([, m]) => {
   const encoder = new MsgAppEncoder();
-  frameOf(encoder, append(6, [entry(7)]));
-  expect(frameOf(encoder, m)[0]).toBe(2);
+  encodeFrame(encoder, append(6, [entry(7)]));
+  expect(encodeFrame(encoder, m)[0]).toBe(2);
 });
 
 test("msgapp needs no full message for a log's first entry, since both ends start at term 0, index 0", () => {
-  const m = message(MessageType.app, REMOTE, LOCAL, 0, { entries: [entry(1, NO_BYTES, 0)] });
-  const frame = frameOf(new MsgAppEncoder(), m);
+  const m = raftMessage(MessageType.app, REMOTE, LOCAL, 0, { entries: [entry(1, NO_BYTES, 0)] });
+  const frame = encodeFrame(new MsgAppEncoder(), m);
   expect(frame[0]).toBe(1);
-  const decoder = decoderOf();
+  const decoder = createDecoder();
   decoder.push(frame);
   expect(decoder.next()).toEqual(m);
 });
@@ -81,12 +88,12 @@ test("appends survive a round trip through the msgapp stream, however it is chun
   fc.assert(
     fc.property(anyAppends, fc.array(fc.nat(40)), (appends, cuts) => {
       const encoder = new MsgAppEncoder();
-      const frames = appends.flatMap((m) => [frameOf(encoder, m), heartbeatOf(encoder)]);
-      const decoder = decoderOf();
+      const frames = appends.flatMap((m) => [encodeFrame(encoder, m), encodeLinkHeartbeat(encoder)]);
+      const decoder = createDecoder();
       const decoded: Message[] = [];
-      for (const chunk of cut(frames, cuts)) {
+      for (const chunk of splitIntoChunks(frames, cuts)) {
         decoder.push(chunk);
-        decoded.push(...take(decoder));
+        decoded.push(...decodeAll(decoder));
       }
       expect(decoded).toEqual(appends);
     }),
@@ -103,21 +110,21 @@ test.for([
   ["a huge commit index", `01${"0".repeat(16)}ffffffffffffffff`, /commit index/],
   [
     "a message of another type",
-    `02000000000000001e${hex(encodeMessage(message(8, 1n, 2n, 1)))}`,
+    `02000000000000001e${hex(encodeMessage(raftMessage(8, 1n, 2n, 1)))}`,
     /type 8 in an append stream/,
   ],
 ] as const)("the msgapp decoder rejects %s", ([, bytes, why]) => {
-  const decoder = decoderOf();
+  const decoder = createDecoder();
   decoder.push(Buffer.from(bytes, "hex"));
-  expect(() => take(decoder)).toThrow(why);
+  expect(() => decodeAll(decoder)).toThrow(why);
 });
 
 test("the msgapp decoder's size limit applies to all entries of an append together", () => {
   const decoder = new MsgAppDecoder(LOCAL, REMOTE, 100);
   const encoder = new MsgAppEncoder();
-  frameOf(encoder, append(6, [entry(7)]));
-  decoder.push(frameOf(encoder, append(7, [entry(8, new Uint8Array(50)), entry(9, new Uint8Array(50))])));
-  expect(() => take(decoder)).toThrow("exceeds the limit of 100");
+  encodeFrame(encoder, append(6, [entry(7)]));
+  decoder.push(encodeFrame(encoder, append(7, [entry(8, new Uint8Array(50)), entry(9, new Uint8Array(50))])));
+  expect(() => decodeAll(decoder)).toThrow("exceeds the limit of 100");
 });
 
 test("the msgapp decoder decodes, waits or rejects cleanly on random input", () => {
@@ -134,9 +141,9 @@ test("the msgapp decoder decodes, waits or rejects cleanly on random input", () 
     .map((parts) => Uint8Array.from(parts.flat()));
   fc.assert(
     fc.property(anyBytes, (bytes) => {
-      const decoder = decoderOf();
+      const decoder = createDecoder();
       decoder.push(bytes);
-      expect(refusalOf(decoder)).toSatisfy(isRefusal);
+      expect(catchDecodeError(decoder)).toSatisfy(isCleanResult);
     }),
     { numRuns: 5_000 },
   );

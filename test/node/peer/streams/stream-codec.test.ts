@@ -5,20 +5,24 @@ import {
   isLinkHeartbeat,
   LINK_HEARTBEAT,
 } from "#node/peer/streams/stream-codec.ts";
-import { type Entry, MessageType, message, NO_BYTES } from "#raft/message.ts";
+import { type Entry, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
 
 const entry: Entry = { type: 0, term: 0, index: 0, data: NO_BYTES };
-const appendOf = (count: number): Uint8Array =>
-  encodeMessage(message(MessageType.app, 1n, 2n, 1, { entries: Array.from({ length: count }, () => entry) }));
+const encodeAppend = (count: number): Uint8Array =>
+  encodeMessage(
+    raftMessage(MessageType.app, 1n, 2n, 1, { entries: Array.from({ length: count }, () => entry) }),
+  );
 
 test("decodeBounded accepts the maximum number of entries, and rejects one more", () => {
-  expect(decodeBounded(appendOf(ENTRIES_MAX)).entries).toHaveLength(ENTRIES_MAX);
-  expect(() => decodeBounded(appendOf(ENTRIES_MAX + 1))).toThrow("more than 262144 entries in one message");
+  expect(decodeBounded(encodeAppend(ENTRIES_MAX)).entries).toHaveLength(ENTRIES_MAX);
+  expect(() => decodeBounded(encodeAppend(ENTRIES_MAX + 1))).toThrow(
+    "more than 262144 entries in one message",
+  );
 });
 
 test("decodeBounded rejects a snapshot with an oversized configuration", () => {
-  const snapshotOf = (voters: number): Uint8Array => {
+  const encodeSnapshotMessage = (voters: number): Uint8Array => {
     const confState = {
       voters: Array.from({ length: voters }, (_, at) => BigInt(at + 1)),
       votersOutgoing: [],
@@ -27,14 +31,16 @@ test("decodeBounded rejects a snapshot with an oversized configuration", () => {
       autoLeave: false,
     };
     const snapshot = { index: 1, term: 1, confState, data: new Uint8Array(70_000) };
-    return encodeMessage(message(MessageType.snap, 1n, 2n, 1, { snapshot }));
+    return encodeMessage(raftMessage(MessageType.snap, 1n, 2n, 1, { snapshot }));
   };
-  expect(decodeBounded(snapshotOf(3)).snapshot?.confState.voters).toEqual([1n, 2n, 3n]);
-  expect(() => decodeBounded(snapshotOf(40_000))).toThrow("a configuration of more than 65536 bytes");
+  expect(decodeBounded(encodeSnapshotMessage(3)).snapshot?.confState.voters).toEqual([1n, 2n, 3n]);
+  expect(() => decodeBounded(encodeSnapshotMessage(40_000))).toThrow(
+    "a configuration of more than 65536 bytes",
+  );
 });
 
 test("only a heartbeat without sender and recipient is a link heartbeat", () => {
   expect(isLinkHeartbeat(LINK_HEARTBEAT)).toBe(true);
-  expect(isLinkHeartbeat(message(MessageType.heartbeat, 1n, 2n, 1))).toBe(false);
-  expect(isLinkHeartbeat(message(MessageType.app, 0n, 0n, 0))).toBe(false);
+  expect(isLinkHeartbeat(raftMessage(MessageType.heartbeat, 1n, 2n, 1))).toBe(false);
+  expect(isLinkHeartbeat(raftMessage(MessageType.app, 0n, 0n, 0))).toBe(false);
 });

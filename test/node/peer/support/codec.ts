@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 import { RefusedError } from "#lib/errors.ts";
 import type { StreamDecoder, StreamEncoder } from "#node/peer/streams/stream-codec.ts";
-import { type Entry, type Message, MessageType, message } from "#raft/message.ts";
+import { type Entry, type Message, MessageType, raftMessage } from "#raft/message.ts";
 import { Writer } from "#wire/proto/wire.ts";
 
 const anyId = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
@@ -40,24 +40,24 @@ export const anyMessage = fc
     context: fc.uint8Array({ maxLength: 10 }),
     entries: fc.array(anyEntry, { maxLength: 4 }),
   })
-  .map(({ type, from, to, term, ...fields }) => message(type, from, to, term, fields));
+  .map(({ type, from, to, term, ...fields }) => raftMessage(type, from, to, term, fields));
 
 /** Encodes one message as a frame. */
-export function frameOf(encoder: StreamEncoder, m: Message): Uint8Array {
+export function encodeFrame(encoder: StreamEncoder, m: Message): Uint8Array {
   const out = new Writer();
   encoder.encode(m, out);
   return out.take();
 }
 
 /** Encodes a link heartbeat. */
-export function heartbeatOf(encoder: StreamEncoder): Uint8Array {
+export function encodeLinkHeartbeat(encoder: StreamEncoder): Uint8Array {
   const out = new Writer();
   encoder.heartbeat(out);
   return out.take();
 }
 
 /** Splits the frames' bytes into chunks, cycling through `lengths`. Without any lengths, there is a single chunk. */
-export function cut(frames: readonly Uint8Array[], lengths: readonly number[]): Uint8Array[] {
+export function splitIntoChunks(frames: readonly Uint8Array[], lengths: readonly number[]): Uint8Array[] {
   const bytes = Uint8Array.from(frames.flatMap((frame) => [...frame]));
   const pieces: Uint8Array[] = [];
   for (let at = 0, turn = 0; at < bytes.length; turn += 1) {
@@ -69,16 +69,16 @@ export function cut(frames: readonly Uint8Array[], lengths: readonly number[]): 
 }
 
 /** Decodes all the messages that are complete. */
-export function take(decoder: StreamDecoder): Message[] {
+export function decodeAll(decoder: StreamDecoder): Message[] {
   const messages: Message[] = [];
   for (let m = decoder.next(); m !== undefined; m = decoder.next()) messages.push(m);
   return messages;
 }
 
 /** Returns the decoder's error, or undefined if it needs more input. */
-export function refusalOf(decoder: StreamDecoder): unknown {
+export function catchDecodeError(decoder: StreamDecoder): unknown {
   try {
-    take(decoder);
+    decodeAll(decoder);
     return undefined;
   } catch (error) {
     return error;
@@ -86,4 +86,5 @@ export function refusalOf(decoder: StreamDecoder): unknown {
 }
 
 /** Whether there was no error, or only a rejection of invalid input. Any other error is a bug in the decoder. */
-export const isRefusal = (error: unknown): boolean => error === undefined || error instanceof RefusedError;
+export const isCleanResult = (error: unknown): boolean =>
+  error === undefined || error instanceof RefusedError;

@@ -1,7 +1,7 @@
 /** A minimal member: the Raft core, a log in memory, and the transport on a port of 127.0.0.1. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { type FoundedCluster, foundCluster, foundingEntries } from "#etcd/members/founding.ts";
+import { buildFoundingEntries, type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -9,7 +9,7 @@ import { createPeerHandler } from "#node/peer/peer-handler.ts";
 import type { PeerSink } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { PeerTransport } from "#node/peer/transport.ts";
-import { confChangeIn } from "#raft/conf-entry.ts";
+import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { type Entry, type Message, MessageType, NO_BYTES, type Snapshot } from "#raft/message.ts";
 import { RawNode } from "#raft/raw-node.ts";
@@ -28,7 +28,7 @@ export interface Founder {
 const foundedBy = (founders: readonly Founder[]): FoundedCluster =>
   foundCluster(new Map(founders.map(({ name, peerUrl }) => [name, [peerUrl]])), "etcd-cluster");
 
-async function* piecesOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* streamInPieces(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
     yield await Promise.resolve(bytes.subarray(at, at + PIECE_BYTES));
   }
@@ -72,7 +72,7 @@ export class RaftMember implements PeerSink {
     this.id = self.id;
     this.members = founded.members;
     if (hasFoundingEntries) {
-      this.#storage.append(foundingEntries(founded.members));
+      this.#storage.append(buildFoundingEntries(founded.members));
       this.#storage.setHardState({ term: 1, vote: 0n, commit: founded.members.length });
     }
     this.node = new RawNode({
@@ -131,7 +131,7 @@ export class RaftMember implements PeerSink {
     const ticking = setInterval(() => {
       if (options.isPassive === true && !member.isLeader) return;
       member.node.tick();
-      member.crank();
+      member.processReady();
     }, TICK_MS);
     member.#closers.push(
       () => clearInterval(ticking),
@@ -141,12 +141,12 @@ export class RaftMember implements PeerSink {
         server.close();
       },
     );
-    member.crank();
+    member.processReady();
     return member;
   }
 
   /** Returns the ID of the founder with this name. */
-  idOf(name: string): bigint {
+  getFounderId(name: string): bigint {
     const founder = this.members.find((member) => member.name === name);
     return must(founder, () => `${name} is no founder`).id;
   }
@@ -160,7 +160,7 @@ export class RaftMember implements PeerSink {
   }
 
   /** Handles all pending work of the Raft core. */
-  crank(): void {
+  processReady(): void {
     while (this.node.hasReady()) {
       const ready = this.node.ready();
       this.#send(ready.messages);
@@ -172,7 +172,7 @@ export class RaftMember implements PeerSink {
       this.#storage.append(ready.entries);
       this.#send(ready.messagesAfterSync);
       for (const entry of ready.committed) {
-        const change = confChangeIn(entry);
+        const change = decodeConfChangeEntry(entry);
         if (change === undefined) this.applied.push(entry);
         else this.node.applyConfChange(change);
       }
@@ -182,17 +182,17 @@ export class RaftMember implements PeerSink {
   }
 
   /** Waits until a condition holds, checking it after each `processReady`. */
-  async until(what: string, isTrue: () => boolean, patienceMs = 30_000): Promise<void> {
+  async waitUntil(what: string, isTrue: () => boolean, patienceMs = 30_000): Promise<void> {
     const deadline = AbortSignal.timeout(patienceMs);
     await new Promise<void>((resolve, reject) => {
-      const look = (): void => {
+      const check = (): void => {
         if (isTrue()) resolve();
         else if (deadline.aborted) reject(new Error(`${patienceMs} ms passed without ${what}`));
         else return;
-        this.#watchers.delete(look);
+        this.#watchers.delete(check);
       };
-      this.#watchers.add(look);
-      look();
+      this.#watchers.add(check);
+      check();
     });
   }
 
@@ -204,14 +204,14 @@ export class RaftMember implements PeerSink {
   #send(messages: readonly Message[]): void {
     this.transport.send(messages);
     for (const m of messages) {
-      if (m.type === MessageType.snap) this.transport.sendSnapshot(m, () => piecesOf(this.database));
+      if (m.type === MessageType.snap) this.transport.sendSnapshot(m, () => streamInPieces(this.database));
     }
   }
 
   deliver(m: Message): void {
     this.received.add(m.type);
     this.node.step(m);
-    this.crank();
+    this.processReady();
   }
 
   isRemoved(id: bigint): boolean {
@@ -220,17 +220,17 @@ export class RaftMember implements PeerSink {
 
   reportUnreachable(id: bigint): void {
     this.node.reportUnreachable(id);
-    this.crank();
+    this.processReady();
   }
 
   reportSnapshot(id: bigint, result: "finished" | "failed"): void {
     this.node.reportSnapshot(id, result);
-    this.crank();
+    this.processReady();
   }
 
-  removedSelf(): void {
+  reportSelfRemoved(): void {
     this.isRemovedSelf = true;
-    this.crank();
+    this.processReady();
   }
 
   async saveDatabase(_snapshotIndex: number, body: AsyncIterable<Uint8Array>): Promise<void> {

@@ -13,19 +13,19 @@ export const GOOD: Readonly<Record<string, string>> = {
   "X-Raft-To": "1",
 };
 
-export interface Answer {
+export interface PeerResponse {
   readonly status: number;
   readonly headers: IncomingMessage["headers"];
   readonly body: string;
 }
 
 /** Returns the valid headers, minus the named ones. */
-export function without(...names: readonly string[]): OutgoingHttpHeaders {
+export function headersWithout(...names: readonly string[]): OutgoingHttpHeaders {
   return Object.fromEntries(Object.entries(GOOD).filter(([name]) => !names.includes(name)));
 }
 
 /** Sends a request, and resolves with the response before its body has been read. */
-export async function open(
+export async function openRequest(
   wire: Pick<Wire, "port">,
   method: string,
   path: string,
@@ -41,8 +41,8 @@ export async function open(
   return response;
 }
 
-export async function ask(...args: Parameters<typeof open>): Promise<Answer> {
-  const response = await open(...args);
+export async function sendRequest(...args: Parameters<typeof openRequest>): Promise<PeerResponse> {
+  const response = await openRequest(...args);
   const chunks: Buffer[] = [];
   for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk);
   const { statusCode = 0, headers } = response;

@@ -8,7 +8,7 @@ import type { PeerSink, PeerTransportOptions } from "#node/peer/ports.ts";
 import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { PeerTransport } from "#node/peer/transport.ts";
-import { type Message, MessageType, message, NO_BYTES } from "#raft/message.ts";
+import { type Message, MessageType, NO_BYTES, raftMessage } from "#raft/message.ts";
 
 export const CLUSTER = 0xc1a5n;
 const PATIENCE_MS = 20_000;
@@ -34,7 +34,7 @@ export class Recorder implements PeerSink {
 
   deliver(m: Message): void {
     (m.commit === PROBE ? this.probes : this.delivered).push(m);
-    this.changed();
+    this.notifyWaiters();
   }
 
   isRemoved(id: bigint): boolean {
@@ -43,17 +43,17 @@ export class Recorder implements PeerSink {
 
   reportUnreachable(id: bigint): void {
     this.unreachable.push(id);
-    this.changed();
+    this.notifyWaiters();
   }
 
   reportSnapshot(id: bigint, result: "finished" | "failed"): void {
     this.snapshots.push(`${id} ${result}`);
-    this.changed();
+    this.notifyWaiters();
   }
 
-  removedSelf(): void {
+  reportSelfRemoved(): void {
     this.removedSelfTimes += 1;
-    this.changed();
+    this.notifyWaiters();
   }
 
   async saveDatabase(
@@ -70,25 +70,25 @@ export class Recorder implements PeerSink {
     this.databases.set(snapshotIndex, Buffer.concat(chunks));
   }
 
-  changed(): void {
+  notifyWaiters(): void {
     for (const watch of this.#watchers) watch();
   }
 
   /** Waits until a condition holds, checking it after each recorded call. */
-  async until(what: string, isTrue: () => boolean): Promise<void> {
+  async waitUntil(what: string, isTrue: () => boolean): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new Error(`${PATIENCE_MS} ms passed without ${what}`)),
         PATIENCE_MS,
       );
-      const look = (): void => {
+      const check = (): void => {
         if (!isTrue()) return;
         clearTimeout(timer);
-        this.#watchers.delete(look);
+        this.#watchers.delete(check);
         resolve();
       };
-      this.#watchers.add(look);
-      look();
+      this.#watchers.add(check);
+      check();
     });
   }
 }
@@ -147,13 +147,13 @@ export async function openPair(
   const two = await openWire(2n, options);
   one.transport.addPeer(2n, [two.url]);
   two.transport.addPeer(1n, [one.url]);
-  await connected(one, two);
-  await connected(two, one);
+  await waitForStreams(one, two);
+  await waitForStreams(two, one);
   return [one, two];
 }
 
 /** Waits until messages from `from` arrive over both streams. Before that, messages may overtake each other. */
-export async function connected(from: Wire, to: Wire): Promise<void> {
+export async function waitForStreams(from: Wire, to: Wire): Promise<void> {
   const before = to.sink.probes.length;
   const probe = (): void => {
     const open = from.streams.filter(({ statusCode, destroyed }) => statusCode === 200 && !destroyed);
@@ -161,7 +161,7 @@ export async function connected(from: Wire, to: Wire): Promise<void> {
     from.transport.send([heartbeat(from, to, PROBE), { ...append(from, to, 0), commit: PROBE }]);
   };
   const again = setInterval(probe, 20);
-  await to.sink.until("messages by both streams", () => {
+  await to.sink.waitUntil("messages by both streams", () => {
     const types = to.sink.probes.slice(before).map(({ type }) => type);
     return types.includes(MessageType.heartbeat) && types.includes(MessageType.app);
   });
@@ -169,7 +169,7 @@ export async function connected(from: Wire, to: Wire): Promise<void> {
 }
 
 export function heartbeat(from: Pick<Wire, "id">, to: Pick<Wire, "id">, commit = 0): Message {
-  return message(MessageType.heartbeat, from.id, to.id, 1, { commit });
+  return raftMessage(MessageType.heartbeat, from.id, to.id, 1, { commit });
 }
 
 /** An append of entries after `index`, each of `bytes` bytes. */
@@ -186,7 +186,7 @@ export function append(
     index: index + 1 + at,
     data: bytes === 0 ? NO_BYTES : new Uint8Array(bytes).fill(at),
   }));
-  return message(MessageType.app, from.id, to.id, 1, {
+  return raftMessage(MessageType.app, from.id, to.id, 1, {
     logTerm: index === 0 ? 0 : 1,
     index,
     entries,

@@ -1,16 +1,16 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { goSortedWith } from "#node/state/auth/go-sort.ts";
+import { appendAndSortLikeGo } from "#node/state/auth/go-sort.ts";
 
 /**
  * Sorts the keys, and returns their original positions.
  * @param keys One character per key. The last key is the one that is added to the others.
  */
-function sorted(keys: string): string {
+function sortPositions(keys: string): string {
   const elements = Array.from(keys, (key, place) => ({ key, place }));
   const added = elements.pop();
   if (added === undefined) throw new Error("nothing to add");
-  const list = goSortedWith(elements, added, (a, b) => a.key < b.key);
+  const list = appendAndSortLikeGo(elements, added, (a, b) => a.key < b.key);
   return list.map(({ place }) => place).join(" ");
 }
 
@@ -26,13 +26,13 @@ test.for([
     "0000000000001111111111112223333333333444444444443",
     "0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 31 28 29 30 48 32 33 34 35 36 27 37 39 40 41 42 43 44 45 46 47 38",
   ],
-] as const)("equal elements are reordered as by Go's unstable sort: %s", ([keys, places]) => {
-  expect(sorted(keys)).toBe(places);
+] as const)("equal elements are reordered as by Go's unstable sort: %s", ([keys, positions]) => {
+  expect(sortPositions(keys)).toBe(positions);
 });
 
 test("equal elements keep their order in very short and in long lists", () => {
-  expect(sorted("001110")).toBe("0 1 5 2 3 4");
-  expect(sorted(`${"0".repeat(20)}${"1".repeat(40)}0`)).toBe(
+  expect(sortPositions("001110")).toBe("0 1 5 2 3 4");
+  expect(sortPositions(`${"0".repeat(20)}${"1".repeat(40)}0`)).toBe(
     [...Array.from({ length: 20 }).keys(), 60, ...Array.from({ length: 40 }, (_, at) => 20 + at)].join(" "),
   );
 });
@@ -45,7 +45,7 @@ test("a role's permissions end up in the same order as in etcd, after some fifty
     const [keys = ""] = role.split(" ");
     let grants: readonly number[] = [];
     for (let grant = 0; grant < keys.length; grant += 1)
-      grants = goSortedWith(grants, grant, (a, b) => keys.charAt(a) < keys.charAt(b));
+      grants = appendAndSortLikeGo(grants, grant, (a, b) => keys.charAt(a) < keys.charAt(b));
     expect([keys, ...grants].join(" ")).toBe(role);
   }
 });

@@ -64,10 +64,10 @@ test.each(["RS256", "RS512", "PS384", "ES256", "HS256", "HS512"])(
       .map((part) => JSON.parse(Buffer.from(part, "base64url").toString()));
     expect(header).toEqual({ alg: method, typ: "JWT" });
     expect(claims).toEqual({ username: "alice", revision: 17, exp: expect.any(Number) });
-    expect(await tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 17 });
+    expect(await tokens.resolveToken(token)).toEqual({ username: "alice", authRevision: 17 });
     // The second lookup comes from the cache.
-    expect(tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 17 });
-    await expect(tokens.callerOf(`${token.slice(0, -4)}AAAA`)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+    expect(tokens.resolveToken(token)).toEqual({ username: "alice", authRevision: 17 });
+    await expect(tokens.resolveToken(`${token.slice(0, -4)}AAAA`)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
   },
 );
 
@@ -78,23 +78,24 @@ test("a JWT is valid until it expires, even if it is cached", async () => {
   vi.spyOn(performance, "now").mockImplementation(() => Date.now() - origin);
   const tokens = open("HS256", { ttlMs: 10_000 });
   const token = await tokens.sign("alice", 1);
-  await tokens.callerOf(token);
+  await tokens.resolveToken(token);
   vi.advanceTimersByTime(8000);
-  expect(tokens.callerOf(token)).toEqual({ username: "alice", authRevision: 1 });
+  expect(tokens.resolveToken(token)).toEqual({ username: "alice", authRevision: 1 });
   vi.advanceTimersByTime(3000);
-  await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  await expect(tokens.resolveToken(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
 });
 
 test("a JWT with another algorithm, another key or a malformed structure is rejected", async () => {
   const tokens = open("RS256");
-  const refused = [
+  const rejected = [
     await open("PS256").sign("root", 1),
     await open("ES256").sign("root", 1),
     "",
     "abc.17",
     "a.b.c",
   ];
-  for (const token of refused) await expect(tokens.callerOf(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  for (const token of rejected)
+    await expect(tokens.resolveToken(token)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
 });
 
 test("an RS256 verifier rejects an unsigned JWT and an HS256 JWT forged with its public key", async () => {
@@ -106,9 +107,9 @@ test("an RS256 verifier rejects an unsigned JWT and an HS256 JWT forged with its
     .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
     .join(".");
   const forged = `${head}.${createHmac("sha256", pem(rsa.publicKey, "spki")).update(head).digest("base64url")}`;
-  await expect(tokens.callerOf(forged)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  await expect(tokens.resolveToken(forged)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
   const unsigned = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${head.split(".")[1]}.`;
-  await expect(tokens.callerOf(unsigned)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+  await expect(tokens.resolveToken(unsigned)).rejects.toBe(RPC_ERRORS.invalidAuthToken);
 });
 
 test("a JWT with missing or mistyped claims is rejected", async () => {
@@ -119,7 +120,7 @@ test("a JWT with missing or mistyped claims is rejected", async () => {
       .join(".");
     return `${head}.${createHmac("sha256", "a secret of some bytes, any of them\0").update(head).digest("base64url")}`;
   };
-  expect(await tokens.callerOf(sign({ username: "alice", revision: 3 }))).toEqual({
+  expect(await tokens.resolveToken(sign({ username: "alice", revision: 3 }))).toEqual({
     username: "alice",
     authRevision: 3,
   });
@@ -129,14 +130,14 @@ test("a JWT with missing or mistyped claims is rejected", async () => {
     { revision: 3 },
     {},
   ]) {
-    await expect(tokens.callerOf(sign(claims))).rejects.toBe(RPC_ERRORS.invalidAuthToken);
+    await expect(tokens.resolveToken(sign(claims))).rejects.toBe(RPC_ERRORS.invalidAuthToken);
   }
 });
 
 test("with only a public key, JWTs can be verified but not signed", async () => {
   const signer = open("ES256");
   const verifier = open("ES256", { privateKeyFile: "" });
-  expect(await verifier.callerOf(await signer.sign("alice", 2))).toEqual({
+  expect(await verifier.resolveToken(await signer.sign("alice", 2))).toEqual({
     username: "alice",
     authRevision: 2,
   });
@@ -145,7 +146,7 @@ test("with only a public key, JWTs can be verified but not signed", async () => 
 
 test("with only a private key, JWTs can be signed and verified", async () => {
   const tokens = open("ES256", { publicKeyFile: "" });
-  expect(await tokens.callerOf(await tokens.sign("alice", 2))).toEqual({
+  expect(await tokens.resolveToken(await tokens.sign("alice", 2))).toEqual({
     username: "alice",
     authRevision: 2,
   });

@@ -1,30 +1,30 @@
 import { expect, test } from "vitest";
-import { indexOfToken, SimpleTokens } from "#node/state/auth/simple-tokens.ts";
+import { parseTokenIndex, SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 
 test("a simple token expires one TTL after its last use", () => {
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "a.1", 0);
-  expect(tokens.userOf("a.1", 999)).toBe("alice");
-  expect(tokens.userOf("a.1", 1998)).toBe("alice");
-  expect(tokens.userOf("a.1", 2998)).toBeUndefined();
-  expect(tokens.userOf("b.1", 0)).toBeUndefined();
+  expect(tokens.findUser("a.1", 999)).toBe("alice");
+  expect(tokens.findUser("a.1", 1998)).toBe("alice");
+  expect(tokens.findUser("a.1", 2998)).toBeUndefined();
+  expect(tokens.findUser("b.1", 0)).toBeUndefined();
 });
 
 test("a token TTL of 0 means etcd's default of five minutes", () => {
   const tokens = new SimpleTokens(0);
   tokens.assign("alice", "a.1", 0);
-  expect(tokens.userOf("a.1", 299_999)).toBe("alice");
-  expect(tokens.userOf("a.1", 599_999)).toBeUndefined();
+  expect(tokens.findUser("a.1", 299_999)).toBe("alice");
+  expect(tokens.findUser("a.1", 599_999)).toBeUndefined();
 });
 
 test("expired tokens are evicted when a new token is assigned", () => {
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "a.1", 0);
   tokens.assign("bob", "b.2", 500);
-  tokens.userOf("a.1", 900);
+  tokens.findUser("a.1", 900);
   tokens.assign("carol", "c.3", 1600);
   expect(tokens.size).toBe(2);
-  expect(tokens.userOf("a.1", 1600)).toBe("alice");
+  expect(tokens.findUser("a.1", 1600)).toBe("alice");
 });
 
 test("forgetUser revokes one user's tokens, and forgetAll revokes all tokens", () => {
@@ -33,7 +33,7 @@ test("forgetUser revokes one user's tokens, and forgetAll revokes all tokens", (
   tokens.assign("alice", "a.2", 0);
   tokens.assign("bob", "b.3", 0);
   tokens.forgetUser("alice");
-  expect([tokens.userOf("a.1", 0), tokens.userOf("a.2", 0), tokens.userOf("b.3", 0)]).toEqual([
+  expect([tokens.findUser("a.1", 0), tokens.findUser("a.2", 0), tokens.findUser("b.3", 0)]).toEqual([
     undefined,
     undefined,
     "bob",
@@ -46,17 +46,17 @@ test("the number of tokens is bounded, and the least recently used are evicted",
   const tokens = new SimpleTokens(1000);
   tokens.assign("alice", "kept.0", 0);
   tokens.assign("alice", "gone.0", 0);
-  tokens.userOf("kept.0", 0);
+  tokens.findUser("kept.0", 0);
   for (let index = 2; index <= 100_000; index += 1) tokens.assign("bob", `b.${index}`, 0);
   expect(tokens.size).toBe(100_000);
-  expect(tokens.userOf("gone.0", 0)).toBeUndefined();
-  expect(tokens.userOf("kept.0", 0)).toBe("alice");
+  expect(tokens.findUser("gone.0", 0)).toBeUndefined();
+  expect(tokens.findUser("kept.0", 0)).toBe("alice");
 });
 
-test("indexOfToken parses a token's log index, and rejects malformed tokens", () => {
-  expect(indexOfToken("AbCd.17")).toBe(17);
-  expect(indexOfToken(".0")).toBe(0);
+test("parseTokenIndex parses a token's log index, and rejects malformed tokens", () => {
+  expect(parseTokenIndex("AbCd.17")).toBe(17);
+  expect(parseTokenIndex(".0")).toBe(0);
   for (const none of ["", "abc", "abc.", "abc.x", "abc.-1", "a.b.1", "abc.1 ", "abc.99999999999999999999"]) {
-    expect(indexOfToken(none)).toBeUndefined();
+    expect(parseTokenIndex(none)).toBeUndefined();
   }
 });

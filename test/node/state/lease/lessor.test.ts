@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { Lessor, type LessorOptions } from "#node/state/lease/lessor.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
@@ -9,16 +9,17 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 const OPTIONS: LessorOptions = { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false };
 const CHECKPOINTS: LessorOptions = { ...OPTIONS, checkpointMs: 300_000, isCheckpointKept: true };
 
-const lessorOf = (options = OPTIONS, backend = new MemoryBackend()): Lessor => new Lessor(backend, options);
+const createLessor = (options = OPTIONS, backend = new MemoryBackend()): Lessor =>
+  new Lessor(backend, options);
 
 function primary(options = OPTIONS, backend = new MemoryBackend()): Lessor {
-  const lessor = lessorOf(options, backend);
+  const lessor = createLessor(options, backend);
   lessor.promote(0, 0);
   return lessor;
 }
 
 test("a grant raises a TTL to the minimum, and rejects an excessive TTL or a duplicate or zero id", () => {
-  const lessor = lessorOf();
+  const lessor = createLessor();
   expect(lessor.grant(1n, 60, 0)).toBe(60);
   expect(lessor.grant(2n, 1, 0)).toBe(2);
   expect(lessor.grant(3n, -5, 0)).toBe(2);
@@ -31,14 +32,14 @@ test("a grant raises a TTL to the minimum, and rejects an excessive TTL or a dup
 
 test("leases are stored in etcd's format and survive a restart", () => {
   const backend = new MemoryBackend();
-  const lessor = lessorOf(OPTIONS, backend);
+  const lessor = createLessor(OPTIONS, backend);
   lessor.grant(0x694d_8f1a_2b3c_4d5en, 300, 0);
   lessor.grant(-2n, 5, 0);
-  expect(backend.entries("lease").map(([key, value]) => [hex(bytesOfLatin1(key)), hex(value)])).toEqual([
+  expect(backend.entries("lease").map(([key, value]) => [hex(encodeLatin1(key)), hex(value)])).toEqual([
     ["694d8f1a2b3c4d5e", "08de9af1d9a2e3e3a66910ac02"],
     ["fffffffffffffffe", "08feffffffffffffffff011005"],
   ]);
-  const again = lessorOf({ ...OPTIONS, minTtl: 10 }, backend);
+  const again = createLessor({ ...OPTIONS, minTtl: 10 }, backend);
   expect(runToEnd(again.list())).toEqual([-2n, 0x694d_8f1a_2b3c_4d5en]);
   expect(again.timeToLive(-2n, 0)?.grantedTtl).toBe(10);
   again.revoke(-2n);
@@ -47,25 +48,25 @@ test("leases are stored in etcd's format and survive a restart", () => {
 });
 
 test("a key belongs to the lease that it was attached to last", () => {
-  const lessor = lessorOf();
+  const lessor = createLessor();
   lessor.grant(1n, 60, 0);
   lessor.grant(2n, 60, 0);
   for (const key of ["b", "a\xff", "a"]) lessor.attach(1n, key);
-  expect(lessor.keysOf(1n)?.toSorted()).toEqual(["a", "a\xff", "b"]);
+  expect(lessor.listKeys(1n)?.toSorted()).toEqual(["a", "a\xff", "b"]);
   lessor.attach(2n, "a");
   lessor.detach("b");
   lessor.detach("nobody's");
-  expect(lessor.keysOf(1n)).toEqual(["a\xff"]);
-  expect(lessor.keysOf(2n)).toEqual(["a"]);
-  expect(lessor.keysOf(3n)).toBeUndefined();
+  expect(lessor.listKeys(1n)).toEqual(["a\xff"]);
+  expect(lessor.listKeys(2n)).toEqual(["a"]);
+  expect(lessor.listKeys(3n)).toBeUndefined();
   lessor.revoke(2n);
   // The key's previous lease is revoked, so attach() has nothing to detach it from.
   lessor.attach(1n, "a");
-  expect(lessor.keysOf(1n)?.toSorted()).toEqual(["a", "a\xff"]);
+  expect(lessor.listKeys(1n)?.toSorted()).toEqual(["a", "a\xff"]);
 });
 
 test("a lessor that is not primary neither renews nor expires leases", () => {
-  const lessor = lessorOf();
+  const lessor = createLessor();
   lessor.grant(1n, 2, 0);
   expect(lessor.renew(1n, 0)).toEqual({ type: "notPrimary" });
   expect(lessor.takeExpired(1e12)).toEqual([]);
@@ -133,7 +134,7 @@ test("leases are listed in the order in which they expire", () => {
 });
 
 test("with 1000 or more leases, at most 750 expire per second after a leader change", () => {
-  const lessor = lessorOf();
+  const lessor = createLessor();
   for (let id = 1n; id <= 3000n; id += 1n) lessor.grant(id, 10, 0);
   lessor.promote(0, 0);
   const counts = Array.from({ length: 5 }, (_, second) => {
@@ -145,7 +146,7 @@ test("with 1000 or more leases, at most 750 expire per second after a leader cha
     return count;
   });
   expect(counts).toEqual([0, 750, 750, 750, 750]);
-  const few = lessorOf();
+  const few = createLessor();
   for (let id = 1n; id < 1000n; id += 1n) few.grant(id, 10, 0);
   few.promote(0, 0);
   expect([...few.takeExpired(10_000), ...few.takeExpired(10_000)]).toHaveLength(999);
@@ -211,7 +212,7 @@ test("a checkpoint survives a restart only if checkpoints are persisted", () => 
   ] as const) {
     const backend = new MemoryBackend();
     const options = { ...CHECKPOINTS, isCheckpointKept };
-    const lessor = lessorOf(options, backend);
+    const lessor = createLessor(options, backend);
     lessor.grant(1n, 1000, 0);
     lessor.checkpoint(1n, 700, 0);
     const again = primary(options, backend);
@@ -220,7 +221,7 @@ test("a checkpoint survives a restart only if checkpoints are persisted", () => 
 });
 
 test("a new leader clears its predecessor's checkpoint before it renews the lease", () => {
-  const lessor = lessorOf(CHECKPOINTS);
+  const lessor = createLessor(CHECKPOINTS);
   lessor.grant(1n, 1000, 0);
   lessor.checkpoint(1n, 100, 0);
   lessor.promote(0, 0);
@@ -246,7 +247,7 @@ test("a lease's last checkpoint is taken only once", () => {
 
 test("a checkpoint is persisted on request, even if the options do not persist checkpoints", () => {
   const backend = new MemoryBackend();
-  const lessor = lessorOf(OPTIONS, backend);
+  const lessor = createLessor(OPTIONS, backend);
   lessor.grant(1n, 1000, 0);
   lessor.checkpoint(1n, 700, 0, true);
   expect(primary(OPTIONS, backend).timeToLive(1n, 0)?.ttl).toBe(700);
@@ -296,7 +297,7 @@ test("a lease cannot be renewed from the moment it expires", () => {
 });
 
 test("spreading many leases after a leader change keeps their order, and shortens none", () => {
-  const lessor = lessorOf();
+  const lessor = createLessor();
   lessor.grant(5000n, 60, 0);
   for (let id = 1n; id <= 1000n; id += 1n) lessor.grant(id, 10, 0);
   lessor.grant(5001n, 5, 0);
@@ -312,16 +313,16 @@ test("a lease that is granted again under a revoked id starts without keys or an
   expect([lessor.exists(1n), lessor.size]).toEqual([false, 0]);
   lessor.grant(1n, 60, 0);
   expect([lessor.exists(1n), lessor.size]).toEqual([true, 1]);
-  expect(lessor.keysOf(1n)).toEqual([]);
+  expect(lessor.listKeys(1n)).toEqual([]);
   expect(lessor.takeExpired(59_999)).toEqual([]);
 });
 
 test("attaching a key to an unknown lease detaches it from its old one", () => {
-  const lessor = lessorOf();
+  const lessor = createLessor();
   lessor.grant(1n, 60, 0);
   lessor.attach(1n, "a");
   lessor.attach(2n, "a");
-  expect(lessor.keysOf(1n)).toEqual([]);
+  expect(lessor.listKeys(1n)).toEqual([]);
 });
 
 test("the lessor counts grants, renewals, expiries and revocations", () => {
@@ -347,7 +348,7 @@ test("no lease expires early or is missed, compared with a list of all leases", 
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const lessor = lessorOf({ ...OPTIONS, retryMs: 1 });
+      const lessor = createLessor({ ...OPTIONS, retryMs: 1 });
       const ends = new Map<bigint, { ttl: number; at: number }>();
       let now = 0;
       for (const one of steps) {

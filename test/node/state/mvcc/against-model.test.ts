@@ -8,9 +8,9 @@ test("the keyspace's responses and stored data match a model, across compactions
     fc.property(fc.array(steps, { maxLength: 60, size: "max" }), (list) => {
       const pair = new KeySpacePair();
       for (const step of list) pair.do(step);
-      expect(pair.storedWhenCompacted()).toEqual(pair.modelledWhenCompacted());
+      expect(pair.listStoredAfterCompaction()).toEqual(pair.listModelledAfterCompaction());
       pair.do({ type: "restart" });
-      expect(pair.storedWhenCompacted()).toEqual(pair.modelledWhenCompacted());
+      expect(pair.listStoredAfterCompaction()).toEqual(pair.listModelledAfterCompaction());
     }),
     { numRuns: 400 },
   );

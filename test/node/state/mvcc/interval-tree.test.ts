@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type End, IntervalTree } from "#node/state/mvcc/interval-tree.ts";
+import { type IntervalEnd, IntervalTree } from "#node/state/mvcc/interval-tree.ts";
 
 const key = fc.string({ minLength: 1, maxLength: 2, unit: fc.constantFrom("a", "b", "c", "d") });
 const range = fc.record({ start: key, end: fc.option(key, { nil: undefined }), isDeleted: fc.boolean() });
@@ -9,7 +9,7 @@ test("the interval tree finds the same ranges containing a key as a linear scan"
   fc.assert(
     fc.property(fc.array(range, { maxLength: 60, size: "max" }), fc.array(key), (ranges, keys) => {
       const tree = new IntervalTree<string>();
-      const list = new Map<string, { readonly start: string; readonly end: End }>();
+      const list = new Map<string, { readonly start: string; readonly end: IntervalEnd }>();
       for (const { start, end, isDeleted } of ranges) {
         const name = `${start} to ${end}`;
         if (isDeleted) tree.delete(start, end);

@@ -5,9 +5,9 @@ import { runToEnd, StepMeter } from "#lib/limits/steps.ts";
 import { ALL_CHANGES, type KeyHistory } from "#node/state/mvcc/key-history.ts";
 import { KeyIndex } from "#node/state/mvcc/key-index.ts";
 
-const keyOf = (number: number): string => String(number).padStart(6, "0");
+const formatKey = (number: number): string => String(number).padStart(6, "0");
 
-function keysFrom(index: KeyIndex, start: string, end: string | undefined): string[] {
+function listKeys(index: KeyIndex, start: string, end: string | undefined): string[] {
   const keys: string[] = [];
   index.visit(start, end, ({ key, isLive }) => !isLive || keys.push(key) > 0);
   return keys;
@@ -19,7 +19,7 @@ function put(index: KeyIndex, key: string, main: number): void {
   else index.put(there, main, 0);
 }
 
-const historyOf = (index: KeyIndex, key: string): KeyHistory =>
+const getHistory = (index: KeyIndex, key: string): KeyHistory =>
   must(index.get(key), () => `there is no ${key}`);
 
 /** Compacts the whole index, in slices of at most `most` histories. */
@@ -47,22 +47,23 @@ test("the key index stays sorted and counts correctly under random puts and dele
         const live = new Set<string>();
         let main = 1;
         for (const { number, isDeleted } of changes) {
-          const key = keyOf(number);
+          const key = formatKey(number);
           main += 1;
           if (!isDeleted) put(index, key, main);
-          else if (live.has(key)) index.tombstone(historyOf(index, key), main, 0);
+          else if (live.has(key)) index.addTombstone(getHistory(index, key), main, 0);
           if (isDeleted) live.delete(key);
           else live.add(key);
         }
         const check = (): void => {
           const sorted = [...live].toSorted();
           expect(index.live).toBe(live.size);
-          expect(keysFrom(index, "", undefined)).toEqual(sorted);
+          expect(listKeys(index, "", undefined)).toEqual(sorted);
           for (const { from, to } of ranges) {
-            const end = to === undefined ? undefined : keyOf(to);
-            const inside = sorted.filter((key) => key >= keyOf(from) && (end === undefined || key < end));
-            expect(keysFrom(index, keyOf(from), end)).toEqual(inside);
-            const count = end === undefined || end > keyOf(from) ? index.countLive(keyOf(from), end) : 0;
+            const end = to === undefined ? undefined : formatKey(to);
+            const inside = sorted.filter((key) => key >= formatKey(from) && (end === undefined || key < end));
+            expect(listKeys(index, formatKey(from), end)).toEqual(inside);
+            const count =
+              end === undefined || end > formatKey(from) ? index.countLive(formatKey(from), end) : 0;
             expect(count).toBe(inside.length);
           }
         };
@@ -81,16 +82,16 @@ test.each([1, 100, 10_000])(
   "compactions that thin the index out keep all live keys, with %i histories per slice",
   (historiesMax) => {
     const index = new KeyIndex();
-    let live = Array.from({ length: 2000 }, (_, number) => keyOf(number));
+    let live = Array.from({ length: 2000 }, (_, number) => formatKey(number));
     let main = 1;
     for (const key of live) put(index, key, ++main);
     // From the second round on, neighbouring chunks are small enough to be merged.
     while (live.length > 1) {
       for (const [at, key] of live.entries())
-        if (at % 3 !== 1) index.tombstone(historyOf(index, key), ++main, 0);
+        if (at % 3 !== 1) index.addTombstone(getHistory(index, key), ++main, 0);
       live = live.filter((_, at) => at % 3 === 1);
       compactAll(index, ++main, historiesMax);
-      expect(keysFrom(index, "", undefined)).toEqual(live);
+      expect(listKeys(index, "", undefined)).toEqual(live);
       expect(live.map((key) => index.get(key)?.key)).toEqual(live);
       expect(live.map((key) => index.countLive("", key))).toEqual([...live.keys()]);
       expect(index.countKnown("", undefined)).toBe(live.length);
@@ -100,23 +101,27 @@ test.each([1, 100, 10_000])(
 
 test("keys inserted in order are found and counted in any subrange", () => {
   const index = new KeyIndex();
-  for (let number = 0; number < 2000; number += 1) index.add(keyOf(number), number + 2, 0);
-  expect(keysFrom(index, keyOf(1023), keyOf(1026))).toEqual([keyOf(1023), keyOf(1024), keyOf(1025)]);
-  expect(index.countLive(keyOf(10), keyOf(1990))).toBe(1980);
+  for (let number = 0; number < 2000; number += 1) index.add(formatKey(number), number + 2, 0);
+  expect(listKeys(index, formatKey(1023), formatKey(1026))).toEqual([
+    formatKey(1023),
+    formatKey(1024),
+    formatKey(1025),
+  ]);
+  expect(index.countLive(formatKey(10), formatKey(1990))).toBe(1980);
   expect(index.countLive("", undefined)).toBe(2000);
 });
 
 test("an empty key index lists, counts and compacts nothing", () => {
   const index = new KeyIndex();
-  expect(keysFrom(index, "", undefined)).toEqual([]);
+  expect(listKeys(index, "", undefined)).toEqual([]);
   expect(index.countLive("a", "b")).toBe(0);
   expect(compactAll(index, 10, 1)).toBe(0);
 });
 
 test("compaction skips most keys that have only one revision", () => {
   const index = new KeyIndex();
-  for (let number = 0; number < 1000; number += 1) index.add(keyOf(number), number + 2, 0);
-  put(index, keyOf(500), 2000);
+  for (let number = 0; number < 1000; number += 1) index.add(formatKey(number), number + 2, 0);
+  put(index, formatKey(500), 2000);
   let looks = 0;
   let next: string | undefined = "";
   while (next !== undefined)
@@ -130,34 +135,35 @@ test("compaction skips most keys that have only one revision", () => {
 test("deleting a missing key or adding a revision out of order fails an assertion", () => {
   const index = new KeyIndex();
   index.add("a", 5, 1);
-  const history = historyOf(index, "a");
+  const history = getHistory(index, "a");
   expect(() => index.put(history, 5, 1)).toThrow("revision 5 (2) of a key comes after 5 (2)");
-  index.tombstone(history, 6, 0);
-  expect(() => index.tombstone(history, 7, 0)).toThrow("cannot delete a missing key at revision 7");
+  index.addTombstone(history, 6, 0);
+  expect(() => index.addTombstone(history, 7, 0)).toThrow("cannot delete a missing key at revision 7");
 });
 
 test("a search for live keys passes over runs of deleted ones, which still count as known", () => {
   const index = new KeyIndex();
-  for (let at = 0; at < 10_000; at++) put(index, keyOf(at), 2);
+  for (let at = 0; at < 10_000; at++) put(index, formatKey(at), 2);
   for (let at = 0; at < 10_000; at++)
-    if (at % 5000 !== 7) index.tombstone(historyOf(index, keyOf(at)), 3, at);
+    if (at % 5000 !== 7) index.addTombstone(getHistory(index, formatKey(at)), 3, at);
   const seen: KeyHistory[] = [];
-  index.visit(keyOf(1), keyOf(9000), (history) => seen.push(history) > 0, true);
-  expect(seen.filter(({ isLive }) => isLive).map(({ key }) => key)).toEqual([keyOf(7), keyOf(5007)]);
+  index.visit(formatKey(1), formatKey(9000), (history) => seen.push(history) > 0, true);
+  expect(seen.filter(({ isLive }) => isLive).map(({ key }) => key)).toEqual([formatKey(7), formatKey(5007)]);
   expect(seen.length).toBeLessThan(600);
-  expect([index.countKnown(keyOf(1), keyOf(9000)), index.countKnown(keyOf(300), undefined)]).toEqual([
-    8999, 9700,
-  ]);
+  expect([
+    index.countKnown(formatKey(1), formatKey(9000)),
+    index.countKnown(formatKey(300), undefined),
+  ]).toEqual([8999, 9700]);
 });
 
 test("counts at old revisions are exact in a large index, also in the middle of a revision and when repeated", () => {
   const index = new KeyIndex();
-  for (let number = 0; number < 1000; number += 1) index.add(keyOf(number), 2, number);
-  index.tombstone(historyOf(index, keyOf(300)), 3, 0);
-  index.tombstone(historyOf(index, keyOf(301)), 3, 1);
-  index.add(`${keyOf(600)}+`, 4, 0);
-  index.put(historyOf(index, keyOf(300)), 5, 0);
-  index.add(keyOf(1000), 6, 0);
+  for (let number = 0; number < 1000; number += 1) index.add(formatKey(number), 2, number);
+  index.addTombstone(getHistory(index, formatKey(300)), 3, 0);
+  index.addTombstone(getHistory(index, formatKey(301)), 3, 1);
+  index.add(`${formatKey(600)}+`, 4, 0);
+  index.put(getHistory(index, formatKey(300)), 5, 0);
+  index.add(formatKey(1000), 6, 0);
   const views = [
     { revision: 1, changes: ALL_CHANGES, count: 0 },
     { revision: 2, changes: ALL_CHANGES, count: 1000 },
@@ -172,7 +178,7 @@ test("counts at old revisions are exact in a large index, also in the middle of 
     const count = (start: string, end?: string): number =>
       runToEnd(index.countAt(start, end, view, new StepMeter()));
     expect([count(""), count("")]).toEqual([view.count, view.count]);
-    for (const middle of [keyOf(256), keyOf(301), keyOf(999)])
+    for (const middle of [formatKey(256), formatKey(301), formatKey(999)])
       expect(count("", middle) + count(middle)).toBe(view.count);
   }
 });

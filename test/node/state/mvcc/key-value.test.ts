@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareBytes } from "#lib/bytes/bytes.ts";
-import { indexedFields, keyOf, withoutValue } from "#node/state/mvcc/key-value.ts";
+import { decodeIndexedFields, getStoredKey, withoutValue } from "#node/state/mvcc/key-value.ts";
 import { decodeKeyValue, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300, size: "max" });
@@ -26,21 +26,21 @@ test("withoutValue removes only the value from an encoded KeyValue", () => {
   );
 });
 
-test("keyOf reads the key from an encoded KeyValue", () => {
+test("getStoredKey reads the key from an encoded KeyValue", () => {
   fc.assert(
     fc.property(keyValue, (kv) => {
-      expect([...keyOf(encodeKeyValue(kv))]).toEqual([...kv.key]);
+      expect([...getStoredKey(encodeKeyValue(kv))]).toEqual([...kv.key]);
     }),
   );
-  expect(keyOf(new Uint8Array(0)).length).toBe(0);
+  expect(getStoredKey(new Uint8Array(0)).length).toBe(0);
 });
 
-test("indexedFields reads the key, create revision, version and lease from an encoded KeyValue", () => {
+test("decodeIndexedFields reads the key, create revision, version and lease from an encoded KeyValue", () => {
   const leases = fc.oneof(fc.constant(0n), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }));
   fc.assert(
     fc.property(keyValue, leases, (kv, lease) => {
       const { key, createRevision, version } = kv;
-      expect(indexedFields(encodeKeyValue({ ...kv, lease }))).toEqual({
+      expect(decodeIndexedFields(encodeKeyValue({ ...kv, lease }))).toEqual({
         key: Buffer.from(key).toString("latin1"),
         createRevision,
         version,
@@ -48,10 +48,15 @@ test("indexedFields reads the key, create revision, version and lease from an en
       });
     }),
   );
-  expect(indexedFields(new Uint8Array(0))).toEqual({ key: "", createRevision: 0, version: 0, lease: 0n });
+  expect(decodeIndexedFields(new Uint8Array(0))).toEqual({
+    key: "",
+    createRevision: 0,
+    version: 0,
+    lease: 0n,
+  });
 });
 
-test("indexedFields treats a truncated KeyValue the same as the full decoder", () => {
+test("decodeIndexedFields treats a truncated KeyValue the same as the full decoder", () => {
   fc.assert(
     fc.property(keyValue, fc.nat(), (kv, at) => {
       const stored = encodeKeyValue(kv);
@@ -63,7 +68,7 @@ test("indexedFields treats a truncated KeyValue the same as the full decoder", (
           return String(error);
         }
       };
-      expect(outcome(indexedFields)).toBe(outcome(decodeKeyValue));
+      expect(outcome(decodeIndexedFields)).toBe(outcome(decodeKeyValue));
     }),
   );
 });

@@ -2,16 +2,16 @@ import { describe, expect, test } from "vitest";
 import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { RESPONSE_BYTES_MAX } from "#node/state/mvcc/range-size.ts";
 import { type RangeRequest, type RequestOp, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
-import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
+import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import {
-  compareOf,
-  deleteOf,
+  buildCompare,
+  buildDelete,
+  buildPut,
+  buildRange,
+  buildTxn,
   deleteOp,
-  putOf,
   putOp,
-  rangeOf,
   rangeOp,
-  txnOf,
   txnOp,
 } from "./support/requests.ts";
 
@@ -19,10 +19,10 @@ const UNIT = 100_000;
 
 /** The values of a, b, c and d have 1, 2, 8 and 4 units and were put at revisions 2 to 5. a was deleted at 6. */
 function fill(): KeySpace {
-  const space = filledKeySpace(0);
+  const space = createFilledKeySpace(0);
   for (const [key, units] of Object.entries({ a: 1, b: 2, c: 8, d: 4 }))
-    space.put(putOf(key, "x".repeat(units * UNIT)));
-  space.deleteRange(deleteOf("a"));
+    space.put(buildPut(key, "x".repeat(units * UNIT)));
+  space.deleteRange(buildDelete("a"));
   return space;
 }
 
@@ -30,7 +30,7 @@ const all = (more: Partial<RangeRequest> = {}): RequestOp => rangeOp("\0", "\0",
 
 describe("the estimate of a response's memory", () => {
   const space = fill();
-  const estimate = (op: RequestOp): number => space.responseSize().addOp(op).bytes;
+  const estimate = (op: RequestOp): number => space.startSizeEstimate().addOp(op).bytes;
 
   test.for<[string, RequestOp, number]>([
     ["the value of a single key", rangeOp("b"), 2],
@@ -69,44 +69,51 @@ describe("the estimate of a response's memory", () => {
     ["the previous values of a delete", deleteOp("a", "d", { prevKv: true }), 10],
     [
       "a transaction's success branch if it is larger",
-      txnOp(txnOf([rangeOp("b"), rangeOp("c")], [], [rangeOp("d")])),
+      txnOp(buildTxn([rangeOp("b"), rangeOp("c")], [], [rangeOp("d")])),
       10,
     ],
-    ["a transaction's failure branch if it is larger", txnOp(txnOf([rangeOp("b")], [], [rangeOp("d")])), 4],
-    ["nested transactions", txnOp(txnOf([rangeOp("b"), txnOp(txnOf([], [], [rangeOp("c")]))])), 10],
+    [
+      "a transaction's failure branch if it is larger",
+      txnOp(buildTxn([rangeOp("b")], [], [rangeOp("d")])),
+      4,
+    ],
+    ["nested transactions", txnOp(buildTxn([rangeOp("b"), txnOp(buildTxn([], [], [rangeOp("c")]))])), 10],
   ])("counts %s", ([, op, units]) => {
     expect(Math.floor(estimate(op) / UNIT)).toBe(units);
   });
 
   test("grows with each condition and operation of a transaction, even if it reads nothing", () => {
     const ops = [putOp("x"), putOp("y")];
-    for (const txn of [txnOf(ops), txnOf([], [], ops), txnOf([], [compareOf("x", {})])])
+    for (const txn of [buildTxn(ops), buildTxn([], [], ops), buildTxn([], [buildCompare("x", {})])])
       expect(estimate(txnOp(txn))).toBeGreaterThan(100);
   });
 
   test("counts the values that a transaction saw halfway through its revision", () => {
     const written = fill();
-    written.txn(txnOf([deleteOp("b"), deleteOp("c")]), false);
-    const { bytes } = written.responseSize().addRange(rangeOf("\0", "\0"), { revision: 7, changes: 1 });
+    written.txn(buildTxn([deleteOp("b"), deleteOp("c")]), false);
+    const { bytes } = written
+      .startSizeEstimate()
+      .addRange(buildRange("\0", "\0"), { revision: 7, changes: 1 });
     expect(Math.floor(bytes / UNIT)).toBe(12);
   });
 
   test("exceeds the limit if a transaction reads the same values often enough", () => {
-    const repeated = (times: number): RequestOp => txnOp(txnOf(Array.from({ length: times }, () => all())));
+    const repeated = (times: number): RequestOp =>
+      txnOp(buildTxn(Array.from({ length: times }, () => all())));
     expect(estimate(repeated(40))).toBeLessThan(RESPONSE_BYTES_MAX);
     expect(estimate(repeated(50))).toBeGreaterThan(RESPONSE_BYTES_MAX);
   });
 
   test("is at least the length of the keys for keysOnly", () => {
-    const long = filledKeySpace(0);
-    long.put(putOf("k".repeat(UNIT)));
-    expect(long.responseSize().addOp(all({ keysOnly: true })).bytes).toBeGreaterThan(UNIT);
+    const long = createFilledKeySpace(0);
+    long.put(buildPut("k".repeat(UNIT)));
+    expect(long.startSizeEstimate().addOp(all({ keysOnly: true })).bytes).toBeGreaterThan(UNIT);
   });
 
   test("equals the limit if there are too many keys to visit", () => {
-    const size = filledKeySpace(1000).responseSize();
-    expect(size.addRange(rangeOf(numberedKey(0), "\0")).bytes).toBeLessThan(UNIT);
-    for (let times = 0; times < 100; times += 1) size.addRange(rangeOf(numberedKey(0), "\0"));
+    const size = createFilledKeySpace(1000).startSizeEstimate();
+    expect(size.addRange(buildRange(formatNumberedKey(0), "\0")).bytes).toBeLessThan(UNIT);
+    for (let times = 0; times < 100; times += 1) size.addRange(buildRange(formatNumberedKey(0), "\0"));
     expect(size.bytes).toBe(RESPONSE_BYTES_MAX);
   });
 });

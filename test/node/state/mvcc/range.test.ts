@@ -1,7 +1,7 @@
 /** One test for each rule of ranges. against-model.test.ts checks combinations of the rules against a model. */
 
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
@@ -16,19 +16,19 @@ import {
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
+import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
-import { deleteOf, putOf, putOp, rangeOf, txnOf } from "./support/requests.ts";
+import { buildDelete, buildPut, buildRange, buildTxn, putOp } from "./support/requests.ts";
 
 function keySpace(): KeySpace {
-  return runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set())));
+  return runToEnd(KeySpace.openInSteps(new MemoryBackend(), new PlainLeases(new Set())));
 }
 
 /** Formats a response as `a=1 b=2 of 5 more @7`: the pairs, the count, the `more` flag and the header's revision. */
-function textOf({ kvs, count, more, header }: RangeResponse): string {
+function formatResponse({ kvs, count, more, header }: RangeResponse): string {
   const items = kvs.map((kv) => {
     const { key, value } = "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
-    return `${latin1Of(key)}=${latin1Of(value)}`;
+    return `${decodeLatin1(key)}=${decodeLatin1(value)}`;
   });
   return [...items, "of", String(count), ...(more ? ["more"] : []), `@${header?.revision}`].join(" ");
 }
@@ -45,18 +45,18 @@ function filled(): KeySpace {
     ["c", "2"],
     ["d", "1"],
   ] as const)
-    space.put(putOf(key, value));
-  space.put(putOf("c", "0"));
-  space.deleteRange(deleteOf("a"));
+    space.put(buildPut(key, value));
+  space.put(buildPut("c", "0"));
+  space.deleteRange(buildDelete("a"));
   return space;
 }
 
 const ALL = ["\0", "\0"] as const;
-const ask = (
+const readRange = (
   space: KeySpace,
   more: Partial<RangeRequest> = {},
   [key, end] = ALL as readonly [string, string],
-): string => textOf(space.range(rangeOf(key, end, more)));
+): string => formatResponse(space.range(buildRange(key, end, more)));
 
 describe("a range's bounds", () => {
   const space = filled();
@@ -70,28 +70,28 @@ describe("a range's bounds", () => {
     [["b", "b"], "of 0 @7"],
     [ALL, "b=3 c=0 d=1 of 3 @7"],
   ] as const)("%j gives %j", ([key, end], expected) => {
-    expect(ask(space, {}, [key, end])).toBe(expected);
-    expect(ask(space, { countOnly: true }, [key, end])).toBe(expected.slice(expected.indexOf("of")));
+    expect(readRange(space, {}, [key, end])).toBe(expected);
+    expect(readRange(space, { countOnly: true }, [key, end])).toBe(expected.slice(expected.indexOf("of")));
   });
 });
 
 describe("a range's revision", () => {
   test("0 or less means the current revision, which the header always reports", () => {
     const space = filled();
-    expect(ask(space, { revision: 0 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(ask(space, { revision: -5 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(ask(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
-    expect(ask(space, { revision: 1 })).toBe("of 0 @7");
-    expect(ask(space, { revision: 5, countOnly: true })).toBe("of 4 @7");
+    expect(readRange(space, { revision: 0 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { revision: -5 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
+    expect(readRange(space, { revision: 1 })).toBe("of 0 @7");
+    expect(readRange(space, { revision: 5, countOnly: true })).toBe("of 4 @7");
   });
 
   test("is rejected if it is in the future or below the compact revision", () => {
     const space = filled();
-    expect(() => ask(space, { revision: 8 })).toThrow(RPC_ERRORS.futureRevision);
+    expect(() => readRange(space, { revision: 8 })).toThrow(RPC_ERRORS.futureRevision);
     space.compact(5);
-    expect(() => ask(space, { revision: 4 })).toThrow(RPC_ERRORS.compacted);
-    expect(() => ask(space, { revision: 4 }, ["x", ""])).toThrow(RPC_ERRORS.compacted);
-    expect(ask(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
+    expect(() => readRange(space, { revision: 4 })).toThrow(RPC_ERRORS.compacted);
+    expect(() => readRange(space, { revision: 4 }, ["x", ""])).toThrow(RPC_ERRORS.compacted);
+    expect(readRange(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
   });
 });
 
@@ -99,24 +99,24 @@ describe("a range's limit and filters", () => {
   const space = filled();
 
   test("a limit sets `more`, and the count still includes all keys", () => {
-    expect(ask(space, { limit: 2 })).toBe("b=3 c=0 of 3 more @7");
-    expect(ask(space, { limit: 3 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(ask(space, { limit: -1 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(ask(space, { limit: 1, revision: 5 })).toBe("a=4 of 4 more @7");
+    expect(readRange(space, { limit: 2 })).toBe("b=3 c=0 of 3 more @7");
+    expect(readRange(space, { limit: 3 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { limit: -1 })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { limit: 1, revision: 5 })).toBe("a=4 of 4 more @7");
   });
 
   test("the count is taken before the filters, the limit after them", () => {
-    expect(ask(space, { minModRevision: 5 })).toBe("c=0 d=1 of 3 @7");
-    expect(ask(space, { maxModRevision: 5 })).toBe("b=3 d=1 of 3 @7");
-    expect(ask(space, { minCreateRevision: 4 })).toBe("c=0 d=1 of 3 @7");
-    expect(ask(space, { maxCreateRevision: 4 })).toBe("b=3 c=0 of 3 @7");
-    expect(ask(space, { minModRevision: 5, limit: 1 })).toBe("c=0 of 3 more @7");
-    expect(ask(space, { minModRevision: 6, limit: 1 })).toBe("c=0 of 3 @7");
-    expect(ask(space, { minModRevision: 7 }, ["b", ""])).toBe("of 1 @7");
+    expect(readRange(space, { minModRevision: 5 })).toBe("c=0 d=1 of 3 @7");
+    expect(readRange(space, { maxModRevision: 5 })).toBe("b=3 d=1 of 3 @7");
+    expect(readRange(space, { minCreateRevision: 4 })).toBe("c=0 d=1 of 3 @7");
+    expect(readRange(space, { maxCreateRevision: 4 })).toBe("b=3 c=0 of 3 @7");
+    expect(readRange(space, { minModRevision: 5, limit: 1 })).toBe("c=0 of 3 more @7");
+    expect(readRange(space, { minModRevision: 6, limit: 1 })).toBe("c=0 of 3 @7");
+    expect(readRange(space, { minModRevision: 7 }, ["b", ""])).toBe("of 1 @7");
   });
 
   test("keysOnly omits the value and keeps all other fields", () => {
-    const { kvs } = space.range(rangeOf("c", "", { keysOnly: true }));
+    const { kvs } = space.range(buildRange("c", "", { keysOnly: true }));
     const [kv] = kvs.map((item) => ("encoded" in item ? decodeKeyValue(item.encoded) : item));
     expect(kv).toMatchObject({ createRevision: 4, modRevision: 6, version: 2, lease: 0n });
     expect(kv?.value.length).toBe(0);
@@ -145,13 +145,13 @@ describe("a range's sort order", () => {
       "b=3 of 3 more @7",
     ],
   ])("%s", (_what, request, expected) => {
-    expect(ask(space, request)).toBe(expected);
+    expect(readRange(space, request)).toBe(expected);
   });
 
   test("an unknown sort target is rejected before any other check", () => {
     for (const sortTarget of [-1, 5]) {
-      expect(() => ask(space, { sortTarget, revision: 99 })).toThrow(RPC_ERRORS.invalidSortOption);
-      expect(() => ask(space, { sortTarget, countOnly: true }, ["b", ""])).toThrow(
+      expect(() => readRange(space, { sortTarget, revision: 99 })).toThrow(RPC_ERRORS.invalidSortOption);
+      expect(() => readRange(space, { sortTarget, countOnly: true }, ["b", ""])).toThrow(
         RPC_ERRORS.invalidSortOption,
       );
     }
@@ -160,11 +160,11 @@ describe("a range's sort order", () => {
 
 describe("a range read in slices", () => {
   const COUNT = 25_000;
-  const keyOf = (at: number): string => String(at).padStart(5, "0");
+  const formatKey = (at: number): string => String(at).padStart(5, "0");
 
   function large(): KeySpace {
     const space = keySpace();
-    for (let at = 0; at < COUNT; at += 1) space.put(putOf(keyOf(at), "old"));
+    for (let at = 0; at < COUNT; at += 1) space.put(buildPut(formatKey(at), "old"));
     return space;
   }
 
@@ -178,43 +178,45 @@ describe("a range read in slices", () => {
     ["a filter", { minCreateRevision: 24_000 }],
   ])("with %s matches a single read, despite changes between the slices", (_what, request) => {
     const space = large();
-    for (let at = 0; at < COUNT; at += 200) space.deleteRange(deleteOf(keyOf(at)));
+    for (let at = 0; at < COUNT; at += 200) space.deleteRange(buildDelete(formatKey(at)));
     // This revision's counts replace those that the index has cached for the expected result.
-    const evict = (): unknown => space.range(rangeOf(...ALL, { countOnly: true, revision: 5 }));
-    const expected = space.range(rangeOf(...ALL, request));
+    const evict = (): unknown => space.range(buildRange(...ALL, { countOnly: true, revision: 5 }));
+    const expected = space.range(buildRange(...ALL, request));
     evict();
     const release = space.hold();
-    const found = space.openRange(rangeOf(...ALL, request));
+    const found = space.openRange(buildRange(...ALL, request));
     let count = 0;
     while (found.rest?.next().done === false) {
-      space.put(putOf(keyOf((count * 17) % COUNT), "new"));
-      space.put(putOf(`${keyOf((count * 29) % COUNT)}+`, "new"));
-      space.deleteRange(deleteOf(keyOf(count * 3)));
+      space.put(buildPut(formatKey((count * 17) % COUNT), "new"));
+      space.put(buildPut(`${formatKey((count * 29) % COUNT)}+`, "new"));
+      space.deleteRange(buildDelete(formatKey(count * 3)));
       if (count === 1) space.compact(space.revision);
       space.compactSlice();
       count += 1;
     }
     release();
-    expect(textOf(found)).toBe(textOf(expected));
+    expect(formatResponse(found)).toBe(formatResponse(expected));
     expect(count).toBeGreaterThan(1);
     while (space.compactSlice());
     expect(space.finishedCompactRevision).toBe(space.compactRevision);
   });
 
   test("returns every key once and in order, and tells how much memory its rest needs", () => {
-    const space = filledKeySpace(3000, 100);
-    const found = space.openRange(rangeOf(...ALL));
-    space.deleteRange(deleteOf(...ALL));
-    expect(found.source && space.responseSize().addRange(...found.source).bytes).toBeGreaterThan(3000 * 100);
+    const space = createFilledKeySpace(3000, 100);
+    const found = space.openRange(buildRange(...ALL));
+    space.deleteRange(buildDelete(...ALL));
+    expect(found.source && space.startSizeEstimate().addRange(...found.source).bytes).toBeGreaterThan(
+      3000 * 100,
+    );
     while (found.rest?.next().done === false);
-    const keys = found.kvs.map(({ encoded }) => latin1Of(decodeKeyValue(encoded).key));
-    expect(keys).toEqual(Array.from({ length: 3000 }, (_, at) => numberedKey(at)));
+    const keys = found.kvs.map(({ encoded }) => decodeLatin1(decodeKeyValue(encoded).key));
+    expect(keys).toEqual(Array.from({ length: 3000 }, (_, at) => formatNumberedKey(at)));
   });
 
   test("delays a later compaction until it ends", () => {
     const space = large();
     const release = space.hold();
-    for (let at = 0; at < 3; at += 1) space.put(putOf(keyOf(at), "new"));
+    for (let at = 0; at < 3; at += 1) space.put(buildPut(formatKey(at), "new"));
     space.compact(space.revision);
     for (let at = 0; at < 100; at += 1) expect(space.compactSlice()).toBe(true);
     release();
@@ -225,9 +227,9 @@ describe("a range read in slices", () => {
   test("counts the pages of a list at an old revision without visiting the keys again", () => {
     const space = large();
     const { revision } = space;
-    for (let at = 0; at < COUNT; at += 100) space.deleteRange(deleteOf(keyOf(at)));
+    for (let at = 0; at < COUNT; at += 100) space.deleteRange(buildDelete(formatKey(at)));
     const page = (first: number) => {
-      const found = space.openRange(rangeOf(keyOf(first), "\0", { limit: 10, revision }));
+      const found = space.openRange(buildRange(formatKey(first), "\0", { limit: 10, revision }));
       return { steps: [...(found.rest ?? [])].length, count: found.count };
     };
     expect(page(0).steps).toBeGreaterThan(10);
@@ -236,10 +238,12 @@ describe("a range read in slices", () => {
 
   test("throws validation errors at the first slice", () => {
     const space = large();
-    expect(() => space.openRange(rangeOf(...ALL, { revision: COUNT + 2 }))).toThrow(
+    expect(() => space.openRange(buildRange(...ALL, { revision: COUNT + 2 }))).toThrow(
       RPC_ERRORS.futureRevision,
     );
-    expect(() => space.openRange(rangeOf(...ALL, { sortTarget: 9 }))).toThrow(RPC_ERRORS.invalidSortOption);
+    expect(() => space.openRange(buildRange(...ALL, { sortTarget: 9 }))).toThrow(
+      RPC_ERRORS.invalidSortOption,
+    );
   });
 });
 
@@ -249,9 +253,9 @@ describe("a range of large values", () => {
     ["a limit in descending order", { limit: 3, sortOrder: SortOrder.descend }],
     ["keysOnly in the order of the values", { keysOnly: true, sortTarget: SortTarget.value }],
   ])("with %s knows its encoded length before it reads a large value", ([, request]) => {
-    const space = filledKeySpace(9, 2 ** 20);
-    space.txn(txnOf([putOp("short", "x"), putOp("second of its revision", "y")]), false);
-    const found = space.openRange(rangeOf(...ALL, request));
+    const space = createFilledKeySpace(9, 2 ** 20);
+    space.txn(buildTxn([putOp("short", "x"), putOp("second of its revision", "y")]), false);
+    const found = space.openRange(buildRange(...ALL, request));
     while (found.measure === undefined && found.rest?.next().done === false);
     // Only the two short values may have been read.
     expect(found.kvs.length).toBeLessThanOrEqual(2);
@@ -261,7 +265,7 @@ describe("a range of large values", () => {
   });
 
   test("reads one value in each step, and is not measured if it fits into memory", () => {
-    const found = filledKeySpace(3, 200_000).openRange(rangeOf(...ALL));
+    const found = createFilledKeySpace(3, 200_000).openRange(buildRange(...ALL));
     const lengths = [found.kvs.length];
     while (found.rest?.next().done === false) lengths.push(found.kvs.length);
     expect([...lengths, found.kvs.length]).toEqual([0, 1, 2, 3]);
@@ -269,11 +273,11 @@ describe("a range of large values", () => {
   });
 
   test("cannot be sorted by value if the values exceed 64 MiB, but can be sorted by another field", () => {
-    const space = filledKeySpace(64, 2 ** 20);
+    const space = createFilledKeySpace(64, 2 ** 20);
     const first = { limit: 1, keysOnly: true, sortOrder: SortOrder.ascend };
-    expect(() => ask(space, { ...first, sortTarget: SortTarget.value })).toThrow(RESPONSE_TOO_LARGE);
+    expect(() => readRange(space, { ...first, sortTarget: SortTarget.value })).toThrow(RESPONSE_TOO_LARGE);
     expect(
-      space.range(rangeOf(...ALL, { ...first, keysOnly: false, sortTarget: SortTarget.version })).count,
+      space.range(buildRange(...ALL, { ...first, keysOnly: false, sortTarget: SortTarget.version })).count,
     ).toBe(64);
   });
 });

@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { checkTxn, isReadOnlyTxn } from "#node/state/mvcc/txn-check.ts";
 import { newRequestOp, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./support/arbitrary.ts";
-import { compareOf, deleteOp, putOp, rangeOp, txnOf, txnOp } from "./support/requests.ts";
+import { buildCompare, buildTxn, deleteOp, putOp, rangeOp, txnOp } from "./support/requests.ts";
 
 const MAX = 128;
 
-function refusal(request: TxnRequest, maxOps = MAX): string | undefined {
+function getRejection(request: TxnRequest, maxOps = MAX): string | undefined {
   try {
     checkTxn(request, maxOps);
     return undefined;
@@ -36,26 +36,26 @@ describe("transaction validation", () => {
     ],
     ["an empty operation", newRequestOp(), RPC_ERRORS.keyNotFound],
     ["an unknown sort target", rangeOp("a", "", { sortTarget: 5 }), RPC_ERRORS.invalidSortOption],
-    ["a nested compare without a key", txnOp(txnOf([], [compareOf("", {})])), RPC_ERRORS.emptyKey],
+    ["a nested compare without a key", txnOp(buildTxn([], [buildCompare("", {})])), RPC_ERRORS.emptyKey],
   ])("rejects %s in either branch and when nested", (_what, op, error) => {
-    expect(refusal(txnOf([op]))).toBe(error.message);
-    expect(refusal(txnOf([], [], [op]))).toBe(error.message);
-    expect(refusal(txnOf([txnOp(txnOf([op]))]))).toBe(error.message);
+    expect(getRejection(buildTxn([op]))).toBe(error.message);
+    expect(getRejection(buildTxn([], [], [op]))).toBe(error.message);
+    expect(getRejection(buildTxn([txnOp(buildTxn([op]))]))).toBe(error.message);
   });
 
   test("accepts the maximum number of operations, and rejects one more", () => {
     const ops = (count: number): RequestOp[] => Array.from({ length: count }, () => rangeOp("a"));
-    const compares = Array.from({ length: MAX + 1 }, () => compareOf("a", {}));
-    expect(refusal(txnOf(ops(MAX), compares.slice(1), ops(MAX)))).toBeUndefined();
-    expect(refusal(txnOf(ops(MAX + 1)))).toBe(RPC_ERRORS.tooManyOps.message);
-    expect(refusal(txnOf([], [], ops(MAX + 1)))).toBe(RPC_ERRORS.tooManyOps.message);
-    expect(refusal(txnOf([], compares))).toBe(RPC_ERRORS.tooManyOps.message);
+    const compares = Array.from({ length: MAX + 1 }, () => buildCompare("a", {}));
+    expect(getRejection(buildTxn(ops(MAX), compares.slice(1), ops(MAX)))).toBeUndefined();
+    expect(getRejection(buildTxn(ops(MAX + 1)))).toBe(RPC_ERRORS.tooManyOps.message);
+    expect(getRejection(buildTxn([], [], ops(MAX + 1)))).toBe(RPC_ERRORS.tooManyOps.message);
+    expect(getRejection(buildTxn([], compares))).toBe(RPC_ERRORS.tooManyOps.message);
   });
 
   test("limits a nested transaction to the operations that its parent leaves unused", () => {
-    const outer = [rangeOp("a"), txnOp(txnOf([rangeOp("a"), rangeOp("b"), rangeOp("c")]))];
-    expect(refusal(txnOf(outer), 5)).toBeUndefined();
-    expect(refusal(txnOf(outer), 4)).toBe(RPC_ERRORS.tooManyOps.message);
+    const outer = [rangeOp("a"), txnOp(buildTxn([rangeOp("a"), rangeOp("b"), rangeOp("c")]))];
+    expect(getRejection(buildTxn(outer), 5)).toBeUndefined();
+    expect(getRejection(buildTxn(outer), 4)).toBe(RPC_ERRORS.tooManyOps.message);
   });
 });
 
@@ -70,42 +70,46 @@ describe("the duplicate key check", () => {
     ["accepts overlapping deletes", [deleteOp("a"), deleteOp("a", "c")], undefined],
     ["ignores an open-ended delete", [deleteOp("a", "\0"), putOp("b")], undefined],
     ["ignores a delete with an inverted range", [deleteOp("b", "a"), putOp("b")], undefined],
-    ["rejects a put repeated in a nested transaction", [putOp("a"), txnOp(txnOf([putOp("a")]))], duplicate],
+    [
+      "rejects a put repeated in a nested transaction",
+      [putOp("a"), txnOp(buildTxn([putOp("a")]))],
+      duplicate,
+    ],
     [
       "rejects the same put in two nested transactions",
-      [txnOp(txnOf([putOp("a")])), txnOp(txnOf([], [], [putOp("a")]))],
+      [txnOp(buildTxn([putOp("a")])), txnOp(buildTxn([], [], [putOp("a")]))],
       duplicate,
     ],
     [
       "accepts the same put in both nested branches",
-      [txnOp(txnOf([putOp("a")], [], [putOp("a")]))],
+      [txnOp(buildTxn([putOp("a")], [], [putOp("a")]))],
       undefined,
     ],
-    ["rejects a nested delete and an outer put", [txnOp(txnOf([deleteOp("a")])), putOp("a")], duplicate],
-    ["rejects an outer delete and a nested put", [deleteOp("a"), txnOp(txnOf([putOp("a")]))], duplicate],
+    ["rejects a nested delete and an outer put", [txnOp(buildTxn([deleteOp("a")])), putOp("a")], duplicate],
+    ["rejects an outer delete and a nested put", [deleteOp("a"), txnOp(buildTxn([putOp("a")]))], duplicate],
     [
       "rejects a nested delete followed by a nested put",
-      [txnOp(txnOf([deleteOp("a")])), txnOp(txnOf([putOp("a")]))],
+      [txnOp(buildTxn([deleteOp("a")])), txnOp(buildTxn([putOp("a")]))],
       duplicate,
     ],
     [
       "accepts a nested put followed by a nested delete",
-      [txnOp(txnOf([putOp("a")])), txnOp(txnOf([deleteOp("a")]))],
+      [txnOp(buildTxn([putOp("a")])), txnOp(buildTxn([deleteOp("a")]))],
       undefined,
     ],
     [
       "accepts a put and a delete in opposite branches",
-      [txnOp(txnOf([putOp("a")], [], [deleteOp("a")]))],
+      [txnOp(buildTxn([putOp("a")], [], [deleteOp("a")]))],
       undefined,
     ],
   ])("%s", (_what, ops, expected) => {
-    expect(refusal(txnOf(ops))).toBe(expected);
-    expect(refusal(txnOf([], [], ops))).toBe(expected);
-    expect(refusal(txnOf([txnOp(txnOf(ops))]))).toBe(expected);
+    expect(getRejection(buildTxn(ops))).toBe(expected);
+    expect(getRejection(buildTxn([], [], ops))).toBe(expected);
+    expect(getRejection(buildTxn([txnOp(buildTxn(ops))]))).toBe(expected);
   });
 
   test("accepts the same put in both top-level branches", () => {
-    expect(refusal(txnOf([putOp("a")], [], [putOp("a")]))).toBeUndefined();
+    expect(getRejection(buildTxn([putOp("a")], [], [putOp("a")]))).toBeUndefined();
   });
 });
 
@@ -118,16 +122,16 @@ describe("the check for ignoreValue or ignoreLease on a just-deleted key", () =>
     ["rejects ignoreLease after the delete", [deleteOp("b", "\0"), keepLease], true],
     [
       "rejects ignoreValue after a delete in a nested branch",
-      [txnOp(txnOf([], [], [deleteOp("a", "\0")])), keep],
+      [txnOp(buildTxn([], [], [deleteOp("a", "\0")])), keep],
       true,
     ],
-    ["rejects a nested ignoreValue after the delete", [deleteOp("a", "\0"), txnOp(txnOf([keep]))], true],
+    ["rejects a nested ignoreValue after the delete", [deleteOp("a", "\0"), txnOp(buildTxn([keep]))], true],
     ["accepts a delete of other keys", [deleteOp("c", "\0"), keep], false],
     ["accepts a delete that comes later", [keep, deleteOp("a", "\0")], false],
-    ["accepts a delete in the other branch", [txnOp(txnOf([deleteOp("a", "\0")], [], [keep]))], false],
+    ["accepts a delete in the other branch", [txnOp(buildTxn([deleteOp("a", "\0")], [], [keep]))], false],
     ["accepts a plain put after the delete", [deleteOp("a", "\0"), putOp("b")], false],
-  ])("%s", (_what, ops, isRefused) => {
-    expect(refusal(txnOf(ops))).toBe(isRefused ? RPC_ERRORS.duplicateKey.message : undefined);
+  ])("%s", (_what, ops, isRejected) => {
+    expect(getRejection(buildTxn(ops))).toBe(isRejected ? RPC_ERRORS.duplicateKey.message : undefined);
   });
 });
 
@@ -136,7 +140,7 @@ function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: 
   const deletes: { start: string; end: string }[] = [];
   for (const { requestDeleteRange: request } of ops)
     if (request !== undefined)
-      deletes.push({ start: latin1Of(request.key), end: latin1Of(request.rangeEnd) });
+      deletes.push({ start: decodeLatin1(request.key), end: decodeLatin1(request.rangeEnd) });
   const isDeleted = (key: string): boolean =>
     deletes.some(({ start, end }) => (end === "" ? key === start : start <= key && key < end));
   const puts: string[] = [];
@@ -152,7 +156,7 @@ function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: 
     for (const key of new Set(otherwise.puts)) addPut(key, then.puts.includes(key));
     deletes.push(...then.deletes, ...otherwise.deletes);
   }
-  for (const { requestPut } of ops) if (requestPut !== undefined) addPut(latin1Of(requestPut.key), false);
+  for (const { requestPut } of ops) if (requestPut !== undefined) addPut(decodeLatin1(requestPut.key), false);
   return { puts, deletes };
 }
 
@@ -170,7 +174,7 @@ test("the duplicate key check agrees with etcd's rule on random transactions", (
       } catch {
         expected = RPC_ERRORS.duplicateKey.message;
       }
-      const found = refusal(request);
+      const found = getRejection(request);
       expect(found === RPC_ERRORS.invalidSortOption.message ? expected : found).toBe(expected);
     }),
     { numRuns: 2000 },
@@ -181,19 +185,19 @@ test("a large transaction nested 60 levels deep passes validation", () => {
   // Each level writes, so the sets of keys are merged at each level. Copying them each time would cost 60 times 50,000
   // keys.
   const bottom = (at: number): RequestOp =>
-    txnOp(txnOf(Array.from({ length: 50 }, (_, key) => putOp(`${at}/${key}`))));
+    txnOp(buildTxn(Array.from({ length: 50 }, (_, key) => putOp(`${at}/${key}`))));
   const middle = (at: number): RequestOp =>
-    txnOp(txnOf(Array.from({ length: 50 }, (_, key) => bottom(at * 50 + key))));
-  let request = txnOf(Array.from({ length: 20 }, (_, at) => middle(at)));
+    txnOp(buildTxn(Array.from({ length: 50 }, (_, key) => bottom(at * 50 + key))));
+  let request = buildTxn(Array.from({ length: 20 }, (_, at) => middle(at)));
   for (let level = 0; level < 60; level += 1)
-    request = txnOf([txnOp(request), deleteOp(`x${level}`), putOp(`y${level}`)]);
-  expect(refusal(request, 1000)).toBeUndefined();
+    request = buildTxn([txnOp(request), deleteOp(`x${level}`), putOp(`y${level}`)]);
+  expect(getRejection(request, 1000)).toBeUndefined();
 });
 
 test("a transaction is read-only only if all its operations are ranges, none of them nested", () => {
-  expect(isReadOnlyTxn(txnOf([rangeOp("a")], [], [rangeOp("b")]))).toBe(true);
-  expect(isReadOnlyTxn(txnOf([]))).toBe(true);
-  expect(isReadOnlyTxn(txnOf([rangeOp("a")], [], [putOp("b")]))).toBe(false);
-  expect(isReadOnlyTxn(txnOf([txnOp(txnOf([rangeOp("a")]))]))).toBe(false);
-  expect(isReadOnlyTxn(txnOf([newRequestOp()]))).toBe(false);
+  expect(isReadOnlyTxn(buildTxn([rangeOp("a")], [], [rangeOp("b")]))).toBe(true);
+  expect(isReadOnlyTxn(buildTxn([]))).toBe(true);
+  expect(isReadOnlyTxn(buildTxn([rangeOp("a")], [], [putOp("b")]))).toBe(false);
+  expect(isReadOnlyTxn(buildTxn([txnOp(buildTxn([rangeOp("a")]))]))).toBe(false);
+  expect(isReadOnlyTxn(buildTxn([newRequestOp()]))).toBe(false);
 });

@@ -1,7 +1,7 @@
 /** One test for each rule of transactions. against-model.test.ts checks combinations of the rules against a model. */
 
 import { describe, expect, test } from "vitest";
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { OpenRange } from "#node/state/mvcc/range.ts";
@@ -19,46 +19,55 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
-import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
+import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
-import { compareOf, deleteOp, putOf, putOp, rangeOf, rangeOp, txnOf, txnOp } from "./support/requests.ts";
+import {
+  buildCompare,
+  buildPut,
+  buildRange,
+  buildTxn,
+  deleteOp,
+  putOp,
+  rangeOp,
+  txnOp,
+} from "./support/requests.ts";
 
 const LEASE = 7n;
 
 function keySpace(...keys: readonly string[]): KeySpace {
-  const space = runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set([LEASE]))));
-  for (const key of keys) space.put(putOf(key, key.toUpperCase()));
+  const space = runToEnd(KeySpace.openInSteps(new MemoryBackend(), new PlainLeases(new Set([LEASE]))));
+  for (const key of keys) space.put(buildPut(key, key.toUpperCase()));
   return space;
 }
 
 /** Formats an operation's response with the revision in its header, and for a range also the keys that it found. */
-function lineOf({ responseRange, responsePut, responseDeleteRange, responseTxn }: ResponseOp): string {
-  if (responseTxn !== undefined) return `${responseTxn.header?.revision}:${textOf(responseTxn)}`;
+function formatOp({ responseRange, responsePut, responseDeleteRange, responseTxn }: ResponseOp): string {
+  if (responseTxn !== undefined) return `${responseTxn.header?.revision}:${formatTxn(responseTxn)}`;
   if (responsePut !== undefined) return `put @${responsePut.header?.revision}`;
   if (responseDeleteRange !== undefined)
     return `deleted ${responseDeleteRange.deleted} @${responseDeleteRange.header?.revision}`;
   const kvs = responseRange?.kvs.map((kv) => {
     const { key, value } = decoded(kv) ?? { key: new Uint8Array(0), value: new Uint8Array(0) };
-    return `${latin1Of(key)}=${latin1Of(value)}`;
+    return `${decodeLatin1(key)}=${decodeLatin1(value)}`;
   });
   return `found ${kvs?.join(",")} @${responseRange?.header?.revision}`;
 }
 
-const textOf = ({ succeeded, responses }: TxnResponse): string =>
-  `${succeeded ? "then" : "else"}(${responses.map(lineOf).join("; ")})`;
+const formatTxn = ({ succeeded, responses }: TxnResponse): string =>
+  `${succeeded ? "then" : "else"}(${responses.map(formatOp).join("; ")})`;
 
 /** Returns the response as a client would decode it. */
 function run(space: KeySpace, request: TxnRequest, isServing = true): string {
   const outcome = space.txn(request, isServing);
   if ("error" in outcome) return outcome.error.message;
   const response = decodeTxnResponse(encodeTxnResponse(outcome.response));
-  return `${response.header?.revision}:${textOf(response)}`;
+  return `${response.header?.revision}:${formatTxn(response)}`;
 }
 
 describe("revisions in a transaction", () => {
   test("all writes share one revision, and later operations see earlier writes", () => {
     const space = keySpace("a", "b");
-    const request = txnOf([
+    const request = buildTxn([
       rangeOp("a"),
       deleteOp("x"),
       putOp("c", "1"),
@@ -74,12 +83,12 @@ describe("revisions in a transaction", () => {
 
   test("a transaction that changes nothing does not raise the revision", () => {
     const space = keySpace("a");
-    expect(run(space, txnOf([deleteOp("x"), txnOp(txnOf([]))]))).toBe("2:then(deleted 0 @2; 0:then())");
+    expect(run(space, buildTxn([deleteOp("x"), txnOp(buildTxn([]))]))).toBe("2:then(deleted 0 @2; 0:then())");
     expect(space.revision).toBe(2);
   });
 
   test("a nested transaction's response has an empty header", () => {
-    const outcome = keySpace().txn(txnOf([txnOp(txnOf([putOp("a")]))]), true);
+    const outcome = keySpace().txn(buildTxn([txnOp(buildTxn([putOp("a")]))]), true);
     expect(outcome).toMatchObject({
       response: { responses: [{ responseTxn: { header: { revision: 0 } } }] },
     });
@@ -90,7 +99,7 @@ describe("a transaction's compare", () => {
   /** The key a has version 2, and b has a lease. */
   function filled(): KeySpace {
     const space = keySpace("a", "a");
-    space.put(putOf("b", "B", { lease: LEASE }));
+    space.put(buildPut("b", "B", { lease: LEASE }));
     return space;
   }
   const { equal, greater, less, notEqual } = CompareResult;
@@ -170,14 +179,16 @@ describe("a transaction's compare", () => {
     ],
     ["holds for an unknown operator", { target: version, result: 9, version: 5 }, "a", "", true],
   ])("%s", (_what, more, key, end, expected) => {
-    const request = txnOf([], [compareOf(key, more, end)]);
+    const request = buildTxn([], [buildCompare(key, more, end)]);
     expect(run(filled(), request)).toBe(`4:${expected ? "then" : "else"}()`);
   });
 
   test("sees the state before the outer transaction, even when nested", () => {
-    const isThere = compareOf("n", { target: version, result: greater, version: 0 });
-    const inner = txnOf([rangeOp("n")], [isThere], [putOp("m")]);
-    expect(run(keySpace(), txnOf([putOp("n", "new"), txnOp(inner)]))).toBe("2:then(put @2; 0:else(put @2))");
+    const isThere = buildCompare("n", { target: version, result: greater, version: 0 });
+    const inner = buildTxn([rangeOp("n")], [isThere], [putOp("m")]);
+    expect(run(keySpace(), buildTxn([putOp("n", "new"), txnOp(inner)]))).toBe(
+      "2:then(put @2; 0:else(put @2))",
+    );
   });
 });
 
@@ -192,35 +203,35 @@ describe("a transaction", () => {
     ["ignoreLease on a missing key", [putOp("y", "", { ignoreLease: true })], RPC_ERRORS.keyNotFound],
     [
       "an unknown lease in a nested put",
-      [putOp("x"), txnOp(txnOf([putOp("y", "", { lease: 8n })]))],
+      [putOp("x"), txnOp(buildTxn([putOp("y", "", { lease: 8n })]))],
       RPC_ERRORS.leaseNotFound,
     ],
     [
       "a nested range at a future revision",
-      [putOp("x"), txnOp(txnOf([rangeOp("y", "", { revision: 9 })]))],
+      [putOp("x"), txnOp(buildTxn([rangeOp("y", "", { revision: 9 })]))],
       RPC_ERRORS.futureRevision,
     ],
     [
       "an invalid put, which is checked before an invalid range",
-      [txnOp(txnOf([rangeOp("y", "", { revision: 9 })])), putOp("x", "", { lease: 8n })],
+      [txnOp(buildTxn([rangeOp("y", "", { revision: 9 })])), putOp("x", "", { lease: 8n })],
       RPC_ERRORS.leaseNotFound,
     ],
   ] as const)("changes nothing if it is rejected for %s", (_what, ops, error) => {
     for (const isServing of [true, false]) {
       const space = keySpace("a");
-      expect(() => run(space, txnOf(ops), isServing)).toThrow(error);
+      expect(() => run(space, buildTxn(ops), isServing)).toThrow(error);
       expect([space.revision, space.keyCount]).toEqual([2, 1]);
     }
   });
 
   test("is not rejected for errors in the branch that is not taken", () => {
-    const request = txnOf([putOp("x")], [], [putOp("y", "", { lease: 8n })]);
+    const request = buildTxn([putOp("x")], [], [putOp("y", "", { lease: 8n })]);
     expect(run(keySpace(), request)).toBe("2:then(put @2)");
   });
 });
 
 describe("a transaction with a top-level range at a compacted revision", () => {
-  const request = txnOf([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
+  const request = buildTxn([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
 
   test("fails on the serving member, which still applies the writes", () => {
     const serving = keySpace("a", "b");
@@ -234,58 +245,63 @@ describe("a transaction with a top-level range at a compacted revision", () => {
   test("is rejected like a plain range if it is read-only", () => {
     const space = keySpace("a", "b");
     space.compact(2);
-    expect(() => runToEnd(space.readTxn(txnOf([rangeOp("a", "", { revision: 1 })])))).toThrow(
+    expect(() => runToEnd(space.readTxn(buildTxn([rangeOp("a", "", { revision: 1 })])))).toThrow(
       RPC_ERRORS.compacted,
     );
-    expect(runToEnd(space.readTxn(txnOf([rangeOp("a", "", { revision: 2 })]))).header?.revision).toBe(3);
+    expect(runToEnd(space.readTxn(buildTxn([rangeOp("a", "", { revision: 2 })]))).header?.revision).toBe(3);
   });
 });
 
 test("ignoreValue and ignoreLease keep a key's value and lease", () => {
   const space = keySpace();
-  space.put(putOf("a", "1", { lease: LEASE }));
-  expect(run(space, txnOf([putOp("a", "", { ignoreValue: true, ignoreLease: true }), rangeOp("a")]))).toBe(
+  space.put(buildPut("a", "1", { lease: LEASE }));
+  expect(run(space, buildTxn([putOp("a", "", { ignoreValue: true, ignoreLease: true }), rangeOp("a")]))).toBe(
     "3:then(put @3; found a=1 @3)",
   );
-  const request = txnOf([rangeOp("a")], [compareOf("a", { target: CompareTarget.lease, lease: LEASE })]);
+  const request = buildTxn(
+    [rangeOp("a")],
+    [buildCompare("a", { target: CompareTarget.lease, lease: LEASE })],
+  );
   expect(run(space, request)).toBe("3:then(found a=1 @3)");
 });
 
 test("ignoreValue on a key deleted earlier in the transaction writes an empty value", () => {
   const space = keySpace("a");
-  const request = txnOf([deleteOp("a", "\0"), putOp("a", "", { ignoreValue: true }), rangeOp("a")]);
+  const request = buildTxn([deleteOp("a", "\0"), putOp("a", "", { ignoreValue: true }), rangeOp("a")]);
   expect(run(space, request)).toBe("3:then(deleted 1 @3; put @3; found a= @3)");
 });
 
 test("ignoreLease on a key deleted earlier in the transaction writes the key without a lease", () => {
   const space = keySpace();
-  space.put(putOf("a", "1", { lease: LEASE }));
-  run(space, txnOf([deleteOp("a", "\0"), putOp("a", "2", { ignoreLease: true })]));
-  const hasNoLease = compareOf("a", { target: CompareTarget.lease, lease: 0n });
-  expect(run(space, txnOf([rangeOp("a")], [hasNoLease]))).toBe("3:then(found a=2 @3)");
+  space.put(buildPut("a", "1", { lease: LEASE }));
+  run(space, buildTxn([deleteOp("a", "\0"), putOp("a", "2", { ignoreLease: true })]));
+  const hasNoLease = buildCompare("a", { target: CompareTarget.lease, lease: 0n });
+  expect(run(space, buildTxn([rangeOp("a")], [hasNoLease]))).toBe("3:then(found a=2 @3)");
 });
 
 test("an empty operation has an empty response", () => {
-  expect(keySpace().txn(txnOf([newRequestOp()]), true)).toMatchObject({ response: { responses: [{}] } });
+  expect(keySpace().txn(buildTxn([newRequestOp()]), true)).toMatchObject({ response: { responses: [{}] } });
 });
 
 test("a dry run rejects an invalid put or range on the chosen path, and changes nothing", () => {
   const space = keySpace("a");
   const future = rangeOp("a", "", { revision: 3 });
-  expect(() => space.checkTxnNow(txnOf([putOp("x", "", { lease: 8n })]))).toThrow(RPC_ERRORS.leaseNotFound);
-  expect(() => space.checkTxnNow(txnOf([putOp("x"), future]))).toThrow(RPC_ERRORS.futureRevision);
-  space.checkTxnNow(txnOf([putOp("x")], [], [future]));
+  expect(() => space.checkTxnNow(buildTxn([putOp("x", "", { lease: 8n })]))).toThrow(
+    RPC_ERRORS.leaseNotFound,
+  );
+  expect(() => space.checkTxnNow(buildTxn([putOp("x"), future]))).toThrow(RPC_ERRORS.futureRevision);
+  space.checkTxnNow(buildTxn([putOp("x")], [], [future]));
   expect([space.revision, space.keyCount]).toEqual([2, 1]);
 });
 
 test("a long range in a transaction sees only the writes before it, although it is read after all of them", () => {
-  const space = filledKeySpace(600);
+  const space = createFilledKeySpace(600);
   const count = rangeOp("\0", "\0", { countOnly: true });
-  const last = rangeOp(numberedKey(598), "\0");
+  const last = rangeOp(formatNumberedKey(598), "\0");
   const outcome = space.txn(
-    txnOf([
+    buildTxn([
       rangeOp("\0", "\0"),
-      deleteOp(numberedKey(598)),
+      deleteOp(formatNumberedKey(598)),
       count,
       last,
       putOp("x", "1"),
@@ -310,26 +326,26 @@ test("a long range in a transaction sees only the writes before it, although it 
 });
 
 test("a read-only transaction sees one revision, although writes come between its steps", () => {
-  const space = filledKeySpace(3000);
+  const space = createFilledKeySpace(3000);
   const isUnchanged = { target: CompareTarget.version, result: CompareResult.equal, version: 1 };
-  const key = numberedKey(2999);
-  const compares = [compareOf("\0", isUnchanged, "\0"), compareOf(key, isUnchanged)];
-  const steps = space.readTxn(txnOf([rangeOp(key)], compares));
-  const early = space.readTxn(txnOf([rangeOp(key, "", { revision: 3002 })], compares));
+  const key = formatNumberedKey(2999);
+  const compares = [buildCompare("\0", isUnchanged, "\0"), buildCompare(key, isUnchanged)];
+  const steps = space.readTxn(buildTxn([rangeOp(key)], compares));
+  const early = space.readTxn(buildTxn([rangeOp(key, "", { revision: 3002 })], compares));
   expect([steps.next().done, early.next().done]).toEqual([false, false]);
-  space.put(putOf(key, "new"));
+  space.put(buildPut(key, "new"));
   const response = decodeTxnResponse(encodeTxnResponse(runToEnd(steps)));
-  expect(textOf(response)).toBe(`then(found ${key}= @3001)`);
+  expect(formatTxn(response)).toBe(`then(found ${key}= @3001)`);
   expect(() => runToEnd(early)).toThrow(RPC_ERRORS.futureRevision);
 });
 
 test("the metrics count each operation, and a transaction only if it has several", () => {
   const space = keySpace("ab");
-  space.range(rangeOf("ab"));
-  run(space, txnOf([putOp("c", "1")]));
+  space.range(buildRange("ab"));
+  run(space, buildTxn([putOp("c", "1")]));
   expect(space.counts).toEqual({ ranges: 1, puts: 2, deletes: 0, txns: 0, putBytes: 6 });
-  run(space, txnOf([rangeOp("c"), deleteOp("c")]));
-  run(space, txnOf([deleteOp("c")]));
-  run(space, txnOf([putOp("d"), putOp("e")]));
+  run(space, buildTxn([rangeOp("c"), deleteOp("c")]));
+  run(space, buildTxn([deleteOp("c")]));
+  run(space, buildTxn([putOp("d"), putOp("e")]));
   expect(space.counts).toEqual({ ranges: 2, puts: 4, deletes: 2, txns: 2, putBytes: 8 });
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import {
   BATCH_BYTES,
   BATCH_REVISIONS,
-  batchesOf,
+  splitIntoBatches,
   WatchBatch,
   type WatchEvent,
 } from "#node/state/mvcc/watch-event.ts";
@@ -12,17 +12,17 @@ const event = (modRevision: number, bytes = 4): WatchEvent => ({
   field: new Uint8Array(bytes).fill(modRevision),
 });
 
-const revisionsOf = (batches: readonly WatchBatch[]): number[][] =>
+const listRevisions = (batches: readonly WatchBatch[]): number[][] =>
   batches.map(({ events }) => events.map(({ modRevision }) => modRevision));
 
 describe("splitting watch events into batches", () => {
   test("a short list becomes one batch without a copy", () => {
     const events = [event(2), event(2), event(3)];
-    const [batch, ...others] = batchesOf(9, events);
+    const [batch, ...others] = splitIntoBatches(9, events);
     expect(batch?.events).toBe(events);
     expect(batch?.revision).toBe(9);
     expect(others).toEqual([]);
-    expect(batchesOf(9, [])).toEqual([]);
+    expect(splitIntoBatches(9, [])).toEqual([]);
   });
 
   test("a batch ends at the byte limit, but never in the middle of a revision", () => {
@@ -36,12 +36,12 @@ describe("splitting watch events into batches", () => {
       event(5),
       event(6),
     ];
-    expect(revisionsOf(batchesOf(9, events))).toEqual([[2, 3, 3], [4, 5, 5], [6]]);
+    expect(listRevisions(splitIntoBatches(9, events))).toEqual([[2, 3, 3], [4, 5, 5], [6]]);
   });
 
   test("a batch ends at the revision limit", () => {
     const events = Array.from({ length: BATCH_REVISIONS + 1 }, (_, at) => event(at + 2));
-    expect(batchesOf(9, events).map((batch) => batch.events.length)).toEqual([BATCH_REVISIONS, 1]);
+    expect(splitIntoBatches(9, events).map((batch) => batch.events.length)).toEqual([BATCH_REVISIONS, 1]);
   });
 });
 

@@ -10,12 +10,12 @@ import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
 import { FLUSH_BYTES, type Watch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
-import { deleteOf, deleteOp, putOf, putOp, txnOf } from "./support/requests.ts";
+import { buildDelete, buildPut, buildTxn, deleteOp, putOp } from "./support/requests.ts";
 import { Watcher } from "./support/watcher.ts";
 
 class Lab {
   readonly backend = new MemoryBackend();
-  readonly space = runToEnd(KeySpace.opening(this.backend, new PlainLeases(new Set())));
+  readonly space = runToEnd(KeySpace.openInSteps(this.backend, new PlainLeases(new Set())));
   readonly hub = new WatchHub(this.space);
 
   watch(watcher: Watcher, key: string, more: Partial<WatchOptions> = {}): Watch {
@@ -24,7 +24,7 @@ class Lab {
   }
 
   put(key: string, value = ""): void {
-    this.space.put(putOf(key, value));
+    this.space.put(buildPut(key, value));
   }
 
   /** Catches all watches up, and returns the number of slices that this took. */
@@ -43,13 +43,13 @@ describe("a watch", () => {
     const watch = lab.watch(watcher, "a");
     lab.put("a", "1");
     lab.put("b", "x");
-    lab.space.deleteRange(deleteOf("a"));
-    expect([watcher.told.length, watch.isSynced]).toEqual([0, false]);
+    lab.space.deleteRange(buildDelete("a"));
+    expect([watcher.received.length, watch.isSynced]).toEqual([0, false]);
     lab.hub.flush();
-    expect(watcher.told).toEqual([{ watch, revision: 5, lines: ["put a=1 @3 v2", "delete a @5"] }]);
+    expect(watcher.received).toEqual([{ watch, revision: 5, lines: ["put a=1 @3 v2", "delete a @5"] }]);
     expect(watch.isSynced).toBe(true);
     lab.hub.flush();
-    expect(watcher.told.length).toBe(1);
+    expect(watcher.received.length).toBe(1);
   });
 
   test("with prevKv receives the previous value, if there was one", () => {
@@ -58,10 +58,10 @@ describe("a watch", () => {
     lab.watch(watcher, "a", { rangeEnd: "\0", prevKv: true });
     lab.put("a", "1");
     lab.put("a", "2");
-    lab.space.deleteRange(deleteOf("a"));
+    lab.space.deleteRange(buildDelete("a"));
     lab.put("a", "3");
     lab.hub.flush();
-    expect(watcher.told[0]?.lines).toEqual([
+    expect(watcher.received[0]?.lines).toEqual([
       "put a=1 @2 v1",
       "put a=2 @3 v2 was 1 @2",
       "delete a @4 was 2 @3",
@@ -76,7 +76,7 @@ describe("a watch", () => {
     lab.space.compact(3);
     lab.watch(watcher, "a", { startRevision: 3, prevKv: true });
     lab.catchUp();
-    expect(watcher.told[0]?.lines).toEqual(["put a=2 @3 v2", "put a=3 @4 v3 was 2 @3"]);
+    expect(watcher.received[0]?.lines).toEqual(["put a=2 @3 v2", "put a=3 @4 v3 was 2 @3"]);
   });
 
   test("with noPut or noDelete receives neither the filtered events nor an empty batch", () => {
@@ -87,10 +87,10 @@ describe("a watch", () => {
     lab.watch(deletes, "a", { noPut: true });
     lab.put("a", "1");
     lab.hub.flush();
-    expect([puts.told.length, deletes.told.length]).toEqual([1, 0]);
-    lab.space.deleteRange(deleteOf("a"));
+    expect([puts.received.length, deletes.received.length]).toEqual([1, 0]);
+    lab.space.deleteRange(buildDelete("a"));
     lab.hub.flush();
-    expect([puts.told.length, deletes.told[0]?.lines]).toEqual([1, ["delete a @3"]]);
+    expect([puts.received.length, deletes.received[0]?.lines]).toEqual([1, ["delete a @3"]]);
   });
 
   test("receives a transaction's changes together and in order", () => {
@@ -98,9 +98,9 @@ describe("a watch", () => {
     const watcher = new Watcher();
     lab.put("c");
     lab.watch(watcher, "a", { rangeEnd: "d" });
-    lab.space.txn(txnOf([putOp("b", "1"), deleteOp("c"), putOp("a", "2"), putOp("d", "3")]), false);
+    lab.space.txn(buildTxn([putOp("b", "1"), deleteOp("c"), putOp("a", "2"), putOp("d", "3")]), false);
     lab.hub.flush();
-    expect(watcher.told[0]?.lines).toEqual(["put b=1 @3 v1", "delete c @3", "put a=2 @3 v1"]);
+    expect(watcher.received[0]?.lines).toEqual(["put b=1 @3 v1", "delete c @3", "put a=2 @3 v1"]);
   });
 
   test("receives no events before its start revision", () => {
@@ -110,7 +110,7 @@ describe("a watch", () => {
     expect(watch.isSynced).toBe(true);
     for (const value of ["1", "2", "3", "4"]) lab.put("a", value);
     lab.hub.flush();
-    expect(watcher.told[0]?.lines).toEqual(["put a=3 @4 v3", "put a=4 @5 v4"]);
+    expect(watcher.received[0]?.lines).toEqual(["put a=3 @4 v3", "put a=4 @5 v4"]);
   });
 
   test("receives no events from before its creation, even unflushed ones", () => {
@@ -122,7 +122,7 @@ describe("a watch", () => {
     lab.watch(second, "a");
     lab.put("a", "2");
     lab.hub.flush();
-    expect([first.told[0]?.lines.length, second.told[0]?.lines]).toEqual([2, ["put a=2 @3 v2"]]);
+    expect([first.received[0]?.lines.length, second.received[0]?.lines]).toEqual([2, ["put a=2 @3 v2"]]);
   });
 
   test("shares one batch with a thousand other watches on the same key", () => {
@@ -131,7 +131,7 @@ describe("a watch", () => {
     let count = 0;
     for (let at = 0; at < 1000; at += 1) {
       const watcher = new Watcher();
-      watcher.onEvents = (_watch, batch) => {
+      watcher.onBatch = (_watch, batch) => {
         batches.add(batch);
         count += 1;
       };
@@ -165,7 +165,7 @@ describe("a watch receiver that is not ready", () => {
     lab.hub.resume(watcher);
     expect(wakes).toBe(1);
     lab.catchUp();
-    expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1", "put a=2 @3 v2", "put a=3 @4 v3"]);
+    expect(watcher.getLines(watch)).toEqual(["put a=1 @2 v1", "put a=2 @3 v2", "put a=3 @4 v3"]);
     expect([watch.isSynced, lab.hub.unsyncedCount]).toEqual([true, 0]);
   });
 
@@ -180,11 +180,11 @@ describe("a watch receiver that is not ready", () => {
     }
     lab.hub.resume(watcher);
     lab.catchUp();
-    expect(watcher.told.length).toBe(1);
+    expect(watcher.received.length).toBe(1);
     room = 1000;
     lab.hub.resume(watcher);
     lab.catchUp();
-    expect(watcher.told.map(({ lines }) => lines.length)).toEqual([1, 1]);
+    expect(watcher.received.map(({ lines }) => lines.length)).toEqual([1, 1]);
   });
 
   test("stays synced while no event matches its watch", () => {
@@ -211,7 +211,7 @@ describe("a watch receiver that is not ready", () => {
     lab.hub.resume(watcher);
     lab.catchUp();
     expect(watcher.compactedAt).toEqual(new Map([[watch, 3]]));
-    expect([watcher.told.length, lab.hub.watchCount, watch.isSynced]).toEqual([0, 0, false]);
+    expect([watcher.received.length, lab.hub.watchCount, watch.isSynced]).toEqual([0, 0, false]);
     lab.hub.cancel(watch);
     expect(lab.hub.watchCount).toBe(0);
   });
@@ -223,17 +223,17 @@ describe("a watch receiver that is not ready", () => {
     const fillUp = (): void => {
       watcher.isReady = false;
     };
-    watcher.onEvents = fillUp;
+    watcher.onBatch = fillUp;
     lab.put("a", "1");
     lab.hub.flush();
-    expect([watcher.told.length, lab.hub.unsyncedCount]).toEqual([1, 2]);
+    expect([watcher.received.length, lab.hub.unsyncedCount]).toEqual([1, 2]);
     for (const expected of [2, 3]) {
       watcher.isReady = true;
       lab.hub.resume(watcher);
       lab.catchUp();
-      expect(watcher.told.length).toBe(expected);
+      expect(watcher.received.length).toBe(expected);
     }
-    for (const watch of watches) expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1"]);
+    for (const watch of watches) expect(watcher.getLines(watch)).toEqual(["put a=1 @2 v1"]);
     expect(lab.hub.unsyncedCount).toBe(0);
   });
 });
@@ -245,15 +245,15 @@ describe("catching up from history", () => {
     const watches = Array.from({ length: 12 }, () => lab.watch(watcher, "a"));
     lab.put("a", "x".repeat(FLUSH_BYTES / 8));
     lab.hub.flush();
-    const counts = new Set([watcher.told.length]);
+    const counts = new Set([watcher.received.length]);
     for (const steps = lab.hub.catchUp(); steps.next().done !== true; ) {
-      counts.add(watcher.told.length);
-      if (watcher.told.length === 10) lab.put("a", "later");
+      counts.add(watcher.received.length);
+      if (watcher.received.length === 10) lab.put("a", "later");
     }
     expect([...counts]).toEqual([8, 9, 10, 11]);
     lab.hub.flush();
     lab.catchUp();
-    expect(watches.map((watch) => watcher.linesOf(watch).length)).toEqual(watches.map(() => 2));
+    expect(watches.map((watch) => watcher.getLines(watch).length)).toEqual(watches.map(() => 2));
   });
 
   test("takes over from many overlapping ranges while a long revision is applied, and serves some at a time", () => {
@@ -261,12 +261,12 @@ describe("catching up from history", () => {
     const watcher = new Watcher();
     for (let at = 0; at < 2500; at += 1) lab.put(`k${at}`);
     const sizes = new Map<Watch, number[]>();
-    watcher.events = (watch, { events }) =>
+    watcher.onBatch = (watch, { events }) =>
       void sizes.set(watch, [...(sizes.get(watch) ?? []), events.length]);
     const future = lab.watch(watcher, "a", { rangeEnd: "z", startRevision: lab.space.revision + 3 });
     const watches = Array.from({ length: 500 }, (_, at) => lab.watch(watcher, `a${at}`, { rangeEnd: "z" }));
     lab.put("b");
-    lab.space.deleteRange(deleteOf("k", "l"));
+    lab.space.deleteRange(buildDelete("k", "l"));
     expect(lab.hub.pendingCount).toBe(0);
     lab.hub.flush();
     while (sizes.size === 0) runToEnd(lab.hub.catchUp());
@@ -284,7 +284,7 @@ describe("catching up from history", () => {
     const lab = new Lab();
     const watcher = new Watcher();
     for (let at = 0; at < 1000; at += 1) lab.put(`k${at}`);
-    lab.space.deleteRange(deleteOf("k", "l"));
+    lab.space.deleteRange(buildDelete("k", "l"));
     const watch = lab.watch(watcher, "k", { rangeEnd: "l", startRevision: lab.space.revision });
     const steps = lab.hub.catchUp();
     expect(steps.next().done).toBe(false);
@@ -293,7 +293,7 @@ describe("catching up from history", () => {
     while (lab.space.compactSlice());
     expect(runToEnd(steps)).toBe(true);
     lab.catchUp();
-    expect([watcher.linesOf(watch), lab.hub.watchCount]).toEqual([[], 0]);
+    expect([watcher.getLines(watch), lab.hub.watchCount]).toEqual([[], 0]);
   });
 
   test("proceeds in slices, and watches take turns", () => {
@@ -304,12 +304,14 @@ describe("catching up from history", () => {
     const first = lab.watch(slow, "a", { startRevision: 2 });
     const second = lab.watch(near, "a", { startRevision: 5000 });
     runToEnd(lab.hub.catchUp());
-    expect([slow.linesOf(first).length, near.linesOf(second).length]).toEqual([1000, 0]);
+    expect([slow.getLines(first).length, near.getLines(second).length]).toEqual([1000, 0]);
     runToEnd(lab.hub.catchUp());
-    expect([slow.linesOf(first).length, near.linesOf(second).length]).toEqual([1000, 2]);
+    expect([slow.getLines(first).length, near.getLines(second).length]).toEqual([1000, 2]);
     expect(lab.catchUp()).toBe(4);
-    expect(slow.linesOf(first).length).toBe(5000);
-    expect(slow.told.every(({ lines, revision }) => lines.length === 1000 && revision === 5001)).toBe(true);
+    expect(slow.getLines(first).length).toBe(5000);
+    expect(slow.received.every(({ lines, revision }) => lines.length === 1000 && revision === 5001)).toBe(
+      true,
+    );
   });
 
   test("reads one slice for all watches at nearby revisions", () => {
@@ -318,7 +320,7 @@ describe("catching up from history", () => {
     const watchers = Array.from({ length: 100 }, () => new Watcher());
     const watches = watchers.map((watcher, at) => lab.watch(watcher, "a", { startRevision: 2 + at }));
     expect(lab.catchUp()).toBe(1);
-    expect(watches.map((watch, at) => watchers[at]?.linesOf(watch).length)).toEqual(
+    expect(watches.map((watch, at) => watchers[at]?.getLines(watch).length)).toEqual(
       watches.map((_, at) => 900 - at),
     );
   });
@@ -329,7 +331,7 @@ describe("catching up from history", () => {
     for (let at = 0; at < 10; at += 1) lab.put("a", "x".repeat(400_000));
     lab.watch(watcher, "a", { startRevision: 2 });
     lab.catchUp();
-    expect(watcher.told.map(({ lines }) => lines.length)).toEqual([3, 3, 3, 1]);
+    expect(watcher.received.map(({ lines }) => lines.length)).toEqual([3, 3, 3, 1]);
   });
 
   test("takes several slices if too many watches are behind for one", () => {
@@ -338,7 +340,7 @@ describe("catching up from history", () => {
     const watchers = Array.from({ length: 1200 }, () => new Watcher());
     for (const watcher of watchers) lab.watch(watcher, "a", { startRevision: 2 });
     expect(lab.catchUp()).toBe(3);
-    expect(watchers.every(({ told }) => told.length === 1)).toBe(true);
+    expect(watchers.every(({ received: notified }) => notified.length === 1)).toBe(true);
   });
 
   test("reaches a watch that is queued behind a whole slice of blocked ones", () => {
@@ -350,18 +352,18 @@ describe("catching up from history", () => {
     for (let at = 0; at < 600; at += 1) lab.watch(blocked, "a", { startRevision: 2 });
     const watch = lab.watch(ready, "a", { startRevision: 2 });
     lab.catchUp();
-    expect(ready.linesOf(watch)).toEqual(["put a=1 @2 v1"]);
+    expect(ready.getLines(watch)).toEqual(["put a=1 @2 v1"]);
   });
 
   test("shares one batch among the watches of the same range", () => {
     const lab = new Lab();
     const watcher = new Watcher();
     const batches = new Set<WatchBatch>();
-    watcher.onEvents = (_watch, batch) => void batches.add(batch);
+    watcher.onBatch = (_watch, batch) => void batches.add(batch);
     lab.put("a", "1");
     for (let at = 0; at < 3; at += 1) lab.watch(watcher, "a", { startRevision: 2 });
     lab.catchUp();
-    expect([watcher.told.length, batches.size]).toEqual([3, 1]);
+    expect([watcher.received.length, batches.size]).toEqual([3, 1]);
   });
 
   test("a start before the compact revision fails, and a start at it succeeds", () => {
@@ -374,7 +376,7 @@ describe("catching up from history", () => {
     const oldEnough = lab.watch(watcher, "a", { startRevision: 3 });
     lab.catchUp();
     expect([...watcher.compactedAt]).toEqual([[tooOld, 3]]);
-    expect(watcher.linesOf(oldEnough)).toEqual(["put a=2 @3 v2", "put a=3 @4 v3"]);
+    expect(watcher.getLines(oldEnough)).toEqual(["put a=2 @3 v2", "put a=3 @4 v3"]);
   });
 });
 
@@ -387,17 +389,17 @@ describe("a watch that is cancelled", () => {
       lab.watch(watcher, "b", { startRevision: 1 }),
       lab.watch(watcher, "b", { startRevision: 1 }),
     ];
-    watcher.onEvents = (told) => {
-      for (const watch of [...watches, ...old]) if (watch !== told) lab.hub.cancel(watch);
+    watcher.onBatch = (notified) => {
+      for (const watch of [...watches, ...old]) if (watch !== notified) lab.hub.cancel(watch);
     };
     lab.put("b");
     lab.catchUp();
-    expect(watcher.told.map(({ watch }) => watch)).toEqual([old[0]]);
+    expect(watcher.received.map(({ watch }) => watch)).toEqual([old[0]]);
     const again = [lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     watches.push(...again);
     lab.put("a");
     lab.hub.flush();
-    expect(watcher.told.map(({ watch }) => watch)).toEqual([old[0], again[0]]);
+    expect(watcher.received.map(({ watch }) => watch)).toEqual([old[0], again[0]]);
     expect(lab.hub.watchCount).toBe(1);
   });
 
@@ -423,15 +425,15 @@ test("a watch created during a delivery receives the later events", () => {
   const watcher = new Watcher();
   const late = new Watcher();
   lab.watch(watcher, "a");
-  watcher.onEvents = () => {
-    watcher.onEvents = undefined;
+  watcher.onBatch = () => {
+    watcher.onBatch = undefined;
     lab.watch(late, "a");
   };
   lab.put("a", "1");
   lab.hub.flush();
   lab.put("a", "2");
   lab.hub.flush();
-  expect(late.told.map(({ lines }) => lines)).toEqual([["put a=2 @3 v2"]]);
+  expect(late.received.map(({ lines }) => lines)).toEqual([["put a=2 @3 v2"]]);
 });
 
 test("when a snapshot replaces the keyspace, its newer events are delivered", () => {
@@ -440,15 +442,15 @@ test("when a snapshot replaces the keyspace, its newer events are delivered", ()
   const watch = lab.watch(watcher, "a", { rangeEnd: "\0" });
   const future = lab.watch(watcher, "a", { startRevision: 9 });
   lab.put("a", "1");
-  const other = runToEnd(KeySpace.opening(lab.backend, new PlainLeases(new Set())));
-  other.put(putOf("b", "2"));
+  const other = runToEnd(KeySpace.openInSteps(lab.backend, new PlainLeases(new Set())));
+  other.put(buildPut("b", "2"));
   lab.hub.moveTo(other);
   expect([watch.isSynced, future.isSynced]).toEqual([false, true]);
   lab.catchUp();
-  other.put(putOf("c", "3"));
+  other.put(buildPut("c", "3"));
   lab.hub.flush();
-  expect(watcher.linesOf(watch)).toEqual(["put a=1 @2 v1", "put b=2 @3 v1", "put c=3 @4 v1"]);
-  expect(watcher.linesOf(future)).toEqual([]);
+  expect(watcher.getLines(watch)).toEqual(["put a=1 @2 v1", "put b=2 @3 v1", "put c=3 @4 v1"]);
+  expect(watcher.getLines(future)).toEqual([]);
 });
 
 test("the count of pending events has each unflushed event once for each watch", () => {

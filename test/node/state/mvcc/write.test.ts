@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { OpenRange } from "#node/state/mvcc/range.ts";
-import { filledKeySpace, numberedKey } from "./support/key-spaces.ts";
-import { deleteOf, putOf, rangeOf } from "./support/requests.ts";
+import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
+import { buildDelete, buildPut, buildRange } from "./support/requests.ts";
 
-const KEY = numberedKey(0);
+const KEY = formatNumberedKey(0);
 
 function readRest(previous: OpenRange | undefined): unknown {
   expect(previous?.kvs).toEqual([]);
@@ -14,28 +14,28 @@ function readRest(previous: OpenRange | undefined): unknown {
 
 describe("long previous values are read after the entry is applied", () => {
   test("for a put", () => {
-    const space = filledKeySpace(1, 20_000);
-    const { kvs } = space.range(rangeOf(KEY));
-    const { prevKv, previous } = space.put(putOf(KEY, "new", { prevKv: true }));
-    space.put(putOf(KEY, "newer"));
+    const space = createFilledKeySpace(1, 20_000);
+    const { kvs } = space.range(buildRange(KEY));
+    const { prevKv, previous } = space.put(buildPut(KEY, "new", { prevKv: true }));
+    space.put(buildPut(KEY, "newer"));
     expect(prevKv).toBeUndefined();
     expect(readRest(previous)).toEqual(kvs);
   });
 
   test("for a delete", () => {
-    const space = filledKeySpace(2, 20_000);
-    const { kvs } = space.range(rangeOf(KEY, "\0"));
-    const { deleted, prevKvs, previous } = space.deleteRange(deleteOf(KEY, "\0", { prevKv: true }));
-    space.put(putOf(KEY, "newer"));
+    const space = createFilledKeySpace(2, 20_000);
+    const { kvs } = space.range(buildRange(KEY, "\0"));
+    const { deleted, prevKvs, previous } = space.deleteRange(buildDelete(KEY, "\0", { prevKv: true }));
+    space.put(buildPut(KEY, "newer"));
     expect([deleted, prevKvs]).toEqual([2, []]);
     expect(readRest(previous)).toEqual(kvs);
   });
 });
 
 test("a member reads no previous value if none of its clients waits for the write", () => {
-  const space = filledKeySpace(1, 1);
-  expect(space.put(putOf(KEY, "new", { prevKv: true }), false).prevKv).toBeUndefined();
-  expect(space.deleteRange(deleteOf(KEY, "", { prevKv: true }), false)).toMatchObject({
+  const space = createFilledKeySpace(1, 1);
+  expect(space.put(buildPut(KEY, "new", { prevKv: true }), false).prevKv).toBeUndefined();
+  expect(space.deleteRange(buildDelete(KEY, "", { prevKv: true }), false)).toMatchObject({
     deleted: 1,
     prevKvs: [],
   });

@@ -1,8 +1,8 @@
 /** One member's state machines, and what they leave in their backend. */
 
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
+import type { AuthCaller } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { type AppliedEntry, V3Machine, type V3Options, type V3Outcome } from "#node/state/v3-machine.ts";
 import { type Backend, BUCKETS } from "#node/storage/backend.ts";
@@ -16,7 +16,7 @@ export const OPTIONS: V3Options = {
   quotaBytes: Number.POSITIVE_INFINITY,
 };
 
-const NOBODY: Caller = { username: "", authRevision: 0 };
+const NOBODY: AuthCaller = { username: "", authRevision: 0 };
 
 export class Member {
   readonly backend = new MemoryBackend();
@@ -26,16 +26,16 @@ export class Member {
 
   constructor(options: Partial<V3Options> = {}) {
     this.options = { ...OPTIONS, auth: { ...OPTIONS.auth, tokens: new SimpleTokens(300_000) }, ...options };
-    this.machine = runToEnd(V3Machine.opening(this.backend, this.options));
+    this.machine = runToEnd(V3Machine.openInSteps(this.backend, this.options));
   }
 
   restart(): void {
-    this.machine = runToEnd(V3Machine.opening(this.backend, this.options));
+    this.machine = runToEnd(V3Machine.openInSteps(this.backend, this.options));
   }
 
   /** Applies a request as the serving member. */
-  serve<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller = NOBODY): V3Outcome {
-    return this.apply(requestOf(kind, request, caller), { isServing: true });
+  serve<K extends V3Kind>(kind: K, request: V3Requests[K], caller: AuthCaller = NOBODY): V3Outcome {
+    return this.apply(buildRaftRequest(kind, request, caller), { isServing: true });
   }
 
   apply(request: InternalRaftRequest, entry: Partial<AppliedEntry>): V3Outcome {
@@ -44,32 +44,32 @@ export class Member {
   }
 
   /** Like `serve`, but returns the response. @throws RpcError if the request is rejected. */
-  must<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): V3Response {
+  mustServe<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): V3Response {
     const outcome = this.serve(kind, request, caller);
     if (outcome.type === "rejected") throw outcome.error;
     if (outcome.type !== "responded") throw new Error(`${kind} was ${outcome.type}`);
     return outcome.response;
   }
 
-  as(username: string): Caller {
-    return this.machine.auth.callerNamed(username);
+  as(username: string): AuthCaller {
+    return this.machine.auth.createCaller(username);
   }
 
   get contents(): readonly string[] {
-    return contentsOf(this.backend);
+    return dumpBackend(this.backend);
   }
 }
 
-export function requestOf<K extends V3Kind>(
+export function buildRaftRequest<K extends V3Kind>(
   kind: K,
   request: V3Requests[K],
-  caller: Caller = NOBODY,
+  caller: AuthCaller = NOBODY,
 ): InternalRaftRequest {
   return newInternalRaftRequest({ header: { id: 1n, ...caller }, [kind]: request });
 }
 
 /** Formats all buckets, with one line for each item. */
-export function contentsOf(backend: Backend): readonly string[] {
+export function dumpBackend(backend: Backend): readonly string[] {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   const keys = [...backend.revisions(0)].map(
     ({ main, sub, isTombstone, value }) => `key ${main}_${sub}${isTombstone ? "t" : ""} ${hex(value)}`,
@@ -82,4 +82,4 @@ export function contentsOf(backend: Backend): readonly string[] {
   ];
 }
 
-export const bytes = (text: string): Uint8Array => bytesOfLatin1(text);
+export const bytes = (text: string): Uint8Array => encodeLatin1(text);

@@ -2,20 +2,20 @@
 import { buffer } from "node:stream/consumers";
 import * as fc from "fast-check";
 import { BboltDatabase } from "#etcd/bbolt/database.ts";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import type { V3Machine } from "#node/state/v3-machine.ts";
 import { BUCKETS, type StoredRevision } from "#node/storage/backend.ts";
-import { hashKvOf } from "#node/storage/hashes.ts";
+import { computeKvHash } from "#node/storage/hashes.ts";
 import { decodeRevisionKey } from "#node/storage/revision-key.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { decodeKeyValue, encodeKeyValue, type KeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
-import { RpcError, rpcErrorOf } from "#wire/proto/rpc-error.ts";
+import { catchRpcError, RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "../mvcc/support/arbitrary.ts";
 import { Model } from "../mvcc/support/model.ts";
-import { deleteOf, putOf, rangeOf } from "../mvcc/support/requests.ts";
+import { buildDelete, buildPut, buildRange } from "../mvcc/support/requests.ts";
 
 export type Request = Partial<InternalRaftRequest>;
 
@@ -40,12 +40,14 @@ const lease = fc.constantFrom(...arbitrary.LEASES);
 const write: fc.Arbitrary<Request> = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.tuple(arbitrary.key, fc.nat()).map(([key, n]) => ({ put: putOf(key, `v${n}`) })),
+    arbitrary: fc.tuple(arbitrary.key, fc.nat()).map(([key, n]) => ({ put: buildPut(key, `v${n}`) })),
   },
-  { weight: 4, arbitrary: arbitrary.key.map((key) => ({ deleteRange: deleteOf(key) })) },
+  { weight: 4, arbitrary: arbitrary.key.map((key) => ({ deleteRange: buildDelete(key) })) },
   { weight: 3, arbitrary: arbitrary.put.map((put) => ({ put })) },
   arbitrary.deleteRange.map((deleteRange) => ({ deleteRange })),
-  arbitrary.txn.filter((txn) => rpcErrorOf(() => checkTxn(txn, 128)) === undefined).map((txn) => ({ txn })),
+  arbitrary.txn
+    .filter((txn) => catchRpcError(() => checkTxn(txn, 128)) === undefined)
+    .map((txn) => ({ txn })),
   { weight: 2, arbitrary: lease.map((id) => ({ leaseGrant: { id, ttl: 60 } })) },
   lease.map((id) => ({ leaseRevoke: { id } })),
 );
@@ -101,14 +103,14 @@ export class V3Model {
 
   #findKeys(id: bigint): string[] {
     const leased = this.#keys.all(this.revision).filter((kv) => kv.lease === id);
-    return leased.map(({ key }) => latin1Of(key));
+    return leased.map(({ key }) => decodeLatin1(key));
   }
 
   #describe(): V3State {
     const { revision, compactRevision, history } = this.#keys;
     const oldest = Math.max(1, compactRevision);
     const stored = history.map(({ main, sub, key, kv }): StoredRevision => {
-      const value = encodeKeyValue(kv ?? newKeyValue({ key: bytesOfLatin1(key) }));
+      const value = encodeKeyValue(kv ?? newKeyValue({ key: encodeLatin1(key) }));
       return { main, sub, isTombstone: kv === undefined, value };
     });
     const everything = {
@@ -124,7 +126,7 @@ export class V3Model {
       leases: [...this.#leases].map((id) => `${id}: ${this.#findKeys(id).join(" ")}`).toSorted(),
       users: [...this.#users].toSorted(),
       roles: [...this.#roles].toSorted(),
-      hashes: [oldest, revision].map((at) => hashKvOf(everything, at, compactRevision)),
+      hashes: [oldest, revision].map((at) => computeKvHash(everything, at, compactRevision)),
     };
   }
 }
@@ -134,7 +136,7 @@ export async function readState({ kv, lessor, auth, backend }: V3Machine): Promi
   const { revision, compactRevision } = kv;
   const oldest = Math.max(1, compactRevision);
   const listKeys = (at: number): string[] => {
-    const { kvs } = kv.range(rangeOf("\0", "\0", { revision: at }));
+    const { kvs } = kv.range(buildRange("\0", "\0", { revision: at }));
     return kvs.map((found) => describeKey("encoded" in found ? decodeKeyValue(found.encoded) : found));
   };
   const view = backend.takeView();
@@ -144,9 +146,9 @@ export async function readState({ kv, lessor, auth, backend }: V3Machine): Promi
       compactRevision,
       keys: listKeys(revision),
       oldestKeys: listKeys(oldest),
-      events: [...kv.changesSince(oldest)].map(({ main, stored }) => describeEvent(main, stored)),
+      events: [...kv.readChangesSince(oldest)].map(({ main, stored }) => describeEvent(main, stored)),
       leases: runToEnd(lessor.list())
-        .map((id) => `${id}: ${lessor.keysOf(id)?.toSorted().join(" ")}`)
+        .map((id) => `${id}: ${lessor.listKeys(id)?.toSorted().join(" ")}`)
         .toSorted(),
       users: auth.userNames,
       roles: auth.roleNames,
@@ -161,7 +163,7 @@ export async function readState({ kv, lessor, auth, backend }: V3Machine): Promi
 export async function takeSnapshot({ backend }: V3Machine): Promise<Buffer> {
   const view = backend.takeView();
   try {
-    const { chunks } = await view.bboltFile();
+    const { chunks } = await view.streamBboltFile();
     return await buffer(chunks);
   } finally {
     view.close();
@@ -178,13 +180,13 @@ export function loadSnapshot(bytes: Uint8Array): MemoryBackend {
     backend.putRevision(main, sub, isTombstone, value);
   }
   for (const bucket of BUCKETS)
-    for (const { key, value } of file.items(bucket)) backend.put(bucket, latin1Of(key), value);
+    for (const { key, value } of file.items(bucket)) backend.put(bucket, decodeLatin1(key), value);
   return backend;
 }
 
 /** Large values are shortened, because the hashes cover them. */
 function describeKey({ key, value, createRevision, modRevision, version, lease: id }: KeyValue): string {
-  const pair = JSON.stringify(`${latin1Of(key)}=${latin1Of(value.subarray(0, 16))}`);
+  const pair = JSON.stringify(`${decodeLatin1(key)}=${decodeLatin1(value.subarray(0, 16))}`);
   return `${pair} created ${createRevision} modified ${modRevision} version ${version} lease ${id}`;
 }
 

@@ -63,8 +63,8 @@ test("a new v2 key with an expiration before the year 2000 is permanent", () => 
 
 test("a refresh keeps the value and notifies no watcher", () => {
   const store = storeWithFile();
-  const told: string[] = [];
-  const onEvent = ({ action }: Event): number => told.push(action);
+  const actions: string[] = [];
+  const onEvent = ({ action }: Event): number => actions.push(action);
   store.watch({ path: "/1", recursive: true, stream: true, since: 0, onEvent, onEnd: () => undefined });
   for (const more of [{}, { prevExist: true }, { prevValue: "v" }]) {
     const result = applyRequest(
@@ -74,6 +74,6 @@ test("a refresh keeps the value and notifies no watcher", () => {
     );
     expect(result).toMatchObject({ node: { value: "v" }, refresh: true });
   }
-  expect(told).toEqual([]);
+  expect(actions).toEqual([]);
   expect(outcome(store, { path: "/1/none", refresh: true })).toBe("keyNotFound");
 });

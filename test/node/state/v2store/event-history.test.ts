@@ -16,14 +16,14 @@ function event(index: number, key: string, action: Action = "set", more: Partial
   return { action, node, prevNode: undefined, etcdIndex: index, refresh: false, ...more };
 }
 
-function historyOf(...events: readonly Event[]): EventHistory {
+function buildHistory(...events: readonly Event[]): EventHistory {
   const history = new EventHistory();
   for (const each of events) history.add(each);
   return history;
 }
 
 test("the event history finds the first matching event from a given index", () => {
-  const history = historyOf(event(5, "/1/a"), event(6, "/1/a/b"), event(7, "/1/ab"), event(8, "/1/a"));
+  const history = buildHistory(event(5, "/1/a"), event(6, "/1/a/b"), event(7, "/1/ab"), event(8, "/1/a"));
   expect(history.find("/1/a", false, 6)?.node.modifiedIndex).toBe(8);
   expect(history.find("/1/a", true, 6)?.node.modifiedIndex).toBe(6);
   expect(history.find("/1/a", true, 7)?.node.modifiedIndex).toBe(8);
@@ -33,20 +33,20 @@ test("the event history finds the first matching event from a given index", () =
 });
 
 test("the event history skips refresh events", () => {
-  const history = historyOf(event(5, "/1/a", "set", { refresh: true }), event(6, "/1/a"));
+  const history = buildHistory(event(5, "/1/a", "set", { refresh: true }), event(6, "/1/a"));
   expect(history.find("/1/a", false, 5)?.node.modifiedIndex).toBe(6);
 });
 
 test("a directory's deletion or expiry matches every path with its prefix, as in etcd", () => {
   const prevNode = { ...event(4, "/1/a").node, dir: true, value: undefined };
   for (const action of ["delete", "expire"] as const) {
-    const history = historyOf(event(5, "/1/a", action, { prevNode }));
+    const history = buildHistory(event(5, "/1/a", action, { prevNode }));
     expect(history.find("/1/a/b/c", false, 5)).toBeDefined();
     // etcd compares characters, not names.
     expect(history.find("/1/ab", false, 5)).toBeDefined();
     expect(history.find("/1/b", false, 5)).toBeUndefined();
   }
-  expect(historyOf(event(5, "/1/a", "set", { prevNode })).find("/1/a/b", false, 5)).toBeUndefined();
+  expect(buildHistory(event(5, "/1/a", "set", { prevNode })).find("/1/a/b", false, 5)).toBeUndefined();
 });
 
 test("the event history drops the oldest event when it is full", () => {
@@ -69,7 +69,7 @@ test("the event history drops the oldest event when it is full", () => {
 });
 
 test("a saved event history is an independent copy, and can be continued after loading", () => {
-  const history = historyOf(event(5, "/1/a"));
+  const history = buildHistory(event(5, "/1/a"));
   const saved = history.save();
   history.add(event(6, "/1/b"));
   const again = new EventHistory(saved);

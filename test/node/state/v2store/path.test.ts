@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { cleanPath, compareAsBytes, nameOf } from "#node/state/v2store/path.ts";
+import { cleanPath, compareAsBytes, getBaseName } from "#node/state/v2store/path.ts";
 
 test.each([
   ["/1/foo", "/1/foo"],
@@ -26,8 +26,8 @@ test("cleanPath is idempotent", () => {
   );
 });
 
-test("nameOf returns the part after the last slash", () => {
-  expect([nameOf("/1/foo"), nameOf("/1"), nameOf("/")]).toEqual(["foo", "1", ""]);
+test("getBaseName returns the part after the last slash", () => {
+  expect([getBaseName("/1/foo"), getBaseName("/1"), getBaseName("/")]).toEqual(["foo", "1", ""]);
 });
 
 test("compareAsBytes orders strings by their UTF-8 bytes", () => {

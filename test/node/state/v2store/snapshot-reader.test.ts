@@ -14,7 +14,7 @@ import { V2Error } from "#node/state/v2store/v2-error.ts";
 
 const NOW = 1_700_000_000_000_000_000n;
 
-function recovered(json: string | Uint8Array): TreeStore {
+function recoverStore(json: string | Uint8Array): TreeStore {
   const store = new TreeStore();
   store.recover(typeof json === "string" ? utf8Encode(json) : json);
   return store;
@@ -30,31 +30,31 @@ describe.each(["3.4.23", "3.5.16"])("a v2 store saved by etcd %s", (version) => 
   const { data } = decodeSnapFile(readFileSync(file));
 
   test("is saved again byte for byte", () => {
-    expect(utf8Decode(recovered(data).save())).toBe(utf8Decode(data));
+    expect(utf8Decode(recoverStore(data).save())).toBe(utf8Decode(data));
   });
 
   test("is recovered with its keys, TTLs and event history", () => {
-    const store = recovered(data);
+    const store = recoverStore(data);
     expect(listing(store, "/1/dir/_hidden")).toContain('"key":"/dir/_hidden/x","value":"2"');
     expect(listing(store, "/1/queue")).toContain('"key":"/queue/00000000000000000011"');
     expect(store.hasTtlKeys).toBe(true);
-    const told: string[] = [];
+    const received: string[] = [];
     store.watch({
       path: "/1/a",
       recursive: false,
       stream: true,
       since: 4,
-      onEvent: ({ action }) => told.push(action),
+      onEvent: ({ action }) => received.push(action),
       onEnd: () => undefined,
     });
-    expect(told).toEqual(["set", "set", "compareAndSwap", "compareAndDelete"]);
+    expect(received).toEqual(["set", "set", "compareAndSwap", "compareAndDelete"]);
     store.deleteExpired(1_900_000_000_000_000_000n);
     expect(store.hasTtlKeys).toBe(false);
     expect(listing(store, "/1/dir/ttl")).toBe("keyNotFound");
   });
 
   test("continues from its index", () => {
-    const store = recovered(data);
+    const store = recoverStore(data);
     const before = store.index;
     store.set("/1/new", false, "", { expiration: undefined, refresh: false }, NOW);
     expect([before > 20, store.index - before]).toEqual([true, 1]);
@@ -69,18 +69,18 @@ const root = (children: string): string => dir("", `"0":${dir("0", "")},"1":${di
 
 describe("a v2 store written by another tool", () => {
   test("may lack history and statistics", () => {
-    const store = recovered(`{"Root":${root(`"a":${FILE}`)},"CurrentIndex":9,"CurrentVersion":2}`);
+    const store = recoverStore(`{"Root":${root(`"a":${FILE}`)},"CurrentIndex":9,"CurrentVersion":2}`);
     expect(listing(store, "/1/a")).toBe(
       '{"action":"get","node":{"key":"/a","value":"v","modifiedIndex":5,"createdIndex":4}}',
     );
     expect(store.index).toBe(9);
-    expect(store.stats()).toContain('"setsSuccess":0');
+    expect(store.renderStats()).toContain('"setsSuccess":0');
   });
 
   test("may have fields in another order, unknown ones, and times of any zone", () => {
     const file =
       '{ "Children" : null, "Value":"v", "More":{"a":[1,{"b":"}"}]}, "ExpireTime":"2033-05-18T05:33:20.5+02:00" }';
-    const store = recovered(
+    const store = recoverStore(
       `{"CurrentIndex":9,"Later":[{}],"Root":{"Children":{"1":{"Children":{"a":${file}},"Path":"/1"}}}}`,
     );
     expect(listing(store, "/1/a")).toContain('"expiration":"2033-05-18T03:33:20.5Z"');
@@ -92,17 +92,17 @@ describe("a v2 store written by another tool", () => {
     const history = (events: string, size: number, front: number, capacity: number): string =>
       `{"Root":${root("")},"CurrentIndex":9,"WatcherHub":{"EventHistory":{"Queue":{"Events":[${events}],"Size":${size},` +
       `"Front":${front},"Back":0,"Capacity":${capacity}},"StartIndex":7,"LastIndex":9}}}`;
-    const short = recovered(history([9, 7, 8].map(event).join(","), 3, 1, 3));
-    const told: number[] = [];
+    const short = recoverStore(history([9, 7, 8].map(event).join(","), 3, 1, 3));
+    const received: number[] = [];
     short.watch({
       path: "/1/a",
       recursive: false,
       stream: true,
       since: 7,
-      onEvent: ({ node }) => told.push(node.modifiedIndex),
+      onEvent: ({ node }) => received.push(node.modifiedIndex),
       onEnd: () => undefined,
     });
-    expect(told).toEqual([7, 8, 9]);
+    expect(received).toEqual([7, 8, 9]);
     expect(JSON.parse(utf8Decode(short.save()))).toMatchObject({
       WatcherHub: { EventHistory: { Queue: { Size: 3, Front: 0, Back: 3, Capacity: 1000 } } },
     });
@@ -111,7 +111,7 @@ describe("a v2 store written by another tool", () => {
   test("may be 12,000 levels deep", () => {
     const depth = 12_000;
     const json = `{"Root":${'{"Children":{"d":'.repeat(depth)}${FILE}${"}}".repeat(depth)},"CurrentIndex":1}`;
-    expect(listing(recovered(json), "/d".repeat(depth))).toContain('"value":"v"');
+    expect(listing(recoverStore(json), "/d".repeat(depth))).toContain('"value":"v"');
   });
 });
 

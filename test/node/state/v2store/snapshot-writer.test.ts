@@ -40,7 +40,7 @@ const change: fc.Arbitrary<Change> = fc.oneof(
   fc.bigInt(1n, 20n).map((n) => (store: TreeStore) => store.deleteExpired(n + 1_000_000_000_000_000_000n)),
 );
 
-function textOf(pieces: Iterable<Uint8Array>): string {
+function joinPieces(pieces: Iterable<Uint8Array>): string {
   return [...pieces].map((piece) => utf8Decode(piece)).join("");
 }
 
@@ -57,7 +57,7 @@ describe("a chunked save of the v2 store", () => {
           pieces.push(piece);
           for (let n = 0; n < 3; n += 1) changes.next().value?.(store);
         }
-        expect(textOf(pieces)).toBe(expected);
+        expect(joinPieces(pieces)).toBe(expected);
       }),
     );
   });
@@ -80,7 +80,7 @@ describe("a chunked save of the v2 store", () => {
     expected.push(utf8Decode(store.save()));
     const other = store.saveChunks();
     store.set("/1/c/0", false, "third", FOREVER, 0n);
-    expect([textOf([first, ...one]), textOf(other)]).toEqual(expected);
+    expect([joinPieces([first, ...one]), joinPieces(other)]).toEqual(expected);
   });
 
   test("that is abandoned does not affect the next save", () => {
@@ -97,7 +97,7 @@ describe("a chunked save of the v2 store", () => {
     const next = store.saveChunks();
     const first = next.next().value ?? new Uint8Array();
     for (const n of [0, 1]) store.set(`/1/c/${n}`, false, "fourth", FOREVER, 0n);
-    expect(textOf([first, ...next])).toBe(utf8Decode(twin.save()));
+    expect(joinPieces([first, ...next])).toBe(utf8Decode(twin.save()));
   });
 
   test("is unaffected when the store is replaced", () => {
@@ -108,7 +108,7 @@ describe("a chunked save of the v2 store", () => {
     const first = pieces.next().value ?? new Uint8Array();
     store.recover(new TreeStore().save());
     store.set("/1/0", false, "new", FOREVER, 0n);
-    expect(textOf([first, ...pieces])).toBe(expected);
+    expect(joinPieces([first, ...pieces])).toBe(expected);
   });
 
   test("yields chunks of bounded size", () => {

@@ -37,37 +37,37 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     ([at, recursive]): Step =>
       (store, model, now) => [
         store.get(at, recursive, true, now),
-        model.answer((each) => each.get(at, recursive, now)),
+        model.respond((each) => each.get(at, recursive, now)),
       ],
   ),
   fc.tuple(path, flag, value, ttl).map(
-    ([at, dir, text, life]): Step =>
+    ([at, dir, text, ttlOptions]): Step =>
       (store, model, now) => [
-        store.set(at, dir, text, life, now),
-        model.answer((each) => each.set(at, dir, text, life, now)),
+        store.set(at, dir, text, ttlOptions, now),
+        model.respond((each) => each.set(at, dir, text, ttlOptions, now)),
       ],
   ),
   fc.tuple(path, flag, value, flag, ttl).map(
-    ([at, dir, text, unique, life]): Step =>
+    ([at, dir, text, unique, ttlOptions]): Step =>
       (store, model, now) => [
-        store.create(at, dir, text, unique, life, now),
-        model.answer((each) => each.create(at, dir, text, unique, life, now)),
+        store.create(at, dir, text, unique, ttlOptions, now),
+        model.respond((each) => each.create(at, dir, text, unique, ttlOptions, now)),
       ],
   ),
   fc.tuple(path, value, ttl).map(
-    ([at, text, life]): Step =>
+    ([at, text, ttlOptions]): Step =>
       (store, model, now) => [
-        store.update(at, text, life, now),
-        model.answer((each) => each.update(at, text, life, now)),
+        store.update(at, text, ttlOptions, now),
+        model.respond((each) => each.update(at, text, ttlOptions, now)),
       ],
   ),
   fc.tuple(path, value, recent, value, ttl).map(
-    ([at, prev, ago, text, life]): Step =>
+    ([at, prev, ago, text, ttlOptions]): Step =>
       (store, model, now) => {
         const index = ago === 0 ? 0 : Math.max(0, store.index - ago + 1);
         return [
-          store.compareAndSwap(at, prev, index, text, life, now),
-          model.answer((each) => each.swap(at, prev, index, text, life, now)),
+          store.compareAndSwap(at, prev, index, text, ttlOptions, now),
+          model.respond((each) => each.swap(at, prev, index, text, ttlOptions, now)),
         ];
       },
   ),
@@ -75,7 +75,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     ([at, dir, recursive]): Step =>
       (store, model, now) => [
         store.delete(at, dir, recursive, now),
-        model.answer((each) => each.delete(at, dir, recursive, now)),
+        model.respond((each) => each.delete(at, dir, recursive, now)),
       ],
   ),
   fc.tuple(path, value, recent).map(
@@ -84,7 +84,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
         const index = ago === 0 ? 0 : Math.max(0, store.index - ago + 1);
         return [
           store.compareAndDelete(at, prev, index, now),
-          model.answer((each) => each.compareAndDelete(at, prev, index, now)),
+          model.respond((each) => each.compareAndDelete(at, prev, index, now)),
         ];
       },
   ),
@@ -96,11 +96,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.tuple(path, flag).map(
     ([at, recursive]): Step =>
       (store, model) => {
-        const told: string[] = [];
-        const onEvent = (event: Event): number => told.push(renderEvent(event));
+        const events: string[] = [];
+        const onEvent = (event: Event): number => events.push(renderEvent(event));
         store.watch({ path: at, recursive, stream: true, since: 0, onEvent, onEnd: () => undefined });
         model.watches.push({ path: at, recursive, told: [] });
-        RECEIVED.push(told);
+        RECEIVED.push(events);
         return [undefined, ""];
       },
   ),
@@ -109,7 +109,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 /** The events of each watch in the run, in order of watch creation. */
 const RECEIVED: string[][] = [];
 
-function textOf(result: Event | V2Error | undefined): string {
+function renderResult(result: Event | V2Error | undefined): string {
   if (result === undefined) return "";
   return result instanceof V2Error ? renderError(result) : renderEvent(result);
 }
@@ -124,7 +124,7 @@ test("the v2 store's responses, events and index match a model on random request
       for (const [run, seconds] of steps) {
         now += seconds * SECOND;
         const [actual, expected] = run(store, model, now);
-        expect(textOf(actual)).toBe(expected);
+        expect(renderResult(actual)).toBe(expected);
         expect(store.index).toBe(model.index);
         expect(store.hasTtlKeys).toBe(
           [...model.entries.values()].some((each) => each.expiration !== undefined),
@@ -138,12 +138,12 @@ test("the v2 store's responses, events and index match a model on random request
 
 test("every v2 store operation normalizes its path", () => {
   const store = new TreeStore();
-  const life = { expiration: undefined, refresh: false };
-  store.set("1//a/../b/", false, "x", life, START);
-  expect(textOf(store.get("/1/./b/", false, false, START))).toContain('"key":"/b"');
-  store.compareAndSwap("/1/b/.", "x", 0, "y", life, START);
-  store.update("//1/b", "z", life, START);
+  const ttlOptions = { expiration: undefined, refresh: false };
+  store.set("1//a/../b/", false, "x", ttlOptions, START);
+  expect(renderResult(store.get("/1/./b/", false, false, START))).toContain('"key":"/b"');
+  store.compareAndSwap("/1/b/.", "x", 0, "y", ttlOptions, START);
+  store.update("//1/b", "z", ttlOptions, START);
   expect(store.compareAndDelete("/1/b//", "z", 0, START)).not.toBeInstanceOf(V2Error);
-  store.create("/1/c/", false, "", false, life, START);
+  store.create("/1/c/", false, "", false, ttlOptions, START);
   expect(store.delete("/1/x/../c", false, false, START)).not.toBeInstanceOf(V2Error);
 });

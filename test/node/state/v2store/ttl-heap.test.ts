@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { TreeNode } from "#node/state/v2store/tree-node.ts";
 import { TtlHeap } from "#node/state/v2store/ttl-heap.ts";
 
-const nodeOf = (path: string, expiration: bigint | undefined): TreeNode =>
+const createNode = (path: string, expiration: bigint | undefined): TreeNode =>
   new TreeNode(path, "", undefined, 1, 1, expiration);
 
 test("the TTL heap's top is the earliest expiration, with ties broken by path", () => {
@@ -19,7 +19,7 @@ test("the TTL heap's top is the earliest expiration, with ties broken by path", 
       let nodes: TreeNode[] = [];
       for (const change of list) {
         if ("at" in change) {
-          const node = nodeOf(`/${change.name}`, change.at);
+          const node = createNode(`/${change.name}`, change.at);
           heap.add(node);
           nodes.push(node);
         } else {
@@ -39,7 +39,7 @@ test("the TTL heap's top is the earliest expiration, with ties broken by path", 
 
 test("the TTL heap ignores adding and removing a node without an expiration", () => {
   const heap = new TtlHeap();
-  const node = nodeOf("/a", undefined);
+  const node = createNode("/a", undefined);
   heap.add(node);
   heap.remove(node);
   expect([heap.size, heap.top]).toEqual([0, undefined]);

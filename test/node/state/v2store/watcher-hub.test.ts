@@ -7,12 +7,12 @@ import type { V2Watch, WatchRequest } from "#node/state/v2store/watcher-hub.ts";
 
 const FOREVER = { expiration: undefined, refresh: false };
 
-interface Told {
+interface RecordedWatch {
   readonly lines: string[];
   readonly watch: V2Watch;
 }
 
-function watch(store: TreeStore, request: Partial<WatchRequest>): Told {
+function watch(store: TreeStore, request: Partial<WatchRequest>): RecordedWatch {
   const lines: string[] = [];
   const begun = store.watch({
     path: "/1",
@@ -58,13 +58,13 @@ describe("a v2 watch", () => {
 
   test("that is cancelled receives nothing more, not even the end", () => {
     const store = new TreeStore();
-    const told = watch(store, {});
+    const recorded = watch(store, {});
     put(store, "a");
-    told.watch.cancel();
-    told.watch.cancel();
+    recorded.watch.cancel();
+    recorded.watch.cancel();
     put(store, "b");
     store.recover(new TreeStore().save());
-    expect([told.lines, store.metrics.watchers]).toEqual([["set /1/a 1"], 0]);
+    expect([recorded.lines, store.metrics.watchers]).toEqual([["set /1/a 1"], 0]);
   });
 
   test("ends when the store is replaced by a saved one", () => {
@@ -80,7 +80,7 @@ describe("a v2 watch", () => {
   test("is rejected if its index was cleared from the history", () => {
     const store = new TreeStore();
     for (let n = 0; n < 1010; n += 1) put(store, "a");
-    const refused = store.watch({
+    const rejected = store.watch({
       path: "/1/a",
       recursive: false,
       stream: false,
@@ -88,7 +88,7 @@ describe("a v2 watch", () => {
       onEvent: () => undefined,
       onEnd: () => undefined,
     });
-    expect(refused).toEqual(
+    expect(rejected).toEqual(
       new V2Error("eventIndexCleared", "the requested history has been cleared [11/10]", 1010),
     );
   });

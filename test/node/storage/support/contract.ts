@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type Backend, BUCKETS, type StoredRevision } from "#node/storage/backend.ts";
 import { readConsistentIndex } from "#node/storage/consistent-index.ts";
-import { keyValue, write } from "./key-values.ts";
+import { encodeTestKeyValue, write } from "./key-values.ts";
 
 export interface Opened {
   readonly backend: Backend;
@@ -14,8 +14,8 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const mains = (revisions: Iterable<StoredRevision>): string[] =>
   [...revisions].map(({ main, sub, isTombstone }) => `${main}/${sub}${isTombstone ? "t" : ""}`);
 
-export function backendContract(name: string, open: () => Promise<Opened>): void {
-  const opened = async (): Promise<Backend> => {
+export function describeBackendContract(name: string, open: () => Promise<Opened>): void {
+  const openForTest = async (): Promise<Backend> => {
     const { backend } = await open();
     onTestFinished(() => backend.close());
     return backend;
@@ -23,8 +23,8 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
 
   describe(`${name}: revisions`, () => {
     test("are read back as they were put, before and after a commit", async () => {
-      const backend = await opened();
-      const one = keyValue("a", "1");
+      const backend = await openForTest();
+      const one = encodeTestKeyValue("a", "1");
       backend.putRevision(2, 0, false, one);
       expect(backend.getRevision(2, 0)).toEqual(one);
       expect(backend.getRevision(2, 1)).toBeUndefined();
@@ -35,7 +35,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("are listed in order of main and sub, whether committed or not", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (const [main, sub] of [
         [2, 0],
         [3, 0],
@@ -68,16 +68,16 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("keep their tombstone flag", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       write(backend, 2, 0);
-      backend.putRevision(3, 0, true, keyValue("a"));
+      backend.putRevision(3, 0, true, encodeTestKeyValue("a"));
       expect(mains(backend.revisions(2))).toEqual(["2/0", "3/0t"]);
       await backend.makeDurable();
       expect(mains(backend.revisions(2))).toEqual(["2/0", "3/0t"]);
     });
 
     test("disappear at once when deleted, whether committed or not", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (let main = 2; main < 8; main += 1) write(backend, main, 0);
       await backend.makeDurable();
       write(backend, 8, 0);
@@ -96,7 +96,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("stay if they lie between or beside deleted ones", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (let main = 2; main < 10; main += 1) for (const sub of [0, 1, 2]) write(backend, main, sub);
       const before = mains(backend.revisions(0));
       // Runs of mains and of subs turn into each other, have gaps, and go backwards.
@@ -107,14 +107,14 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("cannot be put twice or out of order", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       write(backend, 5, 1);
       expect(() => write(backend, 5, 1)).toThrow("revision 5/1 is put after 5/1");
       expect(() => write(backend, 5, 0)).toThrow("revision 5/0 is put after 5/1");
     });
 
     test("can be deleted during iteration", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (let main = 2; main < 3000; main += 1) write(backend, main, 0);
       await backend.makeDurable();
       const seen: number[] = [];
@@ -129,7 +129,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("hold arbitrary bytes, including empty values", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       const values = Array.from({ length: 300 }, (_, i) =>
         Buffer.from(Array.from({ length: i }, (__, k) => (i * 7 + k * k * 31) % 256)),
       );
@@ -146,7 +146,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("are listed in order when tiny and huge values are mixed", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       const lengths = Array.from({ length: 40 }, (_, i) => (i % 10 === 9 ? 3_000_000 : 1 + i));
       for (const [i, length] of lengths.entries())
         backend.putRevision(i + 2, 0, false, new Uint8Array(length));
@@ -155,7 +155,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("can be borrowed one by one, without harm to later reads", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       const expected = Array.from({ length: 12 }, (_, at) => at + 2);
       for (const main of expected) {
         backend.putRevision(main, 0, false, new Uint8Array(300_000).fill(main));
@@ -167,9 +167,9 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("with megabyte values are all read back in order", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (let main = 2; main < 12; main += 1)
-        backend.putRevision(main, 0, false, keyValue("big", "x".repeat(1_500_000 + main)));
+        backend.putRevision(main, 0, false, encodeTestKeyValue("big", "x".repeat(1_500_000 + main)));
       await backend.makeDurable();
       const lengths = [...backend.revisions(0)].map(({ value }) => value.length);
       expect(lengths).toHaveLength(10);
@@ -180,7 +180,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
 
   describe(`${name}: small buckets`, () => {
     test("hold items by bucket and key, sorted by key bytes", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (const bucket of BUCKETS) expect(backend.entries(bucket)).toEqual([]);
       backend.put("lease", "\u00ff\u0001", bytes("2"));
       backend.put("lease", "\u0000\u0001", bytes("1"));
@@ -208,7 +208,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("keep the last value written to a key", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (const text of ["1", "2", "3"]) {
         backend.put("cluster", "clusterVersion", bytes(text));
         backend.commit();
@@ -220,7 +220,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
 
   describe(`${name}: transactions`, () => {
     test("carry the consistent index", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       expect(readConsistentIndex(backend)).toEqual({ index: 0, term: 0 });
       write(backend, 2, 0);
       backend.setConsistentIndex(7, 2);
@@ -236,7 +236,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("count their changes", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       expect(backend.changes).toBe(0);
       write(backend, 2, 0);
       backend.put("auth", "authEnabled", bytes("x"));
@@ -248,7 +248,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
 
   describe(`${name}: size`, () => {
     test("shrinks only on defragmentation, while sizeInUse shrinks on deletion", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (let main = 2; main < 2000; main += 1) write(backend, main, 0, "v".repeat(1000));
       await backend.makeDurable();
       const { size, sizeInUse } = backend;
@@ -269,7 +269,7 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
 
   describe(`${name}: views`, () => {
     test("show the state at the moment they were taken", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       write(backend, 2, 0);
       backend.put("auth", "authEnabled", bytes("x"));
       backend.setConsistentIndex(4, 2);
@@ -288,10 +288,10 @@ export function backendContract(name: string, open: () => Promise<Opened>): void
     });
 
     test("export a bbolt file of the announced size that stays readable after they close", async () => {
-      const backend = await opened();
+      const backend = await openForTest();
       for (let main = 2; main < 500; main += 1) write(backend, main, 0, "v".repeat(main * 3));
       const view = backend.takeView();
-      const { size, chunks } = await view.bboltFile();
+      const { size, chunks } = await view.streamBboltFile();
       view.close();
       let total = 0;
       for await (const chunk of chunks) total += chunk.length;

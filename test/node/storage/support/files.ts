@@ -8,7 +8,7 @@ import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { write } from "./key-values.ts";
 
 /** Creates a `member/snap` folder that is deleted when the test ends. */
-export function snapFolder(): string {
+export function createSnapFolder(): string {
   const root = mkdtempSync(join(tmpdir(), "quorate-backend-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const folder = join(root, "snap");
@@ -17,10 +17,10 @@ export function snapFolder(): string {
 }
 
 /** Fills a backend with `filling`, and returns it as a bbolt file. */
-export async function bboltOf(filling: (backend: Backend) => void): Promise<Buffer> {
+export async function buildBboltFile(filling: (backend: Backend) => void): Promise<Buffer> {
   const backend = new MemoryBackend();
   filling(backend);
-  const { chunks } = await backend.takeView().bboltFile();
+  const { chunks } = await backend.takeView().streamBboltFile();
   const gathered: Uint8Array[] = [];
   for await (const chunk of chunks) gathered.push(chunk);
   return Buffer.concat(gathered);
@@ -36,5 +36,5 @@ export function fill(last: number, index: number): (backend: Backend) => void {
 }
 
 export async function writeBbolt(path: string, filling: (backend: Backend) => void): Promise<void> {
-  writeFileSync(path, await bboltOf(filling));
+  writeFileSync(path, await buildBboltFile(filling));
 }

@@ -14,7 +14,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { openBackend } from "#node/storage/open-backend.ts";
 import { write } from "./key-values.ts";
-import { objectionToWindow, WINDOW } from "./window.ts";
+import { findWindowViolation, WINDOW } from "./window.ts";
 
 // This program is killed, so it would otherwise strip its types again at every start.
 flushCompileCache();
@@ -30,16 +30,16 @@ const backend: Backend = await openBackend(
   { isNew: false, snapshotIndex: 0 },
 );
 const stopped = new AbortController();
-async function tellFailure(): Promise<void> {
+async function reportFailure(): Promise<void> {
   const { code, message } = await backend.failed;
   console.log(`failed ${code} ${message}`);
   stopped.abort();
 }
-void tellFailure();
+void reportFailure();
 console.log(`opened ${backend.consistentIndex}`);
-console.log(objectionToWindow(backend) ?? "intact");
+console.log(findWindowViolation(backend) ?? "intact");
 
-async function tellDurable(): Promise<void> {
+async function reportDurable(): Promise<void> {
   console.log(`durable ${await backend.makeDurable()}`);
 }
 
@@ -54,7 +54,7 @@ for (let index = Math.max(1, backend.consistentIndex) + 1; !stopped.signal.abort
     process.kill(process.pid, "SIGKILL");
   }
   if (index % 37 === 0) backend.commit();
-  if (index % 211 === 0) tellDurable().catch(() => {});
+  if (index % 211 === 0) reportDurable().catch(() => {});
   if (index % 701 === 0) backend.defragment().catch(() => {});
   if (index % 20 === 0) await setImmediate();
 }

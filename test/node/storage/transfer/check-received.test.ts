@@ -3,10 +3,10 @@ import { appendFileSync, readFileSync, statSync, truncateSync, writeFileSync } f
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import { uint64Bytes } from "#node/storage/revision-key.ts";
+import { encodeUint64 } from "#node/storage/revision-key.ts";
 import { createFile, PAGE_BYTES } from "#node/storage/sqlite-file.ts";
 import { checkReceived, findDefect } from "#node/storage/transfer/check-received.ts";
-import { snapFolder } from "../support/files.ts";
+import { createSnapFolder } from "../support/files.ts";
 
 const INDEX = 40;
 const MANY_VIEWS = ["a", "b", "c"]
@@ -20,12 +20,12 @@ function change(path: string, sql: string): void {
 }
 
 function createValid(): string {
-  const path = join(snapFolder(), "received");
+  const path = join(createSnapFolder(), "received");
   createFile(path);
   change(
     path,
     `INSERT INTO revision VALUES (1, 2, 0, 0, zeroblob(9000)), (2, 3, 0, 0, x'01'), (5, 3, 1, 1, x'02');
-     INSERT INTO item VALUES ('meta', CAST('consistent_index' AS BLOB), x'${Buffer.from(uint64Bytes(INDEX)).toString("hex")}')`,
+     INSERT INTO item VALUES ('meta', CAST('consistent_index' AS BLOB), x'${Buffer.from(encodeUint64(INDEX)).toString("hex")}')`,
   );
   return path;
 }

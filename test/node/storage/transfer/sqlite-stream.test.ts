@@ -5,19 +5,19 @@ import { join } from "node:path";
 import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import type { BackendView, SqliteStream } from "#node/storage/backend.ts";
-import { generationPath } from "#node/storage/generations.ts";
-import { hashOf } from "#node/storage/hashes.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
+import { computeBackendHash } from "#node/storage/hashes.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile, readSqlite } from "#node/storage/sqlite-file.ts";
 import { checkReceived } from "#node/storage/transfer/check-received.ts";
-import { snapFolder } from "../support/files.ts";
+import { createSnapFolder } from "../support/files.ts";
 
 const INDEX = 40;
 const LAST_MAIN = 20;
 
 /** The database is several chunks long, and still in SQLite's log. */
-function openFilled(folder = snapFolder()): { backend: SqliteBackend; folder: string } {
-  createFile(generationPath(folder, 1));
+function openFilled(folder = createSnapFolder()): { backend: SqliteBackend; folder: string } {
+  createFile(getGenerationPath(folder, 1));
   const backend = new SqliteBackend({ folder, generation: 1, unsafeNoFsync: true });
   onTestFinished(() => backend.close());
   for (let main = 2; main <= LAST_MAIN; main += 1)
@@ -28,7 +28,7 @@ function openFilled(folder = snapFolder()): { backend: SqliteBackend; folder: st
 
 /** Returns a folder on its own disk, which has 64 MiB for the member's reserve and 16 MiB for the database. */
 function mountSmallDisk({ skip }: TestContext): string {
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const isMounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=80m", "tmpfs", folder]).status === 0;
   skip(!isMounted, "a real full disk needs a tmpfs, which only root can mount");
   onTestFinished(() => void spawnSync("umount", ["-l", folder]));
@@ -36,7 +36,7 @@ function mountSmallDisk({ skip }: TestContext): string {
 }
 
 function openStream(view: BackendView): Promise<SqliteStream> {
-  return must(view.sqliteFile?.(), () => "the view has no SQLite file");
+  return must(view.streamSqliteFile?.(), () => "the view has no SQLite file");
 }
 
 /** Deletes every revision, and writes enough to reuse their pages and to start a checkpoint. */
@@ -51,12 +51,12 @@ async function overwrite(backend: SqliteBackend): Promise<void> {
 async function receive({ chunks }: SqliteStream, meanwhile?: () => Promise<void>): Promise<number> {
   const received: Uint8Array[] = [];
   for await (const chunk of chunks) if (received.push(chunk) === 1) await meanwhile?.();
-  const folder = snapFolder();
+  const folder = createSnapFolder();
   const path = join(folder, "received");
   writeFileSync(path, Buffer.concat(received));
   await checkReceived({ path, index: INDEX });
   expect(readdirSync(folder)).toEqual(["received"]);
-  return readSqlite(path, hashOf);
+  return readSqlite(path, computeBackendHash);
 }
 
 test("a file that is sent in place keeps its state despite writes, deletions and a defragmentation", async () => {

@@ -2,7 +2,7 @@
 import { must } from "#lib/assert.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import { type Entry, findEntry, hasWrite } from "../etcd/log.ts";
-import { listWitnesses, type Recovery } from "../recovery.ts";
+import { listFrozenDisks, type Recovery } from "../recovery.ts";
 import type { World } from "../world.ts";
 
 const NAME = "acknowledged-is-kept";
@@ -30,7 +30,7 @@ export function checkSource(world: World, recovery: Recovery): void {
     if (cluster === source.cluster || isOpen) checkPromise(world, recovery, cluster.committed.write);
   }
   if (order.request.from !== undefined || order.request.time !== undefined) return;
-  for (const { data } of listWitnesses(recovery)) {
+  for (const { data } of listFrozenDisks(recovery)) {
     if (data === undefined || data.damage !== undefined || data.cluster.hasRunCopy) continue;
     const { cluster, memberId, last } = data;
     if (

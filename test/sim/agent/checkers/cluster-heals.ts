@@ -8,7 +8,7 @@ const HEALING_MS = 600_000;
 export async function checkHealing(world: World): Promise<void> {
   const { time } = world;
   const operator = new Operator(world, "dave");
-  const isHealthy = (): boolean => findIllness(world) === undefined;
+  const isHealthy = (): boolean => findHealthProblem(world) === undefined;
   let command: Command = {};
   for (const untilMs = time.now + HEALING_MS; time.now < untilMs; ) {
     repairMachines(world);
@@ -17,7 +17,7 @@ export async function checkHealing(world: World): Promise<void> {
       return world.reach("end: healed");
     if (!hasData(world) && time.now > world.settings.foundingWindowMs)
       return world.reach("end: no data left");
-    world.note(`not healthy: ${findIllness(world)}`);
+    world.note(`not healthy: ${findHealthProblem(world)}`);
     const { leaders } = world;
     const [leader] = leaders;
     // If one of two serving clusters has replaced the other, the fence must end the split without the operator's help.
@@ -40,14 +40,14 @@ export async function checkHealing(world: World): Promise<void> {
     );
     cancel();
   }
-  world.check(isHealthy(), "cluster-heals", `${findIllness(world)}`);
+  world.check(isHealthy(), "cluster-heals", `${findHealthProblem(world)}`);
 }
 
 /**
  * Describes what is still wrong. Returns undefined if one cluster serves at its full size, takes backups, and its token
  * says so.
  */
-export function findIllness(world: World): string | undefined {
+export function findHealthProblem(world: World): string | undefined {
   const { leaders, hosts, service, size } = world;
   const [leader] = leaders;
   if (leader === undefined || leaders.length > 1) return `${leaders.length} clusters serve`;

@@ -1,6 +1,6 @@
 /** `quorate leave` and a shrink keep the quorum and the copies, remove no more than they were asked to, and cause no needless election. */
 import { listVoters } from "../etcd/log.ts";
-import { checkChange, type Sighting } from "./member-changes-are-safe.ts";
+import { checkChange, type SurveyTruth } from "./member-changes-are-safe.ts";
 
 interface Command {
   /** The target size of a shrink, or 0 for `quorate leave`. */
@@ -16,7 +16,7 @@ const STALE_MS = 2000;
 export function watchDeparture(
   { size, keptSize }: Command,
   urgentAtMs: number,
-): (seen: Sighting, id: string) => void {
+): (seen: SurveyTruth, id: string) => void {
   const removed = new Set<string>();
   return (seen, id) => {
     const { cluster, entry, running, leader } = seen;

@@ -22,7 +22,7 @@ export function checkFounder(host: Host, cluster: Cluster, memberId: string): vo
     world.check(peer === undefined || peer.cluster === cluster, "no-known-rival", message);
     world.check(peer?.applied.removedIds.includes(memberId) !== true, "not-removed", message);
   }
-  world.check(!service.isFaithful || (clusters[0] ?? cluster) === cluster, "one-founding", message);
+  world.check(!service.isHonest || (clusters[0] ?? cluster) === cluster, "one-founding", message);
   world.check(
     !world.startedIds.has(memberId),
     "votes-once",

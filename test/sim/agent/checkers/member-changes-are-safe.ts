@@ -10,7 +10,7 @@ import { type Entry, listVoters } from "../etcd/log.ts";
 import type { Process } from "../process.ts";
 
 /** The real state of the cluster at the time of a survey. */
-export interface Sighting {
+export interface SurveyTruth {
   readonly process: Process;
   readonly atMs: number;
   readonly cluster: Cluster;
@@ -23,7 +23,7 @@ export interface Sighting {
   readonly isFull: boolean;
 }
 
-export function takeSighting(process: Process, leader: EtcdMember): Sighting {
+export function recordSurveyTruth(process: Process, leader: EtcdMember): SurveyTruth {
   const { hosts, time } = process.world;
   const { cluster, last } = leader.data;
   const running = hosts
@@ -46,7 +46,7 @@ export function takeSighting(process: Process, leader: EtcdMember): Sighting {
  * Checks the conditions that every membership change must meet.
  * @param needsLock False for a learner's promotion or removal while the NOSPACE alarm is raised.
  */
-export function checkChange({ process, cluster, atMs }: Sighting, needsLock = true): void {
+export function checkChange({ process, cluster, atMs }: SurveyTruth, needsLock = true): void {
   const { world, place } = process;
   world.check(
     cluster.lock?.holder === process || !needsLock,
@@ -61,7 +61,7 @@ export function checkChange({ process, cluster, atMs }: Sighting, needsLock = tr
 }
 
 /** Members run 3.5 or 3.6. A broken image has 3.4 or 3.7. */
-function checkOwnVersion({ process: { world, place }, running }: Sighting): void {
+function checkOwnVersion({ process: { world, place }, running }: SurveyTruth): void {
   const host = world.host(place.name);
   const fits = running.some(({ version }) => version === host.version) || /^3\.[56]\./.test(host.version);
   world.check(
@@ -71,7 +71,7 @@ function checkOwnVersion({ process: { world, place }, running }: Sighting): void
   );
 }
 
-export function checkAddition(seen: Sighting, isLearner: boolean): void {
+export function checkAddition(seen: SurveyTruth, isLearner: boolean): void {
   const { world, place } = seen.process;
   const { length } = listVoters(seen.entry);
   checkChange(seen);
@@ -85,7 +85,7 @@ export function checkAddition(seen: Sighting, isLearner: boolean): void {
   world.check(length < world.sizeMax, "never-too-many", `${place.name} joins ${length} voters`);
 }
 
-export function checkReplacement(seen: Sighting, id: string): void {
+export function checkReplacement(seen: SurveyTruth, id: string): void {
   const { world, place } = seen.process;
   const member = seen.entry.members.find((each) => each.id === id);
   const makesRoom = seen.isFull && member?.isLearner === true;
@@ -108,7 +108,7 @@ export function checkReplacement(seen: Sighting, id: string): void {
   );
 }
 
-function checkStalled({ process: { world, place }, cluster, atMs }: Sighting, id: string): void {
+function checkStalled({ process: { world, place }, cluster, atMs }: SurveyTruth, id: string): void {
   world.states.add("stalled learner removed");
   world.check(
     atMs - (cluster.addedAtMs.get(id) ?? 0) >= getStallLimitMs(world.settings.replaceAfterMs),
@@ -117,7 +117,7 @@ function checkStalled({ process: { world, place }, cluster, atMs }: Sighting, id
   );
 }
 
-export function checkPromotion(seen: Sighting, id: string): void {
+export function checkPromotion(seen: SurveyTruth, id: string): void {
   const { world, place } = seen.process;
   const learner = seen.running.find((each) => each.id === id);
   checkChange(seen, !seen.isFull);

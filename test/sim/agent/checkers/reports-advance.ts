@@ -1,6 +1,6 @@
 /** Neither the token nor a machine goes back to an older report, and only a recovered cluster takes the token over. */
 import type { TokenPort } from "#agent/token/token-reader.ts";
-import { isNewer, type Report } from "#wire/signed/messages.ts";
+import { isNewerReport, type Report } from "#wire/signed/messages.ts";
 import { type Entry, findEntry } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 import type { World } from "../world.ts";
@@ -8,12 +8,12 @@ import type { World } from "../world.ts";
 const NAME = "reports-advance";
 
 export function checkAcceptedReport(world: World, before: Report | undefined, after: Report): void {
-  world.check(isNewer(after, before), NAME, "the token has an older report");
+  world.check(isNewerReport(after, before), NAME, "the token has an older report");
   const cluster = world.clusters.find(({ id }) => id === after.clusterId);
   if (
     cluster === undefined ||
     before?.clusterId !== cluster.id ||
-    !world.service.isFaithful ||
+    !world.service.isHonest ||
     world.attacker.hasStruck
   )
     return;

@@ -1,13 +1,13 @@
 /** A recovered cluster starts above every revision that a client has seen, unless no trace of that generation was in reach. */
 import type { Cluster } from "../etcd/cluster.ts";
-import { listWitnesses, type Recovery } from "../recovery.ts";
+import { listFrozenDisks, type Recovery } from "../recovery.ts";
 import type { World } from "../world.ts";
 
 export function checkRevision(world: World, created: Cluster, recovery: Recovery): void {
   const { order, source } = recovery;
   for (const earlier of world.clusters) {
     if (!earlier.hasServed || created.first.revision > earlier.committed.revision) continue;
-    const hasWitness = listWitnesses(recovery).some(
+    const isKnownToADisk = listFrozenDisks(recovery).some(
       ({ state, allData, recorded }) =>
         recorded.some((each) => each === earlier.recovery) ||
         state.lineage?.clusterId === earlier.id ||
@@ -16,7 +16,7 @@ export function checkRevision(world: World, created: Cluster, recovery: Recovery
         ),
     );
     const isKnown =
-      hasWitness || source?.cluster === earlier || order.request.report?.clusterId === earlier.id;
+      isKnownToADisk || source?.cluster === earlier || order.request.report?.clusterId === earlier.id;
     world.check(
       !isKnown,
       "revisions-rise",

@@ -2,36 +2,37 @@
  * Whenever a machine says that it is safe to stop one more machine, its cluster would keep a quorum without any one of
  * its voters.
  */
-import type { Readiness } from "#agent/rules/readiness/judge-serving.ts";
-import { isExpected } from "#lib/errors.ts";
+import type { Readiness } from "#agent/rules/readiness/assess-serving.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { type Entry, listVoters } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 import type { World } from "../world.ts";
 
-const ASK_EVERY_MS = 1700;
+const CHECK_EVERY_MS = 1700;
 /** A member notices the loss of its leader only after an election timeout and a tick. */
 const UNNOTICED_MS = 2000;
 
 /** Asks the machines in turn, for as long as the world runs. */
-export function keepAskingToStop(world: World, turn = 0): void {
+export function keepCheckingSafeToStop(world: World, turn = 0): void {
   const host = world.hosts[turn % world.hosts.length];
-  if (host?.agent?.process.isPaused === false) askToStop(host).catch((error: unknown) => world.fail(error));
-  world.time.after(ASK_EVERY_MS, () => keepAskingToStop(world, turn + 1));
+  if (host?.agent?.process.isPaused === false)
+    checkSafeToStop(host).catch((error: unknown) => world.fail(error));
+  world.time.after(CHECK_EVERY_MS, () => keepCheckingSafeToStop(world, turn + 1));
 }
 
 /**
  * Asks a machine whether a stop is safe, and checks its response. The machine cannot know of a fault that happens after
  * the request, so a member counts as running if it ran at the time of the request or of the response.
  */
-export async function askToStop(host: Host): Promise<Readiness | undefined> {
+export async function checkSafeToStop(host: Host): Promise<Readiness | undefined> {
   const { world, agent } = host;
-  const askedAtMs = world.time.now;
+  const requestedAtMs = world.time.now;
   const committed = new Map(world.clusters.map((cluster) => [cluster, cluster.committed]));
   const running = listRunning(world);
   const verdict = await agent?.api.checkStop().catch((error: unknown) => {
-    if (!isExpected(error)) throw error;
+    if (!isExpectedError(error)) throw error;
     return undefined;
   });
   if (!verdict?.isReady) return verdict;
@@ -42,7 +43,7 @@ export async function askToStop(host: Host): Promise<Readiness | undefined> {
     const index = committed.get(cluster)?.index ?? 0;
     const healthy = voters.filter(
       ({ id }) =>
-        (cluster.heardAtMs.get(id) ?? 0) >= askedAtMs - UNNOTICED_MS &&
+        (cluster.heardAtMs.get(id) ?? 0) >= requestedAtMs - UNNOTICED_MS &&
         running.some(
           (each) => each.id === id && each.data.cluster === cluster && each.data.last.index >= index,
         ),

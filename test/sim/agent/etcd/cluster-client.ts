@@ -2,7 +2,7 @@
 import type { ShrinkingCluster } from "#agent/membership/departure.ts";
 import { LOCK_TTL_SECONDS } from "#agent/membership/replacement.ts";
 import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
-import { alarmAdvice } from "#agent/rules/alarm-advice.ts";
+import { getAlarmAdvice } from "#agent/rules/alarm-advice.ts";
 import type { Roster } from "#agent/rules/decide-leave.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/survey.ts";
@@ -15,8 +15,8 @@ import {
   checkAddition,
   checkPromotion,
   checkReplacement,
-  type Sighting,
-  takeSighting,
+  recordSurveyTruth,
+  type SurveyTruth,
 } from "../checkers/member-changes-are-safe.ts";
 import type { Process } from "../process.ts";
 import type { EtcdMember } from "./etcd-member.ts";
@@ -30,7 +30,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
   readonly #process: Process;
   readonly #location: ClusterLocation;
   readonly #signal: AbortSignal | undefined;
-  #sighting: Sighting | undefined;
+  #surveyTruth: SurveyTruth | undefined;
   #lock: { readonly holder: Process } | undefined;
 
   constructor(process: Process, location: ClusterLocation, signal?: AbortSignal) {
@@ -42,7 +42,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
   survey(): Promise<Survey> {
     const { world, place } = this.#process;
     return this.#call((leader) => {
-      this.#sighting = takeSighting(this.#process, leader);
+      this.#surveyTruth = recordSurveyTruth(this.#process, leader);
       const { last, cluster } = leader.data;
       const members = last.members.map(toMember);
       const answering = new Set<bigint>();
@@ -56,7 +56,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         const counted = parseId(found.id) === id ? toPeerTraffic(found.status) : undefined;
         if (counted !== undefined && (!counted.isLeader || found === leader)) traffic.set(id, counted);
       }
-      const voters = this.#sighting.running
+      const voters = this.#surveyTruth.running
         .filter(({ id }) => listVoters(last).some((voter) => voter.id === id))
         .map(({ version }) => ({ server: version, cluster: "3.5.0" }));
       const versions = { voters, isDowngrading: false };
@@ -74,12 +74,12 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     });
   }
 
-  roster(): Promise<Roster> {
+  readRoster(): Promise<Roster> {
     const { world, place } = this.#process;
     return this.#call((leader) => {
-      this.#sighting = takeSighting(this.#process, leader);
+      this.#surveyTruth = recordSurveyTruth(this.#process, leader);
       const { members, record } = leader.data.last;
-      const healthy = this.#sighting.running.filter(
+      const healthy = this.#surveyTruth.running.filter(
         (each) => each.leader !== undefined && world.network.hasRoute(place, each.host, "member"),
       );
       return {
@@ -170,7 +170,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     });
   }
 
-  differs({ id }: Member): Promise<boolean> {
+  hasDifferentKeys({ id }: Member): Promise<boolean> {
     return this.#call(() =>
       this.#seen.running.some((each) => each.id === formatId(id) && each.hasForeignKeys),
     );
@@ -187,7 +187,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     }));
   }
 
-  remembersLeft(name: string): Promise<boolean> {
+  isMarkedLeft(name: string): Promise<boolean> {
     return this.#call(({ data: { last } }) => [...last.leftIds, ...last.leftNames].includes(name));
   }
 
@@ -201,8 +201,8 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     this.#lock = undefined;
   }
 
-  get #seen(): Sighting {
-    return must(this.#sighting, () => "a change must follow a survey");
+  get #seen(): SurveyTruth {
+    return must(this.#surveyTruth, () => "a change must follow a survey");
   }
 
   #propose(change: (last: Entry) => Partial<Entry>): Promise<void> {
@@ -214,15 +214,15 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
   async #call<T>(apply: (leader: EtcdMember) => T): Promise<T> {
     const { world } = this.#process;
     const listed = (await this.#location.listed?.()) ?? [];
-    await this.#travel();
+    await this.#simulateLatency();
     const leader = this.#findLeader(listed);
     if (leader === undefined) {
       await this.#process.sleep(1000, this.#signal);
       throw new EnvironmentError("no_leader", "no member that has a leader answers");
     }
     const result = apply(leader);
-    if (this.#lock !== undefined) await this.#travel();
-    if (!world.strikes("lostResponse", 15)) return result;
+    if (this.#lock !== undefined) await this.#simulateLatency();
+    if (!world.shouldInject("lostResponse", 15)) return result;
     this.#lock = undefined;
     return fail("no response");
   }
@@ -234,7 +234,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       const member = world.network.findMember(place, url);
       return member?.data.cluster.id === clusterId ? member : undefined;
     };
-    const known = this.#sighting?.entry.members.map(({ peerUrls }) => peerUrls[0]) ?? [];
+    const known = this.#surveyTruth?.entry.members.map(({ peerUrls }) => peerUrls[0]) ?? [];
     for (const url of [...known, ...this.#location.peerUrls, ...listed]) {
       for (const { peerUrls } of reach(url)?.data.applied.members ?? []) {
         const leader = reach(peerUrls[0])?.leader;
@@ -244,19 +244,19 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     return undefined;
   }
 
-  #travel(): Promise<void> {
+  #simulateLatency(): Promise<void> {
     const process = this.#process;
     const { world, place } = process;
     const permille = this.#lock === undefined ? 0 : 8;
-    if (world.strikes("crashUnderLock", permille)) process.kill();
-    if (world.strikes("pauseUnderLock", permille))
+    if (world.shouldInject("crashUnderLock", permille)) process.kill();
+    if (world.shouldInject("pauseUnderLock", permille))
       place.pausedUntilMs = world.time.now + world.random.between(1000, 2 * LOCK_TTL_MS);
     return process.sleep(world.random.between(1, 30), this.#signal);
   }
 }
 
 function describeAlarm({ data }: EtcdMember): string | undefined {
-  return alarmAdvice(data.cluster.alarms.map(({ type }) => `alarm:${type}`));
+  return getAlarmAdvice(data.cluster.alarms.map(({ type }) => `alarm:${type}`));
 }
 
 function fail(problem: string): never {

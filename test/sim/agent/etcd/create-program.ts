@@ -1,6 +1,6 @@
 /** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
 
-import type { MemberProcess, MemberProgram, StartOptions } from "#agent/ports/member-program.ts";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkFounder } from "../checkers/founding-is-safe.ts";
@@ -12,7 +12,7 @@ import { Cluster, createData, type Data } from "./cluster.ts";
 import { EtcdMember } from "./etcd-member.ts";
 import { NO_ENTRY } from "./log.ts";
 
-type Initial = NonNullable<StartOptions["initial"]>["cluster"];
+type Initial = NonNullable<MemberStartOptions["initial"]>["cluster"];
 
 export function createProgram(host: Host, process: Process): MemberProgram {
   const { world, volume } = host;
@@ -37,7 +37,8 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       );
       if (process.isAlive) checkStart(host, initial !== undefined);
       if (process.isAlive && initial?.type === "existing") checkProtectionKept(host);
-      const founded = initial?.type === "new" && process.isAlive ? found(host, initial.cluster) : undefined;
+      const founded =
+        initial?.type === "new" && process.isAlive ? startAsFounder(host, initial.cluster) : undefined;
       const freezes = countFreezes(host);
       await process.sleep(world.random.between(5, 100));
       if (host.has("crashLoop") || host.has("diskFull")) return failToStart(process, "cannot open the log");
@@ -52,7 +53,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       host.member = member;
       if (countFreezes(host) > freezes) member.killDueAtMs = world.time.now;
       member.isNew = initial?.type === "existing";
-      member.hasForeignKeys = initial?.type === "existing" && world.strikes("foreignKeys", 400);
+      member.hasForeignKeys = initial?.type === "existing" && world.shouldInject("foreignKeys", 400);
       if (member.hasForeignKeys) world.time.after(5000, () => (member.hasForeignKeys = false));
       return member;
     },
@@ -63,7 +64,7 @@ function countFreezes({ world, volume }: Host): number {
   return [...world.recoveries.values()].filter(({ frozen }) => frozen.has(volume)).length;
 }
 
-function found(host: Host, { members, token }: Initial): Data {
+function startAsFounder(host: Host, { members, token }: Initial): Data {
   const { clusters, time, states } = host.world;
   const created = new Cluster(foundCluster(members, token));
   const cluster = clusters.find(({ id }) => id === created.id) ?? created;

@@ -38,7 +38,7 @@ export function openMaintenance(host: Host, process: Process, signal: AbortSigna
         own.data.dbBytes = own.dbInUseBytes;
         world.states.add(own.data.cluster.isFull ? "defragmented while full" : "defragmented");
       });
-      if (world.strikes("lostResponse", 200)) throw new EnvironmentError("unavailable", "no response");
+      if (world.shouldInject("lostResponse", 200)) throw new EnvironmentError("unavailable", "no response");
       await process.sleep(tookMs + 1, signal);
     },
     moveLeader: (id) =>

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { pipeline } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { type EtcdBinaries, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
-import { agreedVersion, etcdctl, type Member, READY, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, type Member, READY, startMember, waitForClusterVersion } from "#test/support/lab/etcd.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 
 /** The replaying node dials these addresses, so no other test may use them. */
@@ -47,8 +47,8 @@ async function record(lab: Lab, etcd: EtcdBinaries): Promise<Files> {
   const atLearner = await tap(lab, LEARNER);
   const start = async (name: string, host: string, ...flags: string[]): Promise<Member> => {
     const member = await startMember(lab, etcd, { name, host, flags, ...PORTS });
-    await member.program.says(READY);
-    await agreedVersion(member.clientUrl);
+    await member.program.waitForOutput(READY);
+    await waitForClusterVersion(member.clientUrl);
     return member;
   };
   const cluster = `--initial-cluster=leader=${peerUrl(LEADER)}`;

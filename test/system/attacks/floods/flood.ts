@@ -48,13 +48,13 @@ export const EVENTS = { variant: "events", headers: { Accept: "text/event-stream
  * Builds the floods of a table of routes. In a route, a header or a text body, `{n}` stands for the request's number,
  * and any other `{name}` for that entry of the victim's `facts`.
  */
-export function httpFloods(target: Flood["target"], prefix: string, table: HttpTable): Floods {
+export function buildHttpFloods(target: Flood["target"], prefix: string, table: HttpTable): Floods {
   const floods = table.map(([route, { variant, headers, body = "", ...options } = {}]): [string, Flood] => {
     const request = ({ facts }: Victim, n: number): Buffer => {
       const fill = (text: string): string =>
         text.replace(/\{(\w+)\}/g, (_, name: string) => facts[name] ?? String(n + 1));
       const filled = Object.entries(headers ?? {}).map(([name, value]) => [name, fill(value)] as const);
-      return httpRequest(
+      return buildHttpRequest(
         fill(route),
         typeof body === "string" ? fill(body) : body,
         Object.fromEntries(filled),
@@ -66,7 +66,7 @@ export function httpFloods(target: Flood["target"], prefix: string, table: HttpT
   return Object.fromEntries(floods);
 }
 
-export function httpRequest(
+export function buildHttpRequest(
   route: string,
   body: string | Uint8Array,
   headers: HttpOptions["headers"],

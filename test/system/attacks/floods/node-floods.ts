@@ -1,10 +1,10 @@
 /** A flood of each method and route of a node, and the data that makes their requests expensive. */
 import { callOnce, GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { must } from "#lib/assert.ts";
-import { httpStatusOf } from "#node/api/v3/gateway/http-status.ts";
+import { grpcCodeToHttpStatus } from "#node/api/v3/gateway/http-status.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
 import { SNAPSHOT_PATHS } from "#node/peer/snapshot-format.ts";
-import { MessageType, message } from "#raft/message.ts";
+import { MessageType, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { newPermission } from "#wire/proto/gen/auth.ts";
@@ -15,10 +15,17 @@ import { encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
-import { assetName } from "#wire/web/assets.ts";
+import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
 import { FORM, HOST, sendOk } from "../traffic.ts";
-import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, httpRequest } from "./flood.ts";
+import {
+  buildHttpFloods,
+  buildHttpRequest,
+  EVENTS,
+  type Flood,
+  type Floods,
+  type HttpTable,
+} from "./flood.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -161,7 +168,7 @@ const CLIENT_ROUTES: HttpTable = [
   ["POST /ui/v2", { body: "key=/ui/{n}&revision=0&value=v", headers: ORIGIN }],
   ["POST /ui/sign-in", { body: "name=user&password=password", headers: ORIGIN, rejection: 401 }],
   ["POST /ui/sign-out", { body: "a=b", headers: ORIGIN }],
-  [`GET /ui/assets/${assetName("page.css")}`],
+  [`GET /ui/assets/${getAssetName("page.css")}`],
   ["GET /ui/docs/"],
   ["GET /ui/docs/search?q=cluster+member+{n}"],
   ...["/metrics", "/health", ...CHECKS].map(
@@ -187,7 +194,7 @@ const PEER_ROUTES: HttpTable = [
   ],
   [
     "POST /raft",
-    { ...PEER, body: encodeMessage(message(MessageType.heartbeatResp, 1n, 2n, 1)), rejection: 500 },
+    { ...PEER, body: encodeMessage(raftMessage(MessageType.heartbeatResp, 1n, 2n, 1)), rejection: 500 },
   ],
   ["POST /raft/snapshot", { ...PEER, body: Buffer.alloc(8), rejection: 400 }],
   [`GET ${SNAPSHOT_PATHS.sqlite}`, PEER],
@@ -198,27 +205,31 @@ const PEER_ROUTES: HttpTable = [
 ];
 
 export const NODE_FLOODS: Floods = {
-  ...Object.fromEntries([...METHODS, ...Object.values(Health)].flatMap((method) => floodsOf(method))),
-  ...Object.fromEntries(Object.entries(GATEWAY_ROUTES).flatMap(([path, method]) => floodsOf(method, path))),
-  ...httpFloods("filled-node", "node http", CLIENT_ROUTES),
-  ...httpFloods("filled-node", "node peer", PEER_ROUTES),
+  ...Object.fromEntries(
+    [...METHODS, ...Object.values(Health)].flatMap((method) => buildMethodFloods(method)),
+  ),
+  ...Object.fromEntries(
+    Object.entries(GATEWAY_ROUTES).flatMap(([path, method]) => buildMethodFloods(method, path)),
+  ),
+  ...buildHttpFloods("filled-node", "node http", CLIENT_ROUTES),
+  ...buildHttpFloods("filled-node", "node peer", PEER_ROUTES),
 };
 
 /**
  * Builds the floods of one method.
  * @param path The route in the JSON gateway, or undefined for gRPC.
  */
-function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
+function buildMethodFloods(method: RpcMethodInfo, path?: string): [string, Flood][] {
   const name = method.path.slice(method.path.lastIndexOf(".") + 1);
   const variants = Object.keys(ARGUMENTS).filter((key) => key.startsWith(`${name} (`));
   return [name, ...variants].map((key) => {
     const { fields = {}, rejection, needsOwnVictim } = ARGUMENTS[key] ?? {};
-    const fieldsOf = ({ facts }: Victim, n: number): Fields =>
+    const getFields = ({ facts }: Victim, n: number): Fields =>
       typeof fields === "function" ? fields(facts, n) : fields;
     const busy = QUEUED.test(name) ? Code.unknown : undefined;
     const common = { target: "filled-node", isOpenEnded: OPEN_ENDED.has(name), needsOwnVictim } as const;
     if (path === undefined) {
-      const request = (victim: Victim, n: number) => encode(method, fieldsOf(victim, n));
+      const request = (victim: Victim, n: number) => encode(method, getFields(victim, n));
       return [
         `node grpc ${key}`,
         { ...common, protocol: "grpc", route: method.path, request, rejection, busy },
@@ -226,14 +237,18 @@ function floodsOf(method: RpcMethodInfo, path?: string): [string, Flood][] {
     }
     const route = `POST ${path}`;
     const request = (victim: Victim, n: number): Buffer =>
-      httpRequest(route, JSON.stringify(jsonOf(fieldsOf(victim, n), method.requestName)), JSON_BODY);
+      buildHttpRequest(
+        route,
+        JSON.stringify(toGatewayJson(getFields(victim, n), method.requestName)),
+        JSON_BODY,
+      );
     const flood = {
       ...common,
       protocol: "http",
       route,
       request,
-      rejection: rejection && httpStatusOf(rejection),
-      busy: busy && httpStatusOf(busy),
+      rejection: rejection && grpcCodeToHttpStatus(rejection),
+      busy: busy && grpcCodeToHttpStatus(busy),
     } as const;
     return [`node json ${path}${key.slice(name.length)}`, flood];
   });
@@ -244,14 +259,14 @@ function encode({ requestName }: RpcMethodInfo, fields: Fields): Uint8Array {
   return must(MESSAGES[requestName], () => `${requestName} has no descriptor`).encode(fields);
 }
 
-function jsonOf(value: unknown, type = ""): unknown {
+function toGatewayJson(value: unknown, type = ""): unknown {
   if (value instanceof Uint8Array)
     return value.length === 0 ? undefined : Buffer.from(value).toString("base64");
-  if (Array.isArray(value)) return value.map((item) => jsonOf(item, type));
+  if (Array.isArray(value)) return value.map((item) => toGatewayJson(item, type));
   if (typeof value !== "object") return typeof value === "bigint" ? String(value) : value || undefined;
   const fields = MESSAGES[type]?.fields ?? [];
   return Object.fromEntries(
-    fields.map((field) => [field.name, jsonOf((value as Fields)[field.property], field.type)]),
+    fields.map((field) => [field.name, toGatewayJson((value as Fields)[field.property], field.type)]),
   );
 }
 
@@ -267,12 +282,12 @@ export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
       requestPut: rpc.newPutRequest({ key: bytes(`many/${at}`), value, lease: LEASE }),
     });
   };
-  await inParallel(KEYS / PUTS_PER_TXN, (txn) =>
+  await runInParallel(KEYS / PUTS_PER_TXN, (txn) =>
     call(rpc.KV.Txn, {
       success: Array.from({ length: PUTS_PER_TXN }, (_, at) => put(txn * PUTS_PER_TXN + at)),
     }),
   );
-  await inParallel(V2_KEYS, (at) =>
+  await runInParallel(V2_KEYS, (at) =>
     sendOk(
       { port, method: "PUT", path: `/v2/keys/many/${at}`, headers: FORM },
       `value=${"v".repeat(VALUE_BYTES)}`,
@@ -293,7 +308,7 @@ export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
   };
 }
 
-async function inParallel(count: number, work: (at: number) => Promise<unknown>): Promise<void> {
+async function runInParallel(count: number, work: (at: number) => Promise<unknown>): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < count) await work(next++);

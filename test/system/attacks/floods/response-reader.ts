@@ -7,7 +7,7 @@ type Parser = Generator<{ skip: number } | { until: string } | { take: number },
  * Returns a function that takes each chunk of input. It keeps no reference to the chunk, so the caller may reuse the
  * buffer.
  */
-export function responseReader(
+export function createResponseReader(
   protocol: "http" | "dns",
   onStatus: (status: number) => void,
   onEnd: () => void,

@@ -6,9 +6,9 @@ import { GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { RCODE } from "#discovery/dns/protocol.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { Victim } from "../attack.ts";
-import { attackerAddress, every, HOST, onStop } from "../traffic.ts";
+import { getAttackerAddress, HOST, onStop, runEvery } from "../traffic.ts";
 import type { Flood } from "./flood.ts";
-import { responseReader } from "./response-reader.ts";
+import { createResponseReader } from "./response-reader.ts";
 
 export interface Tally {
   /** Responses from the route's handler. */
@@ -60,7 +60,7 @@ interface Channel {
 export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally {
   const tally: Tally = { accepted: 0, shed: 0, others: {} };
   const onStatus = (status: number | string): void => {
-    const kind = kindOf(flood, status);
+    const kind = classifyStatus(flood, status);
     if (kind === undefined) tally.others[status] = (tally.others[status] ?? 0) + 1;
     else tally[kind]++;
   };
@@ -76,8 +76,13 @@ export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally
     sent += length;
     return Array.from({ length }, (_, at) => (varies ? flood.request(victim, sent - length + at) : first));
   };
-  const send = (flood.protocol === "udp" ? overUdp : overTcp)(flood, victim, onStatus, intensity);
-  every(TICK_MS, () => {
+  const send = (flood.protocol === "udp" ? createUdpSender : createTcpSender)(
+    flood,
+    victim,
+    onStatus,
+    intensity,
+  );
+  runEvery(TICK_MS, () => {
     const now = performance.now();
     credit = Math.min(credit + ((now - last) * BYTES_PER_SECOND) / 1000, BYTES_PER_SECOND / 20);
     last = now;
@@ -86,7 +91,7 @@ export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally
   return tally;
 }
 
-function kindOf(
+function classifyStatus(
   { protocol, rejection, busy }: Flood,
   status: number | string,
 ): "accepted" | "shed" | undefined {
@@ -100,10 +105,10 @@ function kindOf(
 /** Sends as many requests as `take` allows. */
 type Sender = (take: (most: number) => Uint8Array[]) => void;
 
-function overUdp(_: Flood, { dnsPort }: Victim, onStatus: Listener["onStatus"]): Sender {
+function createUdpSender(_: Flood, { dnsPort }: Victim, onStatus: Listener["onStatus"]): Sender {
   const socket = createSocket("udp4", (reply) => onStatus(reply.readUInt8(3) & 0xf)).bind(
     0,
-    attackerAddress(),
+    getAttackerAddress(),
   );
   onStop(() => socket.close());
   return (take) => {
@@ -111,7 +116,12 @@ function overUdp(_: Flood, { dnsPort }: Victim, onStatus: Listener["onStatus"]):
   };
 }
 
-function overTcp(flood: Flood, victim: Victim, onStatus: Listener["onStatus"], intensity: Intensity): Sender {
+function createTcpSender(
+  flood: Flood,
+  victim: Victim,
+  onStatus: Listener["onStatus"],
+  intensity: Intensity,
+): Sender {
   // HTTP and DNS responses cannot overtake an open-ended one.
   const depth = flood.isOpenEnded === true && flood.protocol !== "grpc" ? 1 : intensity.depth;
   const open = (): Channel => {
@@ -158,7 +168,7 @@ function overTcp(flood: Flood, victim: Victim, onStatus: Listener["onStatus"], i
 
 function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Channel, "socket" | "send"> {
   const port = victim[flood.port ?? (flood.protocol === "tcp" ? "dnsPort" : "port")];
-  const address = { host: HOST, port, localAddress: attackerAddress(), noDelay: true };
+  const address = { host: HOST, port, localAddress: getAttackerAddress(), noDelay: true };
   const ALPNProtocols = [flood.protocol === "grpc" ? "h2" : "http/1.1"];
   const dial = (options: TcpNetConnectOpts): Socket =>
     flood.port === "tlsPort"
@@ -169,20 +179,24 @@ function connectTo(flood: Flood, victim: Victim, listener: Listener): Pick<Chann
     const connection = new GrpcConnection(socket, "localhost");
     const call = (request: Uint8Array): void => {
       let isAnswered = false;
-      const answer = (status: number | string): void => {
+      const reportStatus = (status: number | string): void => {
         if (!isAnswered) listener.onStatus(status);
         isAnswered = true;
       };
       const onEnd = (status: string | undefined, text: string): void => {
-        answer(status === undefined ? text : Number(status));
+        reportStatus(status === undefined ? text : Number(status));
         listener.onEnd();
       };
-      const stream = connection.open(flood.route, { onData: () => answer(Code.ok), onEnd });
+      const stream = connection.open(flood.route, { onData: () => reportStatus(Code.ok), onEnd });
       connection.send(stream, request, true);
     };
     return { socket, send: (requests) => requests.forEach(call) };
   }
-  const read = responseReader(flood.protocol === "http" ? "http" : "dns", listener.onStatus, listener.onEnd);
+  const read = createResponseReader(
+    flood.protocol === "http" ? "http" : "dns",
+    listener.onStatus,
+    listener.onEnd,
+  );
   const callback = (length: number): boolean => {
     read(SHARED_INPUT.subarray(0, length));
     return true;

@@ -7,11 +7,11 @@ import { Health } from "#wire/proto/gen/health.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { assetName } from "#wire/web/assets.ts";
+import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
-import { domainOf, newLargeToken, newToken } from "../attacks.ts";
+import { createLargeToken, createToken, fetchDomain } from "../attacks.ts";
 import { sendOk } from "../traffic.ts";
-import { EVENTS, type Flood, type Floods, type HttpTable, httpFloods, PAGE } from "./flood.ts";
+import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable, PAGE } from "./flood.ts";
 
 export const ADMIN_KEY = "0123456789abcdef0123456789abcdef";
 const ADMIN = { headers: { Authorization: `Bearer ${ADMIN_KEY}` } };
@@ -42,7 +42,7 @@ const ROUTES: HttpTable = [
   ["GET /status"],
   ["GET /docs/"],
   ["GET /docs/search?q=cluster+member+{n}"],
-  [`GET /assets/${assetName("page.css")}`],
+  [`GET /assets/${getAssetName("page.css")}`],
   ["GET /robots.txt"],
   ["GET /about"],
   ["GET /.well-known/security.txt"],
@@ -88,7 +88,7 @@ const members = (token = "") => ({
   rangeEnd: Buffer.from(`/_etcd/registry/${token}/members0`),
 });
 const empty = (): Uint8Array => Buffer.alloc(0);
-const REFUSED = { request: empty, rejection: Code.permissionDenied };
+const DENIED = { request: empty, rejection: Code.permissionDenied };
 
 const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOpenEnded">>> = {
   [rpc.KV.Range.path]: {
@@ -103,9 +103,9 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOp
     },
     rejection: Code.failedPrecondition,
   },
-  [rpc.KV.DeleteRange.path]: REFUSED,
-  [rpc.KV.Txn.path]: REFUSED,
-  [rpc.KV.Compact.path]: REFUSED,
+  [rpc.KV.DeleteRange.path]: DENIED,
+  [rpc.KV.Txn.path]: DENIED,
+  [rpc.KV.Compact.path]: DENIED,
   [rpc.Watch.Watch.path]: {
     request({ facts }) {
       const createRequest = rpc.newWatchCreateRequest({ ...members(facts["token"]), startRevision: 1 });
@@ -121,7 +121,7 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOp
 const QUESTION_TYPES = Object.keys(TYPE).filter((type) => type !== "OPT");
 
 const UNLIMITED: Floods = {
-  ...httpFloods("filled-service", "service http", ROUTES),
+  ...buildHttpFloods("filled-service", "service http", ROUTES),
   ...Object.fromEntries(
     Object.entries(CALLS).map(([route, call]): [string, Flood] => [
       `service grpc ${route.slice(route.lastIndexOf(".") + 1)}`,
@@ -139,7 +139,7 @@ const UNLIMITED: Floods = {
 };
 
 /** The statuses with which `--public` rejects custom tokens and zone transfers. */
-const PUBLIC_REFUSALS: Readonly<Record<string, number>> = {
+const PUBLIC_REJECTIONS: Readonly<Record<string, number>> = {
   "service http PUT /v2/keys/flood/{n}/_config/size": 404,
   ...Object.fromEntries(["tcp AXFR", "tcp IXFR", "udp IXFR"].map((it) => [`service ${it}`, RCODE.REFUSED])),
 };
@@ -154,7 +154,7 @@ export const SERVICE_FLOODS: Floods = {
         ...flood,
         target: "filled-public",
         ...((flood.protocol === "http" || flood.protocol === "grpc") && { port: "tlsPort" }),
-        rejection: PUBLIC_REFUSALS[name] ?? flood.rejection,
+        rejection: PUBLIC_REJECTIONS[name] ?? flood.rejection,
       },
     ]),
   ),
@@ -162,19 +162,19 @@ export const SERVICE_FLOODS: Floods = {
 
 function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
   const isTransfer = type.endsWith("XFR");
-  const nameOf = ({ facts: { domain, zone = "" } }: Victim, n: number): string => {
+  const getQueryName = ({ facts: { domain, zone = "" } }: Victim, n: number): string => {
     if (type === "unknown names") return `_etcd-server._tcp.${String(n).padStart(32, "0")}.${zone}`;
     if (isTransfer || type === "SOA" || type === "NS") return zone;
     return type === "SRV" || type === "ANY" ? `_etcd-server._tcp.${domain}` : `${domain}`;
   };
-  const soaOf = ({ facts: { zone = "" } }: Victim) =>
+  const buildSoa = ({ facts: { zone = "" } }: Victim) =>
     ({ type: "SOA", name: zone, data: { mname: zone, rname: zone, serial: 1 } }) as const;
   const request = (victim: Victim, n: number): Buffer =>
     (protocol === "tcp" ? streamEncode : encode)({
       type: "query",
       id: 1,
-      questions: [{ type: (type in TYPE ? type : "SRV") as "SRV", name: nameOf(victim, n) }],
-      authorities: type === "IXFR" ? [soaOf(victim)] : [],
+      questions: [{ type: (type in TYPE ? type : "SRV") as "SRV", name: getQueryName(victim, n) }],
+      authorities: type === "IXFR" ? [buildSoa(victim)] : [],
     });
   const rejection =
     type === "unknown names"
@@ -188,23 +188,23 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
 /** Creates many small tokens, a large one, a signed one, and empty ones for registrations. */
 export async function fillService({ port }: Victim, maxSize: number): Promise<Facts> {
   for (let at = 0; at < TOKENS; at += 20)
-    await Promise.all(Array.from({ length: 20 }, () => newToken(port, 3, `&${DECLARED}`)));
-  const token = await newLargeToken(port, 9, 32);
+    await Promise.all(Array.from({ length: 20 }, () => createToken(port, 3, `&${DECLARED}`)));
+  const token = await createLargeToken(port, 9, 32);
   const key = new TokenKey();
   const time = Date.now();
   const descriptor = JSON.stringify(
     key.sign({ purpose: "descriptor", size: 3, time, foundUntil: time + 1e7 }),
   );
   await sendOk({ port, method: "POST", path: `/${key.token}?signed` }, descriptor);
-  const domain = await domainOf(port, token);
+  const domain = await fetchDomain(port, token);
   return {
     token,
     domain,
     zone: domain.slice(domain.indexOf(".") + 1),
     signed: key.token,
     descriptor,
-    open: await newToken(port, 3),
-    forHttp: await newToken(port, maxSize),
-    forGrpc: await newToken(port, maxSize),
+    open: await createToken(port, 3),
+    forHttp: await createToken(port, maxSize),
+    forGrpc: await createToken(port, maxSize),
   };
 }

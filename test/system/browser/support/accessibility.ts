@@ -20,7 +20,7 @@ const run = (options: object): string =>
     violations.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => [id, html, failureSummary].join(": "))))`;
 
 /** Returns one line for each violated rule and element, and one for a page that scrolls sideways. */
-export async function violationsOf(page: Page): Promise<string[]> {
+export async function findViolations(page: Page): Promise<string[]> {
   const original = page.viewportSize() ?? DESKTOP;
   // Unlike a script element, this is exempt from the page's security policy.
   await page.evaluate(AXE);

@@ -5,7 +5,7 @@
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, type TestContext } from "vitest";
 import { findProgram } from "#test/support/lab/binaries.ts";
-import { PATIENCE_MS } from "#test/support/lab/program.ts";
+import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 
 export const chromiumFound = findProgram("chromium");
 
@@ -35,7 +35,7 @@ export async function closeBrowser(): Promise<void> {
 }
 
 /** Waits until a live update or a navigation shows this headline, and then for the page's style and script. */
-export async function headline(page: Page, text: string): Promise<void> {
+export async function waitForHeadline(page: Page, text: string): Promise<void> {
   await page.locator("h1", { hasText: text }).waitFor();
   await page.waitForLoadState();
 }
@@ -48,7 +48,7 @@ export async function visit(
 ): Promise<Page> {
   if (chromiumFound.type === "missing") return context.skip(chromiumFound.reason);
   const profile = await (await launch(chromiumFound.value)).newContext(options);
-  profile.setDefaultTimeout(PATIENCE_MS);
+  profile.setDefaultTimeout(WAIT_TIMEOUT_MS);
   const page = await profile.newPage();
   const complaints: string[] = [];
   page.on("console", (message) => {

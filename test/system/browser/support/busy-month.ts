@@ -1,7 +1,7 @@
 /** Stores a month of invented activity and outages in a SQLite registry, for the pages with charts. */
 import { join } from "node:path";
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import { durationClassOf, HOUR_MS, HOURS_MAX, type Interval } from "#discovery/rules/activity.ts";
+import { HOUR_MS, HOURS_MAX, type Interval, toDurationClass } from "#discovery/rules/activity.ts";
 
 export async function storeBusyMonth(dataDir: string): Promise<void> {
   const store = await openSqliteStore(join(dataDir, "registry.db"));
@@ -18,7 +18,7 @@ export async function storeBusyMonth(dataDir: string): Promise<void> {
       completed: Math.round(22 * load),
       refused: at % 97 === 5 ? 900 : at % 3,
       queries: Math.round(9000 * (2 + load)),
-      [durationClassOf(40_000 + 9000 * load)]: Math.round(22 * load),
+      [toDurationClass(40_000 + 9000 * load)]: Math.round(22 * load),
     };
     await store.changeActivity(String(hour % HOURS_MAX), () => ({ hour, counts, bytes: 9e8 - at * 8e5 }));
   }

@@ -5,7 +5,7 @@ import type { Service } from "./service.ts";
 import { KEY, withService } from "./service-tour.ts";
 import type { Visitor } from "./tour.ts";
 
-const STRANGERS = "203.0.113.0/24";
+const ATTACKER_NETWORK = "203.0.113.0/24";
 
 export async function tourConsole(visitor: Visitor): Promise<void> {
   await withService([], async ({ url, dataDir }) => {
@@ -56,7 +56,7 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await press("Overview", "Tokens created", "overview");
   await press("Networks", "Delete tokens in bulk", "networks");
   await press("Preview…", "no filter is set", "purge-no-filter");
-  await press(STRANGERS, "will be kept", "purge-protected");
+  await press(ATTACKER_NETWORK, "will be kept", "purge-protected");
   await press("Preview with protected tokens…", "Protected tokens are included", "purge");
   await press("Delete tokens", "Tokens deleted", "purged");
   await page.goto(deleted);
@@ -69,7 +69,7 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
 /** Creates several tokens, and returns the discovery URL of one that has rejected a member. */
 async function createTokens(service: Service): Promise<string> {
   const create = async (query: string, names: readonly string[]): Promise<string> => {
-    const url = await service.newToken(query);
+    const url = await service.createToken(query);
     // The service rejects a repeated name.
     for (const [at, name] of names.entries()) await service.register(url, name, at).catch(() => undefined);
     return url;

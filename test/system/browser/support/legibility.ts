@@ -40,7 +40,7 @@ interface Painted {
 export const SMALL = { width: 320, height: 640 };
 
 /** Returns the texts that are too faint in either colour scheme, and the width of the page. */
-export async function legibilityOf(page: Page): Promise<{ faint: readonly unknown[]; width: number }> {
+export async function measureLegibility(page: Page): Promise<{ faint: readonly unknown[]; width: number }> {
   const painted: Painted[] = [];
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme });

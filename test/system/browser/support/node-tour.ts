@@ -1,8 +1,8 @@
 /** Every page and state of a node, seen from the first member of three. */
 import type { Page } from "playwright-core";
-import { allReady, type Member, startMember } from "#test/support/lab/etcd.ts";
+import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { freePort } from "#test/support/ports.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { unfold, type Visitor } from "./tour.ts";
 
 /** Calls the JSON gateway. */
@@ -31,8 +31,8 @@ export async function tourNode(
   await putKeys(call);
   await load?.(call);
   const page = await open(`${url}/ui/`);
-  const show = async (name: string, place: string): Promise<void> => {
-    await page.goto(`${url}/ui/${place}`);
+  const show = async (name: string, path: string): Promise<void> => {
+    await page.goto(`${url}/ui/${path}`);
     await take(name);
   };
   const takeWhen = async (text: RegExp, name: string): Promise<void> => {
@@ -75,14 +75,14 @@ export async function tourNode(
 }
 
 async function startCluster(lab: Lab, binary: Binary): Promise<readonly Member[]> {
-  const ports = [await freePort(), await freePort(), await freePort()];
+  const ports = [await getFreePort(), await getFreePort(), await getFreePort()];
   const initial = ports.map((port, at) => `infra${at + 1}=http://127.0.0.1:${port}`).join(",");
   const members: Member[] = [];
   for (const [at, peerPort] of ports.entries()) {
     const flags = ["--initial-cluster", initial, "--ui-write", "--enable-v2"];
     members.push(await startMember(lab, binary, { name: `infra${at + 1}`, peerPort, flags }));
   }
-  await allReady(members);
+  await waitUntilReady(members);
   return members;
 }
 

@@ -2,14 +2,14 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
-  checked,
   DAY_MS,
   descriptor,
-  down,
   health,
   member,
   registration,
   report,
+  reportWithHealth,
+  withUnreachable,
 } from "#test/discovery/support/signed-messages.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { tourActivity } from "./activity-tour.ts";
@@ -51,7 +51,7 @@ export async function withService(
 async function tourPublic({ open, take }: Visitor, service: Service): Promise<void> {
   const page = await open(service.url);
   const create = async (query: string): Promise<string> =>
-    service.url + new URL(await service.newToken(query)).pathname;
+    service.url + new URL(await service.createToken(query)).pathname;
   const show = async (name: string, url: string): Promise<void> => {
     await page.goto(url);
     await take(name);
@@ -89,7 +89,7 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
 }
 
 async function tourLocal({ open, take }: Visitor, service: Service): Promise<void> {
-  const url = await service.newToken("size=3");
+  const url = await service.createToken("size=3");
   const page = await open(url);
   const register = (at: number): Promise<void> =>
     service.register(url, `infra${at}`, at, `127.0.0.1:${at}2380`);
@@ -129,7 +129,7 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   await post(
     report(Date.now(), 1, {
       members: [1, 2, 3, 4].map((at) => member(at, { isLearner: at === 4 })),
-      health: health(Date.now() - DAY_MS, down(2)),
+      health: health(Date.now() - DAY_MS, withUnreachable(2)),
     }),
   );
   await page.reload();
@@ -137,11 +137,17 @@ async function tourGuarded({ open, take }: Visitor, service: Service): Promise<v
   const now = Date.now();
   const certificate = { from: now - DAY_MS, until: now + 300 * DAY_MS };
   const members = health(now).members.map((each) => ({ ...each, certificate }));
-  await post({ ...checked(now, 2, { members }), lastBackup: now - 3_600_000 });
+  await post({ ...reportWithHealth(now, 2, { members }), lastBackup: now - 3_600_000 });
   await page.reload();
   await take("service-healthy");
   const backupFault = "the last backup failed on m1";
-  await post(checked(now, 3, { ...down(2), alarms: [{ member: "a1", type: "NOSPACE" }], backupFault }));
+  await post(
+    reportWithHealth(now, 3, {
+      ...withUnreachable(2),
+      alarms: [{ member: "a1", type: "NOSPACE" }],
+      backupFault,
+    }),
+  );
   await page.reload();
   await take("service-degraded");
 }

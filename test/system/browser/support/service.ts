@@ -6,13 +6,13 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { storeFlags } from "#test/support/test-store.ts";
+import { getStoreFlags } from "#test/support/test-store.ts";
 
 export interface Service {
   readonly url: string;
   readonly dataDir: string;
   /** Creates a token, and returns its discovery URL. */
-  newToken(query: string): Promise<string>;
+  createToken(query: string): Promise<string>;
   /** Registers as etcd does. @param at Determines the member's ID and address. */
   register(discoveryUrl: string, name: string, at: number, address?: string): Promise<void>;
   /** Imitates a process restart on the same registry. */
@@ -28,14 +28,14 @@ async function serve(data: string, flags: readonly string[]): Promise<Service> {
   const anyPort = flags.some((flag) => flag.startsWith("--listen-http"))
     ? []
     : ["--listen-http=http://127.0.0.1:0"];
-  const argv = [...anyPort, "--listen-dns=127.0.0.1:0", "--dns-threads=0", ...storeFlags(data), ...flags];
+  const argv = [...anyPort, "--listen-dns=127.0.0.1:0", "--dns-threads=0", ...getStoreFlags(data), ...flags];
   const options = must(readServeOptions(argv, {}), () => "asked for help");
   const serving = await startServing(options, silentLogger);
   const url = must(serving.httpAddresses[0], () => "listens nowhere");
   return {
     url,
     dataDir: data,
-    newToken: async (query) => (await fetch(`${url}/new?${query}`)).text(),
+    createToken: async (query) => (await fetch(`${url}/new?${query}`)).text(),
     async register(discoveryUrl, name, at, address = `10.0.1.${10 + at}:2380`) {
       const response = await fetch(`${discoveryUrl}/${(0xa0 + at).toString(16)}?prevExist=false`, {
         method: "PUT",

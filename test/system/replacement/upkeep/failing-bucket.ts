@@ -26,7 +26,7 @@ export async function startFailingBucket(lab: Lab, weed: string, hub: Place): Pr
   const program = join(import.meta.dirname, "bucket-proxy-program.ts");
   const args = [program, PROXY_URL, s3.env.AWS_ENDPOINT_URL, faultFile];
   const proxy = lab.start("bucket proxy", process.execPath, args, { place: hub });
-  await proxy.says(/fault: none/);
+  await proxy.waitForOutput(/fault: none/);
   return {
     location: `${s3.bucket}/soak`,
     env: { ...s3.env, AWS_ENDPOINT_URL: PROXY_URL },
@@ -35,7 +35,7 @@ export async function startFailingBucket(lab: Lab, weed: string, hub: Place): Pr
       const mark = proxy.mark();
       writeFileSync(faultFile, fault);
       proxy.kill("SIGUSR2");
-      await proxy.says(new RegExp(`fault: ${fault}`), mark);
+      await proxy.waitForOutput(new RegExp(`fault: ${fault}`), mark);
     },
   };
 }

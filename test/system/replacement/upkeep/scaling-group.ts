@@ -16,7 +16,7 @@ const REPLACE_AFTER = "30s";
 /** The packaged unit waits this long before a restart. It does not restart a member that has left. */
 const RESTART_MS = 5000;
 const EXIT_LEFT = 4;
-const REFUSAL_MS = 15_000;
+const REJECTION_MS = 15_000;
 
 export interface MachineImage {
   readonly kind: EtcdBinaries;
@@ -72,17 +72,17 @@ export class ScalingGroup {
     const [first, second] = this.hosts as [Host, Host];
     const broken = await this.#replace(first, image);
     for (const end = Date.now() + 2 * this.#warmUpMs; Date.now() < end; await pause(SLOW_POLL_MS)) {
-      const answer = await this.#askReadiness(broken);
+      const answer = await this.#probeReadiness(broken);
       if (answer.code === 0) throw new Error(`the broken ${broken.name} is ready: ${answer.output}`);
     }
-    const { code, output } = await this.#runHook(second, REFUSAL_MS);
+    const { code, output } = await this.#runHook(second, REJECTION_MS);
     if (code !== 1 || !output.includes("would have the data"))
       throw new Error(`leave did not hold ${second.name} back, but ended with ${code}\n${output}`);
-    const voters = (await this.#fleet.members(second)).filter(({ isLearner }) => !isLearner);
+    const voters = (await this.#fleet.listMembers(second)).filter(({ isLearner }) => !isLearner);
     if (voters.length !== SIZE - 1) throw new Error(`the voters are ${JSON.stringify(voters)}`);
 
     // This hook may fail, because the machine may never have become a member.
-    await this.#runHook(broken, REFUSAL_MS);
+    await this.#runHook(broken, REJECTION_MS);
     await this.#destroy(broken);
     await this.#awaitReady(await this.#launch(this.#good));
   }
@@ -126,7 +126,7 @@ export class ScalingGroup {
   async #awaitReady(host: Host): Promise<void> {
     const startMs = Date.now();
     const check = async (): Promise<true> => {
-      const { code, output } = await this.#askReadiness(host);
+      const { code, output } = await this.#probeReadiness(host);
       if (code !== 0) throw new Error(output);
       return true;
     };
@@ -134,7 +134,7 @@ export class ScalingGroup {
     this.#warmUpMs = Date.now() - startMs;
   }
 
-  #askReadiness({ address }: Host): Promise<Finished> {
+  #probeReadiness({ address }: Host): Promise<Finished> {
     const args = [
       "-sS",
       "--fail-with-body",

@@ -11,8 +11,8 @@ import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { pause } from "#test/system/node-faults/pause.ts";
-import { Diary, formatSeconds } from "../diary.ts";
 import { Fleet } from "../fleet.ts";
+import { formatSeconds, WriteRecorder } from "../write-recorder.ts";
 import { checkContents, DUMP } from "./check-contents.ts";
 import { BUCKET_FAULTS, type BucketFault, type FailingBucket, startFailingBucket } from "./failing-bucket.ts";
 import { HEALING_MS, type MachineImage, ScalingGroup, STATUS_PORT } from "./scaling-group.ts";
@@ -58,7 +58,7 @@ export class UpkeepSoak {
   readonly #fleet: Fleet;
   readonly #bucket: FailingBucket;
   readonly #group: ScalingGroup;
-  readonly #diary: Diary;
+  readonly #recorder: WriteRecorder;
   #drills = 0;
 
   private constructor(lab: Lab, options: UpkeepOptions, fleet: Fleet, bucket: FailingBucket) {
@@ -67,7 +67,7 @@ export class UpkeepSoak {
     this.#fleet = fleet;
     this.#bucket = bucket;
     this.#group = new ScalingGroup(lab, fleet, { kind: options.kind });
-    this.#diary = new Diary(lab, fleet, options.print);
+    this.#recorder = new WriteRecorder(lab, fleet, options.print);
   }
 
   static async open(lab: Lab, options: UpkeepOptions): Promise<UpkeepSoak> {
@@ -94,7 +94,7 @@ export class UpkeepSoak {
   async run(): Promise<void> {
     const { minutes, print } = this.#options;
     await this.#group.start();
-    await this.#diary.startWriting(WRITE_PAUSE_MS, VALUE_BYTES);
+    await this.#recorder.startWriting(WRITE_PAUSE_MS, VALUE_BYTES);
     const startMs = Date.now();
     const roundsMin = Math.min(ROUNDS_FOR_ALL, Math.ceil(minutes / 10));
     const isOver = (round: number): boolean => round >= roundsMin && Date.now() - startMs >= minutes * 60_000;
@@ -102,7 +102,7 @@ export class UpkeepSoak {
       for (const event of this.#listEvents(round)) if (!isOver(round)) await this.#record(event);
     const elapsedMs = Date.now() - startMs;
 
-    await this.#diary.stopWriting();
+    await this.#recorder.stopWriting();
     await this.#checkMembers();
     // Running machines would delete old backups between the listing and the drill.
     await this.#group.stop();
@@ -116,7 +116,7 @@ export class UpkeepSoak {
   }
 
   get #writtenBytes(): number {
-    return this.#diary.writes.reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#recorder.writes.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** Each event fails unless it has had its effect, such as an alarm or a failed backup. */
@@ -147,7 +147,7 @@ export class UpkeepSoak {
   }
 
   async #record([name, act]: SoakEvent): Promise<void> {
-    await this.#diary.record(name, async () => {
+    await this.#recorder.record(name, async () => {
       await act();
       await this.#awaitWrite();
       return this.#group.hosts;
@@ -167,16 +167,18 @@ export class UpkeepSoak {
   }
 
   async #overflow(): Promise<void> {
-    const { alarms } = this.#diary;
+    const { alarms } = this.#recorder;
     const disarming = this.#watchLog(LOGGED["alarms disarmed"]);
-    await this.#diary.burstUntil(() => waitUntil("NOSPACE is raised", () => this.#diary.alarms > alarms));
+    await this.#recorder.burstUntil(() =>
+      waitUntil("NOSPACE is raised", () => this.#recorder.alarms > alarms),
+    );
     await disarming();
   }
 
   async #inflate(): Promise<void> {
     const isLarge = async (): Promise<boolean> =>
       Math.min(...(await this.#readSizes())) >= SMALL_BURST_SHARE * QUOTA_BYTES;
-    await this.#diary.burstUntil(() => waitUntil("the database has grown", isLarge));
+    await this.#recorder.burstUntil(() => waitUntil("the database has grown", isLarge));
     const defragmentation = this.#watchLog(LOGGED.defragmentations);
     await defragmentation();
   }
@@ -193,12 +195,12 @@ export class UpkeepSoak {
   }
 
   #awaitWrite(): Promise<void> {
-    const before = this.#diary.writes.length;
-    return waitUntil("a write is acknowledged", () => this.#diary.writes.length > before);
+    const before = this.#recorder.writes.length;
+    return waitUntil("a write is acknowledged", () => this.#recorder.writes.length > before);
   }
 
   async #checkMembers(): Promise<void> {
-    const { writes } = this.#diary;
+    const { writes } = this.#recorder;
     const last = writes.reduce((highest, { revision }) => Math.max(highest, revision), 0);
     for (const host of this.#group.hosts)
       checkContents(host.name, await this.#fleet.etcdctl([host], ...DUMP), writes, last);
@@ -239,7 +241,7 @@ export class UpkeepSoak {
     checkContents(
       `the backup of ${opened}`,
       readFileSync(file, "utf8"),
-      this.#diary.writes,
+      this.#recorder.writes,
       Number(revision),
     );
     this.#drills++;
@@ -253,7 +255,7 @@ export class UpkeepSoak {
   }
 
   #summarize(elapsedMs: number, listed: number): string {
-    const { events, writes, alarms } = this.#diary;
+    const { events, writes, alarms } = this.#recorder;
     const rows = [...Map.groupBy(events, ({ name }) => name)].map(([name, all]) => [
       name,
       String(all.length),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { boolean, text, withShort } from "#lib/flags/flags.ts";
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
-import { valuesOf } from "#lib/flags/parse.ts";
+import { resolveFlagValues } from "#lib/flags/parse.ts";
 import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 
 const FLAGS = {
@@ -37,7 +37,7 @@ test("a repeated ctl list flag accumulates, and for other flags the last value w
 
 test("an omitted ctl flag has its default, under its camel-case name", () => {
   const { given } = readFlags(FLAGS, ["--keys-only"]);
-  expect(valuesOf(FLAGS, given)).toEqual({
+  expect(resolveFlagValues(FLAGS, given)).toEqual({
     prefix: false,
     keysOnly: true,
     limit: 0,

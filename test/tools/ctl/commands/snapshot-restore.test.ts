@@ -14,7 +14,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
-import { bboltOf, fill } from "#test/node/storage/support/files.ts";
+import { buildBboltFile, fill } from "#test/node/storage/support/files.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-restore-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
@@ -25,7 +25,7 @@ const bare = join(all, "bare");
 const REMOVED = "aaaa";
 
 beforeAll(async () => {
-  const database = await bboltOf((backend) => {
+  const database = await buildBboltFile((backend) => {
     fill(9, 77)(backend);
     backend.put("members", "bbbb", Buffer.from("{}"));
     backend.put("members_removed", REMOVED, Buffer.from("removed"));
@@ -44,7 +44,7 @@ const restore = async (...args: readonly string[]): ReturnType<typeof runHere> =
   runHere(["ctl", "snapshot", "restore", ...args]);
 
 /** Items of the buckets that a restore changes. */
-function changed(dataDir: string): Record<string, string[]> {
+function readChangedBuckets(dataDir: string): Record<string, string[]> {
   const reader = BboltReader.open(join(dataDir, "member/snap/db"));
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
   try {
@@ -81,7 +81,7 @@ test("snapshot restore creates the data directory of a member of a new cluster",
     `hint: the new log is in ${dataDir}/member/wal; start the member without --wal-dir, or restore again with it\n`,
   );
   expect(stdout).toBe(`restored ${snapshot} as member a in ${dataDir}, at revision 9\n`);
-  expect(changed(dataDir)).toEqual({
+  expect(readChangedBuckets(dataDir)).toEqual({
     members: [
       '{"id":4885544938433206482,"peerURLs":["http://127.0.0.1:2"],"name":"b"}',
       '{"id":6388509975005204352,"peerURLs":["http://127.0.0.1:1"],"name":"a"}',
@@ -124,7 +124,7 @@ test("snapshot restore --bump-revision --mark-compacted raises the revision and 
   const bump = ["--bump-revision", "1000", "--mark-compacted"];
   const { stdout } = await restore(snapshot, "--data-dir", dataDir, ...bump);
   expect(stdout).toContain("at revision 1009");
-  const { meta, newest } = changed(dataDir);
+  const { meta, newest } = readChangedBuckets(dataDir);
   expect(meta).toContain("scheduledCompactRev 00000000000003f15f0000000000000000");
   expect(newest).toEqual(["00000000000003f15f0000000000000000 0"]);
 });

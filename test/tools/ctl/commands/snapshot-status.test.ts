@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { humanBytes } from "#lib/go/human-bytes.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-status-"));
@@ -41,8 +41,8 @@ test.each([
   [21_500, "22 kB"],
   [1_234_567, "1.2 MB"],
   [2_147_483_648, "2.1 GB"],
-])("humanBytes formats %d bytes as %s", (bytes, text) => {
-  expect(humanBytes(bytes)).toBe(text);
+])("formatHumanBytes formats %d bytes as %s", (bytes, text) => {
+  expect(formatHumanBytes(bytes)).toBe(text);
 });
 
 describe("snapshot status fails", () => {

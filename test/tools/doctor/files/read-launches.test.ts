@@ -1,14 +1,14 @@
 /** Each format yields the arguments and variables that the member would get. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Launch } from "#tools/doctor/files/launch.ts";
+import type { InspectedLaunch } from "#tools/doctor/files/launch.ts";
 import { readLaunches } from "#tools/doctor/files/read-launches.ts";
 import { isUnknown } from "#tools/doctor/files/unknown-value.ts";
-import { folderWith } from "../support.ts";
+import { createFolderWith } from "../support.ts";
 
 /** Reads the first file. The folders `etc` and `lib` hold the installed units. */
-function read(files: Readonly<Record<string, string>>): Launch | undefined {
-  const folder = folderWith(files);
+function read(files: Readonly<Record<string, string>>): InspectedLaunch | undefined {
+  const folder = createFolderWith(files);
   return readLaunches(join(folder, Object.keys(files)[0] ?? ""), { FROM_SHELL: "shell" }, [
     join(folder, "etc"),
     join(folder, "lib"),
@@ -65,7 +65,7 @@ test("a manifest needs the ConfigMap that its settings come from", () => {
   ]);
 });
 
-test.each<[text: string, launch: Partial<Launch>]>([
+test.each<[text: string, launch: Partial<InspectedLaunch>]>([
   [
     "coreos: { etcd2: { listen_peer_urls: 'http://$private_ipv4:2380' } }",
     { environment: { ETCD_LISTEN_PEER_URLS: "http://192.0.2.1:2380" } },

@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Finding } from "#tools/doctor/finding.ts";
-import { codesOf, examine, folderWith } from "../support.ts";
+import { createFolderWith, examine, listCodes } from "../support.ts";
 
 const check = (file: string, others: Record<string, string> = {}): Promise<readonly Finding[]> =>
-  examine([join(folderWith({ file, ...others }), "file")]);
+  examine([join(createFolderWith({ file, ...others }), "file")]);
 
 const compose = (service: string): string => `services: { a: { ports: ["2379:2379"], ${service} } }`;
 const ETCD = "image: example.com/coreos/etcd:v3.5.16";
@@ -56,12 +56,12 @@ test.each([
     "setting_unknown",
   ],
 ])("doctor still finds %s beside an unknown value", async (_title, file, code) => {
-  expect(codesOf(await check(file))).toEqual([code, "settings_not_visible"]);
+  expect(listCodes(await check(file))).toEqual([code, "settings_not_visible"]);
 });
 
 test("an unknown value that is not a setting leaves all checks in place", async () => {
   const file = compose('image: "coreos/etcd:${TAG}", environment: ["HTTP_PROXY=$P"], volumes: ["./$D:/d"]');
-  const codes = codesOf(await check(file));
+  const codes = listCodes(await check(file));
   expect(codes).toContain("advertised_not_served");
   expect(codes).not.toContain("settings_not_visible");
 });

@@ -1,15 +1,15 @@
 /** Tests doctor's findings for the agents' responses, and for agents that do not respond. */
 import { expect, test } from "vitest";
 import type { DataStatus } from "#agent/rules/machine-status.ts";
-import type { AnsweringMachine, ConnectionFailure, PeerAnswer } from "#agent/rules/machine-survey.ts";
+import type { AnsweringMachine, ConnectionFailure, PeerProbeResult } from "#agent/rules/machine-survey.ts";
 import { UsageError } from "#lib/errors.ts";
 import { ATTEMPT } from "#test/agent/api/samples.ts";
 import { member } from "#test/discovery/support/signed-messages.ts";
-import { askAgents } from "#tools/doctor/ask/agents.ts";
+import { queryAgents } from "#tools/doctor/ask/agents.ts";
 import { error, type Finding } from "#tools/doctor/finding.ts";
 import type { FindingCode } from "#tools/doctor/finding-code.ts";
 import { type AgentFacts, addAgentSection } from "#tools/doctor/judge/agents.ts";
-import { codesOf } from "../support.ts";
+import { listCodes } from "../support.ts";
 
 const members = [1, 2, 3].map((n) => member(n, { agentPort: 2384 }));
 const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };
@@ -58,14 +58,14 @@ function createMachine(n: number, more: Partial<AnsweringMachine> = {}): Answeri
 function createFacts(
   machines: readonly AnsweringMachine[],
   failure = REFUSED,
-  peer: PeerAnswer = REFUSED,
+  peer: PeerProbeResult = REFUSED,
 ): AgentFacts {
   const failures = new Map([1, 2, 3].slice(machines.length).map((n) => [`10.0.0.${n}:2384`, failure]));
   const peers = new Map(members.flatMap(({ peerUrls }) => peerUrls).map((url) => [url, peer]));
   return { type: "asked", survey: { machines, failures, peers }, hints: { contacts: members } };
 }
 
-function judge(facts: AgentFacts, ...own: FindingCode[]): readonly Finding[] {
+function evaluate(facts: AgentFacts, ...own: FindingCode[]): readonly Finding[] {
   const findings = own.map((code) => error(code, "", ""));
   return addAgentSection([{ name: "peers", seen: "", findings }], facts).flatMap(
     (section) => section.findings,
@@ -75,7 +75,7 @@ function judge(facts: AgentFacts, ...own: FindingCode[]): readonly Finding[] {
 const TWO = [createMachine(1), createMachine(2)];
 
 test("doctor finds nothing in the answers of a healthy cluster", () => {
-  expect(judge(createFacts([...TWO, createMachine(3)]))).toEqual([]);
+  expect(evaluate(createFacts([...TWO, createMachine(3)]))).toEqual([]);
 });
 
 test.for<[FindingCode, Partial<AnsweringMachine>]>([
@@ -88,7 +88,7 @@ test.for<[FindingCode, Partial<AnsweringMachine>]>([
     { member: { role: "follower", certificate: { file: "peer.pem", from: 0, until: 5 } } },
   ],
 ])("doctor reports the agents' finding %s once, in their words", ([code, third]) => {
-  const found = judge(createFacts([...TWO, createMachine(3, third)]), code).filter(
+  const found = evaluate(createFacts([...TWO, createMachine(3, third)]), code).filter(
     (each) => each.code === code,
   );
   expect(found).toMatchObject([
@@ -97,12 +97,14 @@ test.for<[FindingCode, Partial<AnsweringMachine>]>([
 });
 
 test("doctor tells a member without its agent from a dead machine, which it reports once", () => {
-  expect(codesOf(judge(createFacts(TWO, REFUSED, { type: "member", clusterId: "c1" })))).toEqual(["orphan"]);
-  expect(codesOf(judge(createFacts(TWO), "peer_refused"))).toEqual(["peer_refused"]);
+  expect(listCodes(evaluate(createFacts(TWO, REFUSED, { type: "member", clusterId: "c1" })))).toEqual([
+    "orphan",
+  ]);
+  expect(listCodes(evaluate(createFacts(TWO), "peer_refused"))).toEqual(["peer_refused"]);
 });
 
 test("doctor advises no recovery for unreachable peers if an agent has a leader", () => {
-  expect(codesOf(judge(createFacts([createMachine(1)]), "majority_gone"))).toEqual(["silent", "silent"]);
+  expect(listCodes(evaluate(createFacts([createMachine(1)]), "majority_gone"))).toEqual(["silent", "silent"]);
 });
 
 test.for([
@@ -111,7 +113,7 @@ test.for([
 ] as const)(
   "if every agent fails with a %s, doctor keeps its own findings and advises %s",
   ([type, flag]) => {
-    expect(judge(createFacts([], { type, text: type }), "majority_gone")).toMatchObject([
+    expect(evaluate(createFacts([], { type, text: type }), "majority_gone")).toMatchObject([
       { code: "majority_gone" },
       { code: "agents_unknown", severity: "unchecked", fix: expect.stringContaining(flag) as string },
     ]);
@@ -120,6 +122,6 @@ test.for([
 
 test("doctor goes on without a peer certificate", async () => {
   const failure = new UsageError("the agents require a certificate", { advice: "set --peer-cert" });
-  const facts = await askAgents(() => Promise.reject(failure), undefined);
-  expect(judge(facts)).toMatchObject([{ severity: "unchecked", fix: "set --peer-cert" }]);
+  const facts = await queryAgents(() => Promise.reject(failure), undefined);
+  expect(evaluate(facts)).toMatchObject([{ severity: "unchecked", fix: "set --peer-cert" }]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type DelegationFacts, judgeDelegation } from "#tools/doctor/judge/delegation.ts";
+import { assessDelegation, type DelegationFacts } from "#tools/doctor/judge/delegation.ts";
 import type { NameServer } from "#tools/doctor/judge/zone.ts";
-import { codesOf } from "../support.ts";
+import { listCodes } from "../support.ts";
 
 const SERVER = { name: "ns.d.example.com", address: "192.0.2.53", udp: true, tcp: true };
 const zoneAt = (
@@ -47,12 +47,12 @@ test.for<[string, Partial<DelegationFacts>, string[]]>([
   ["is silent only over IPv6", { servers: [SERVER, { ...SILENT, address: "2001:db8::53" }] }, []],
   ["has a server without an address", { servers: [{ ...SILENT, address: "" }] }, ["name_server_nameless"]],
 ])("doctor checks a public zone that %s", ([, facts, codes]) => {
-  expect(codesOf(judgeDelegation({ ...GOOD, ...facts }, true).findings)).toEqual(codes);
+  expect(listCodes(assessDelegation({ ...GOOD, ...facts }, true).findings)).toEqual(codes);
 });
 
 test("doctor gives the records of a missing delegation, but does not expect one for a private service", () => {
-  expect(judgeDelegation({ ...GOOD, ...MISSING }, true).findings[0]?.fix).toBe(
+  expect(assessDelegation({ ...GOOD, ...MISSING }, true).findings[0]?.fix).toBe(
     "add to example.com: `d.example.com. IN NS ns.d.example.com.`, `ns.d.example.com. IN A 192.0.2.53`",
   );
-  expect(judgeDelegation({ ...GOOD, ...MISSING }, false).findings).toEqual([]);
+  expect(assessDelegation({ ...GOOD, ...MISSING }, false).findings).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /** States of DNS that `quorate serve` never publishes. */
 import { expect, test } from "vitest";
-import { type DnsFacts, judgeDns, type SrvAnswer } from "#tools/doctor/judge/dns.ts";
+import { assessDns, type DnsFacts, type SrvAnswer } from "#tools/doctor/judge/dns.ts";
 
 const NONE: SrvAnswer = { type: "none" };
 const RECORDS: SrvAnswer = {
@@ -12,24 +12,25 @@ const zoneWith = (urls: readonly string[]): DnsFacts["zone"] => ({
   parent: "com",
   servers: [{ name: "ns.example.com", address: "10.0.0.53", problem: undefined, urls, addresses: new Map() }],
 });
-const urlsOf = (scheme: string): string[] => [1, 2, 3].map((n) => `${scheme}://infra${n}.example.com:2380`);
+const getPeerUrls = (scheme: string): string[] =>
+  [1, 2, 3].map((n) => `${scheme}://infra${n}.example.com:2380`);
 const FACTS: DnsFacts = {
   domain: "example.com",
   suffix: "",
   answers: { http: RECORDS, https: NONE },
-  zone: zoneWith(urlsOf("http")),
+  zone: zoneWith(getPeerUrls("http")),
   addresses: new Map([1, 2, 3].map((n) => [`infra${n}.example.com`, [`10.0.0.${n}`]])),
 };
 
 const codes = (facts: Partial<DnsFacts>, url = "http://10.0.0.1:2380"): string[] =>
-  judgeDns({ ...FACTS, ...facts }, { name: "infra1", urls: [url] }).findings.map(({ code }) => code);
+  assessDns({ ...FACTS, ...facts }, { name: "infra1", urls: [url] }).findings.map(({ code }) => code);
 
 test("doctor reports SRV records under both the http and the https name", () => {
   expect(codes({})).toEqual([]);
   expect(
     codes({
       answers: { http: RECORDS, https: RECORDS },
-      zone: zoneWith([...urlsOf("http"), ...urlsOf("https")]),
+      zone: zoneWith([...getPeerUrls("http"), ...getPeerUrls("https")]),
     }),
   ).toEqual(["srv_mixed"]);
 });
@@ -43,7 +44,7 @@ test("doctor reports a member whose host name has no address, or only a loopback
 });
 
 test("doctor does not call the resolver stale when the name server lacks a private zone", () => {
-  expect(judgeDns({ ...FACTS, zone: zoneWith([]) }, undefined).findings).toMatchObject([
+  expect(assessDns({ ...FACTS, zone: zoneWith([]) }, undefined).findings).toMatchObject([
     { code: "records_private", severity: "unchecked" },
   ]);
   expect(codes({ answers: { http: NONE, https: NONE } })).toEqual(["resolver_stale"]);
@@ -59,10 +60,10 @@ test("a resolver that fails is not called stale, and unknown name servers are re
 test("an SRV target that is an IP address is an error, unless quorate reads the records", () => {
   const http: SrvAnswer = { type: "records", records: [{ target: "10.0.0.1", port: 2380 }] };
   const facts = { ...FACTS, answers: { http, https: NONE }, zone: zoneWith(["http://10.0.0.1:2380"]) };
-  expect(judgeDns(facts, undefined).findings).toMatchObject([
+  expect(assessDns(facts, undefined).findings).toMatchObject([
     { code: "target_is_address", severity: "error" },
   ]);
-  expect(judgeDns({ ...facts, reader: "quorate" }, undefined).findings).toMatchObject([
+  expect(assessDns({ ...facts, reader: "quorate" }, undefined).findings).toMatchObject([
     { severity: "warning" },
   ]);
 });
@@ -72,6 +73,6 @@ test("with --name-server, doctor ignores the delegation, and warns that etcd its
   expect(codes(direct)).toEqual([]);
   expect(codes({ ...direct, reader: "etcd" })).toEqual(["name_server_unused"]);
   expect(
-    judgeDns({ ...FACTS, ...direct, answers: { http: NONE, https: NONE } }, undefined).findings,
+    assessDns({ ...FACTS, ...direct, answers: { http: NONE, https: NONE } }, undefined).findings,
   ).toMatchObject([{ code: "srv_missing", fix: expect.stringContaining("--name-server 127.0.0.1:8053") }]);
 });

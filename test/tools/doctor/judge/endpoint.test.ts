@@ -1,6 +1,6 @@
 /** Findings for members that do not respond name the symptom and a command to run. */
 import { expect, test } from "vitest";
-import { judgeEndpoint } from "#tools/doctor/judge/endpoint.ts";
+import { assessEndpoint } from "#tools/doctor/judge/endpoint.ts";
 import type { OtherServer } from "#tools/identify-server.ts";
 import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
@@ -20,7 +20,7 @@ function findingText(connection: ProbeResult, reason = "", other?: OtherServer):
     metrics: new Map<string, number>(),
     clock: undefined,
   };
-  const [found] = judgeEndpoint({
+  const [found] = assessEndpoint({
     endpoint,
     member: MEMBER,
     voters: 3,

@@ -1,7 +1,7 @@
 /** Findings for a running cluster, including alarms and missing information. */
 import { expect, test } from "vitest";
 import type { EndpointFacts } from "#tools/doctor/ask/health.ts";
-import { judgeHealth } from "#tools/doctor/judge/health.ts";
+import { assessRunningCluster } from "#tools/doctor/judge/health.ts";
 import { newMember, newResponseHeader, newStatusResponse, type StatusResponse } from "#wire/proto/gen/rpc.ts";
 
 const NOW = new Date("2026-03-01T12:00:00Z");
@@ -27,7 +27,7 @@ function endpoint(errors: readonly string[], metrics: Readonly<Record<string, nu
 }
 
 const codes = (one: EndpointFacts): string[] =>
-  judgeHealth({
+  assessRunningCluster({
     endpoints: [one],
     members: [newMember({ id: 7n, name: "a", clientUrls: ["http://a:2379"] })],
     now: NOW,
@@ -43,7 +43,7 @@ test("doctor reports a CORRUPT alarm, with or without a member ID", () => {
 
 test("a learner that has never started does not count toward the quorum", () => {
   const added = (isLearner: boolean): string | undefined =>
-    judgeHealth({
+    assessRunningCluster({
       endpoints: [endpoint([])],
       members: [
         newMember({ id: 7n, name: "a" }),
@@ -60,15 +60,16 @@ test("the leader is reported even without a member list", () => {
   const seen = (leader: bigint): string => {
     const one = endpoint([]);
     const status = newStatusResponse({ ...one.status, leader });
-    return judgeHealth({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false }).seen;
+    return assessRunningCluster({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false })
+      .seen;
   };
   expect(seen(0xabcn)).toContain("leader: abc");
   expect(seen(0n)).toContain("no leader");
 });
 
 /** Checks a cluster of three in which only the given members respond. */
-const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
-  judgeHealth({
+const checkClusterWith = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
+  assessRunningCluster({
     endpoints: statuses.map((status, at) => {
       const one = endpoint([], { etcd_server_quota_backend_bytes: 1000 });
       const header = newResponseHeader({ clusterId: 1n, memberId: BigInt(at + 1) });
@@ -87,22 +88,25 @@ const ofThree = (...statuses: readonly Partial<StatusResponse>[]): string[] =>
   }).findings.map(({ code }) => code);
 
 test("doctor reports a member that is cut off or lags, and a cluster without a leader", () => {
-  expect(ofThree({}, {}, {})).toEqual([]);
-  expect(ofThree({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
+  expect(checkClusterWith({}, {}, {})).toEqual([]);
+  expect(checkClusterWith({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
     "member_cut_off",
     "member_behind",
   ]);
-  expect(ofThree({ leader: 0n })).toEqual(["no_leader"]);
+  expect(checkClusterWith({ leader: 0n })).toEqual(["no_leader"]);
 });
 
 test("doctor reports a database at 80 percent of its quota, and a NOSPACE alarm once", () => {
   const question = { members: [], now: NOW, isAutoTls: false };
-  const { findings } = judgeHealth({ ...question, endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])] });
+  const { findings } = assessRunningCluster({
+    ...question,
+    endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])],
+  });
   expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`etcdctl compact 42`");
-  expect(ofThree({ dbSize: 799 })).toEqual([]);
-  expect(ofThree({ dbSize: 800 })).toEqual(["quota_near"]);
+  expect(checkClusterWith({ dbSize: 799 })).toEqual([]);
+  expect(checkClusterWith({ dbSize: 800 })).toEqual(["quota_near"]);
   expect(
-    ofThree({ errors: ["memberID:1 alarm:NOSPACE "] }, { errors: ["memberID:1 alarm:NOSPACE "] }),
+    checkClusterWith({ errors: ["memberID:1 alarm:NOSPACE "] }, { errors: ["memberID:1 alarm:NOSPACE "] }),
   ).toEqual(["alarm_nospace"]);
 });
 
@@ -123,7 +127,7 @@ test("only frequent leader changes are reported", () => {
 });
 
 test("doctor reports a missing member list, missing metrics and a closed peer port", () => {
-  const { findings } = judgeHealth({
+  const { findings } = assessRunningCluster({
     endpoints: [{ ...endpoint([]), metrics: new Map() }],
     members: [],
     closedPeerUrls: ["http://a:2380"],
@@ -140,7 +144,7 @@ test("doctor reports a missing member list, missing metrics and a closed peer po
 test("the quorum is not stated if the members are unknown", () => {
   const one = endpoint([]);
   const endpoints = [{ ...one, status: newStatusResponse({ ...one.status, leader: 0n }) }];
-  const { findings } = judgeHealth({ endpoints, members: [], now: NOW, isAutoTls: false });
+  const { findings } = assessRunningCluster({ endpoints, members: [], now: NOW, isAutoTls: false });
   expect(findings[0]?.what).toBe("the cluster has no leader and cannot accept writes");
 });
 
@@ -163,7 +167,7 @@ test.for([
       status: undefined,
     }));
     const endpoints = [{ ...first, status: newStatusResponse({ ...first.status, leader }) }, ...others];
-    const { findings } = judgeHealth({ endpoints, members, now: NOW, isAutoTls: false });
+    const { findings } = assessRunningCluster({ endpoints, members, now: NOW, isAutoTls: false });
     expect(findings.some(({ fix }) => fix.includes("recover the cluster"))).toBe(isNamed);
   },
 );

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { JoinRecord } from "#agent/rules/join-record.ts";
-import { judgeJoin } from "#tools/doctor/judge/join.ts";
+import { assessJoinProgress } from "#tools/doctor/judge/join.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
 
 const peerUrls = ["http://d:2380"];
@@ -27,7 +27,7 @@ test.each<[JoinRecord["step"] | "unreadable" | undefined, keyof typeof MEMBERS, 
 ])("doctor assesses a join at step %s, with the member %s, as %j", (step, state, expected) => {
   const joinRecord =
     step === undefined || step === "unreadable" ? step : { step, name: "d", peerUrls, voters: 0 };
-  const findings = [...judgeJoin({ joinRecord, members: MEMBERS[state] })];
+  const findings = [...assessJoinProgress({ joinRecord, members: MEMBERS[state] })];
   expect(findings.map(({ severity, what }) => `${severity} ${/step \d/.exec(what)?.[0]}`).join()).toBe(
     expected,
   );

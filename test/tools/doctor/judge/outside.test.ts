@@ -6,9 +6,9 @@ import { readServeOptions, type ServeOptions } from "#discovery/config/serve-fla
 import { startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { parseAbout } from "#tools/doctor/ask/outside.ts";
-import { judgeOutside, type OutsideFacts } from "#tools/doctor/judge/outside.ts";
-import { createAuthority, filesOf, issuePair } from "#wire/pki/authority.ts";
-import { codesOf, examine, folderWith, freeUrl } from "../support.ts";
+import { assessServiceFromOutside, type OutsideFacts } from "#tools/doctor/judge/outside.ts";
+import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
+import { createFolderWith, examine, getFreeUrl, listCodes } from "../support.ts";
 
 const URL = "https://discovery.example.com";
 const reply = (status: number, body = "", headers = {}) => ({ status, body, headers });
@@ -48,14 +48,14 @@ test.for<[string, Partial<OutsideFacts>, string[]]>([
   ["needs no port 80", { challenge: undefined, about: { ...ABOUT, acme: false } }, []],
   ["also serves plain HTTP", { plainHealth: reply(200, "OK") }, ["service_plain_http"]],
 ])("doctor checks a public service that %s", ([, facts, codes]) => {
-  expect(codesOf(judgeOutside({ ...GOOD, ...facts }, new Date()).findings)).toEqual(codes);
+  expect(listCodes(assessServiceFromOutside({ ...GOOD, ...facts }, new Date()).findings)).toEqual(codes);
 });
 
 test("doctor checks a certificate's CA, name and expiry, and leaves a short-lived one time to renew", () => {
-  const folder = folderWith();
+  const folder = createFolderWith();
   const now = new Date();
   const lifeMs = 6 * 86_400_000;
-  const files = filesOf(folder, "server");
+  const files = getKeyPairFiles(folder, "server");
   const request = { commonName: "server", hosts: [GOOD.host], usages: ["server"] } as const;
   issuePair(createAuthority(folder, "CA", 2 * lifeMs, now), files, request, lifeMs, now);
   const certificate = new X509Certificate(readFileSync(files.certFile));
@@ -63,8 +63,8 @@ test("doctor checks a certificate's CA, name and expiry, and leaves a short-live
   const to = certificate.validToDate.getTime();
   const codesAt = (share: number, refusal?: string, host = GOOD.host) => {
     const connection = { type: "connected", shown: { certificate, refusal }, answer: "" } as const;
-    return codesOf(
-      judgeOutside({ ...GOOD, host, connection }, new Date(from + share * (to - from))).findings,
+    return listCodes(
+      assessServiceFromOutside({ ...GOOD, host, connection }, new Date(from + share * (to - from))).findings,
     );
   };
   expect(codesAt(0.7)).toEqual([]);
@@ -91,8 +91,8 @@ test("doctor keeps no name or address from a service that is unsafe to paste", (
 });
 
 test("doctor recognizes a running discovery service by its URL, and finds no problem", async () => {
-  const url = await freeUrl();
-  const flags = [`--listen-http=${url}`, "--listen-dns=", `--data-dir=${folderWith()}`];
+  const url = await getFreeUrl();
+  const flags = [`--listen-http=${url}`, "--listen-dns=", `--data-dir=${createFolderWith()}`];
   const service = await startServing(readServeOptions(flags, {}) as ServeOptions, silentLogger);
   onTestFinished(() => service.close());
   expect(await examine([url])).toEqual([]);

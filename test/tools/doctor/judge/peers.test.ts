@@ -1,9 +1,9 @@
 /** Latencies and version skews that cannot be reproduced on one machine. */
 import { expect, test } from "vitest";
-import type { PeerAnswer, PeerFacts } from "#tools/doctor/ask/peers.ts";
-import { judgePeers } from "#tools/doctor/judge/peers.ts";
+import type { PeerFacts, PeerInfo } from "#tools/doctor/ask/peers.ts";
+import { assessPeers } from "#tools/doctor/judge/peers.ts";
 
-function peer(name: string, answer: Partial<PeerAnswer>): PeerFacts {
+function peer(name: string, answer: Partial<PeerInfo>): PeerFacts {
   return {
     name,
     url: `http://${name}:2380`,
@@ -13,8 +13,8 @@ function peer(name: string, answer: Partial<PeerAnswer>): PeerFacts {
   };
 }
 
-const judge = (...peers: readonly PeerFacts[]): ReturnType<typeof judgePeers> =>
-  judgePeers({
+const evaluate = (...peers: readonly PeerFacts[]): ReturnType<typeof assessPeers> =>
+  assessPeers({
     peers,
     identity: undefined,
     isIncomplete: false,
@@ -25,11 +25,11 @@ const judge = (...peers: readonly PeerFacts[]): ReturnType<typeof judgePeers> =>
   });
 
 const findings = (...peers: readonly PeerFacts[]): Record<string, string> =>
-  Object.fromEntries(judge(...peers).findings.map(({ code, what }) => [code, what]));
+  Object.fromEntries(evaluate(...peers).findings.map(({ code, what }) => [code, what]));
 
 test("a single peer that etcd has numbered is described by its URL", () => {
   expect(
-    judge({ ...peer("a", {}), name: "0", connection: { type: "refused" }, answer: undefined }),
+    evaluate({ ...peer("a", {}), name: "0", connection: { type: "refused" }, answer: undefined }),
   ).toMatchObject({
     seen: "the only peer URL does not answer",
     findings: [{ what: "nothing is listening at http://a:2380: connection refused" }],

@@ -2,42 +2,42 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
-import { codesOf, examine, folderWith, freeUrl } from "../support.ts";
+import { createFolderWith, examine, getFreeUrl, listCodes } from "../support.ts";
 
-const SERVICE = await freeUrl();
+const SERVICE = await getFreeUrl();
 const TOKEN = "d1f3f544983cc45239a1d6a6f868a632";
 const TRAP = { ETCD_DISCOVERY: `${SERVICE}/${TOKEN}` };
 
-const binaryOf = (version: string): string =>
-  join(folderWith({ etcd: `\0dep\tgo.etcd.io/etcd/api/v3\tv${version}\t\n` }), "etcd");
+const createFakeBinary = (version: string): string =>
+  join(createFolderWith({ etcd: `\0dep\tgo.etcd.io/etcd/api/v3\tv${version}\t\n` }), "etcd");
 
-async function findingsOf(command: readonly string[], environment = {}) {
-  const urls = [`--listen-peer-urls=${await freeUrl()}`, `--listen-client-urls=${await freeUrl()}`];
-  const flags = [...urls, `--advertise-client-urls=${SERVICE}`, `--data-dir=${folderWith()}`];
+async function listReleaseFindings(command: readonly string[], environment = {}) {
+  const urls = [`--listen-peer-urls=${await getFreeUrl()}`, `--listen-client-urls=${await getFreeUrl()}`];
+  const flags = [...urls, `--advertise-client-urls=${SERVICE}`, `--data-dir=${createFolderWith()}`];
   const findings = await examine([], [...command, ...flags], environment);
   return findings.filter(({ code }) => /_removed|_newer|flags_refused|node_warning/.test(code));
 }
 
 test("doctor rejects a discovery URL for etcd 3.7 and suggests the flags that replace it", async () => {
   const fix = expect.stringContaining(`--discovery-token ${TOKEN} --discovery-endpoints ${SERVICE},`);
-  expect(await findingsOf([binaryOf("3.7.1")], TRAP)).toMatchObject([
+  expect(await listReleaseFindings([createFakeBinary("3.7.1")], TRAP)).toMatchObject([
     { code: "discovery_removed", severity: "error", fix },
   ]);
-  expect(await findingsOf([binaryOf("3.6.14")], TRAP)).toEqual([]);
-  expect(await findingsOf(["quorate", "node"], TRAP)).toEqual([]);
+  expect(await listReleaseFindings([createFakeBinary("3.6.14")], TRAP)).toEqual([]);
+  expect(await listReleaseFindings(["quorate", "node"], TRAP)).toEqual([]);
 });
 
 test("doctor finds the discovery URL in a configuration file, and the release in an image tag", async () => {
-  const folder = folderWith({
+  const folder = createFolderWith({
     "etcd.yaml": `discovery: ${TRAP.ETCD_DISCOVERY}\n`,
     "compose.yaml": JSON.stringify({
       services: { a: { image: "example.com/etcd-development/etcd:v3.7.1", environment: TRAP } },
     }),
   });
-  expect(codesOf(await findingsOf([binaryOf("3.7.1"), `--config-file=${folder}/etcd.yaml`]))).toContain(
-    "discovery_removed",
-  );
-  expect(codesOf(await examine([join(folder, "compose.yaml")]))).toContain("discovery_removed");
+  expect(
+    listCodes(await listReleaseFindings([createFakeBinary("3.7.1"), `--config-file=${folder}/etcd.yaml`])),
+  ).toContain("discovery_removed");
+  expect(listCodes(await examine([join(folder, "compose.yaml")]))).toContain("discovery_removed");
 });
 
 test.each([
@@ -48,7 +48,7 @@ test.each([
   ["3.7.1", "--experimental-corrupt-check-time=1h", ["setting_removed"]],
   ["3.7.1", "--feature-gates=A=true", ["flags_refused"]],
 ])("doctor knows whether etcd %s accepts %s", async (version, flag, codes) => {
-  expect(codesOf(await findingsOf([binaryOf(version), flag]))).toEqual(codes);
+  expect(listCodes(await listReleaseFindings([createFakeBinary(version), flag]))).toEqual(codes);
 });
 
 test.for([
@@ -60,5 +60,5 @@ test.for([
     !readFileSync(etcd).includes("\ndep\t"),
     "this etcd was built without Go modules, as Debian builds it",
   );
-  expect(codesOf(await findingsOf([etcd], TRAP))).toEqual(codes);
+  expect(listCodes(await listReleaseFindings([etcd], TRAP))).toEqual(codes);
 });

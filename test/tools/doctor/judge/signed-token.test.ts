@@ -2,11 +2,16 @@
 import { expect, test } from "vitest";
 import { verifyState } from "#client/signed/verify-state.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { announcement, checked, DAY_MS, down } from "#test/discovery/support/signed-messages.ts";
-import { freePort } from "#test/support/ports.ts";
+import {
+  announcement,
+  DAY_MS,
+  reportWithHealth,
+  withUnreachable,
+} from "#test/discovery/support/signed-messages.ts";
+import { getFreePort } from "#test/support/ports.ts";
 import { diagnosePeers, diagnoseToken } from "#tools/doctor/diagnose-cluster.ts";
-import { judgeListing, type Listing } from "#tools/doctor/judge/listing.ts";
-import { judgeSignedToken, type SignedFacts } from "#tools/doctor/judge/signed-token.ts";
+import { assessListing, type TokenListing } from "#tools/doctor/judge/listing.ts";
+import { assessSignedToken, type SignedFacts } from "#tools/doctor/judge/signed-token.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import type { Health } from "#wire/signed/messages.ts";
@@ -43,7 +48,7 @@ test.for<[string, SignedFacts["state"], string, string]>([
   ],
 ])("doctor reports a signed token with %s", ([, state, code, fix]) => {
   const facts: SignedFacts = { type: "signed", state, wrongClock: undefined, service: undefined, now: 10 };
-  const { findings } = judgeSignedToken("", facts, undefined);
+  const { findings } = assessSignedToken("", facts, undefined);
   expect(findings).toMatchObject([{ code, fix: expect.stringContaining(fix) as string }]);
 });
 
@@ -53,7 +58,7 @@ test.for([
 ] as const)(
   "with one of %i founders registered, doctor's findings for its closed port are %j",
   async ([size, codes]) => {
-    const peerUrls = [`http://127.0.0.1:${await freePort()}`];
+    const peerUrls = [`http://127.0.0.1:${await getFreePort()}`];
     const state = verifyState(key.token, {
       descriptor: key.sign({ purpose: "descriptor", time: 1, size, foundUntil: 20 }),
       registrations: [
@@ -67,17 +72,17 @@ test.for([
   },
 );
 
-const signed = (member: object, size = 1): Listing => ({
+const signed = (member: object, size = 1): TokenListing => ({
   clusterId: "c",
   size,
   members: [{ ...A, id: "1", ...member }],
 });
-const declared = (name: string, url: string): Listing => ({
+const declared = (name: string, url: string): TokenListing => ({
   clusterId: undefined,
   members: [{ name, peerUrls: [url] }],
 });
 
-test.for<[string, Listing, RegExp]>([
+test.for<[string, TokenListing, RegExp]>([
   [
     "a moved member",
     signed({ peerUrls: ["http://old:1"] }),
@@ -97,20 +102,25 @@ test.for<[string, Listing, RegExp]>([
   ["nothing for another name of a member's address", declared("a", "http://alias:1"), /^$/],
 ])("comparing a token with its cluster shows %s", ([, listing, expected]) => {
   const cluster = { clusterId: 0xcn, members: [{ ...A, id: 1n }] };
-  const findings = [...judgeListing(listing, cluster, new Set(["http://a:1", "http://alias:1"]))];
+  const findings = [...assessListing(listing, cluster, new Set(["http://a:1", "http://alias:1"]))];
   expect(findings.map(({ code, what }) => `${code} ${what}`).join("\n")).toMatch(expected);
 });
 
 test.for<[string, Partial<Health>, number, string[]]>([
   ["is healthy", {}, 0, []],
-  ["has an unreachable member", down(2), 0, ["warning cluster_degraded"]],
+  ["has an unreachable member", withUnreachable(2), 0, ["warning cluster_degraded"]],
   ["has lost its quorum", { hasQuorum: false }, 0, ["error cluster_degraded"]],
-  ["has lost its quorum and a member", { ...down(2), hasQuorum: false }, 0, ["error cluster_degraded"]],
-  ["has been silent for a day", down(2), DAY_MS, ["warning cluster_silent"]],
+  [
+    "has lost its quorum and a member",
+    { ...withUnreachable(2), hasQuorum: false },
+    0,
+    ["error cluster_degraded"],
+  ],
+  ["has been silent for a day", withUnreachable(2), DAY_MS, ["warning cluster_silent"]],
   ["could not replace a member", { healingFault: "no certificate; set one" }, 0, ["error cannot_heal"]],
 ])("doctor tells from the token alone that a cluster %s", ([, found, now, codes]) => {
-  const state = verifyState(key.token, { report: key.sign(checked(0, 1, found)) });
-  const { findings, seen } = judgeSignedToken(
+  const state = verifyState(key.token, { report: key.sign(reportWithHealth(0, 1, found)) });
+  const { findings, seen } = assessSignedToken(
     "",
     { type: "signed", state, wrongClock: undefined, service: undefined, now },
     undefined,
@@ -121,13 +131,13 @@ test.for<[string, Partial<Health>, number, string[]]>([
 
 test("doctor reports an announced fault without the secret, until the announcement expires", () => {
   const announcements = [key.sign(announcement(1, 1, "cannot-report")), key.sign(announcement(1, 2))];
-  const state = verifyState(key.token, { report: key.sign(checked(0, 1, {})), announcements });
-  const judgeAt = (now: number) =>
-    judgeSignedToken(
+  const state = verifyState(key.token, { report: key.sign(reportWithHealth(0, 1, {})), announcements });
+  const evaluateAt = (now: number) =>
+    assessSignedToken(
       "",
       { type: "signed", state, wrongClock: undefined, service: undefined, now },
       undefined,
     );
-  expect(judgeAt(2).findings).toMatchObject([{ code: "cannot-report", severity: "error" }]);
-  expect(judgeAt(DAY_MS).findings).toMatchObject([{ code: "cluster_silent" }]);
+  expect(evaluateAt(2).findings).toMatchObject([{ code: "cannot-report", severity: "error" }]);
+  expect(evaluateAt(DAY_MS).findings).toMatchObject([{ code: "cluster_silent" }]);
 });

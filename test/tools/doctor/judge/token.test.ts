@@ -1,10 +1,10 @@
 /** Token states that are hard to produce with real processes. */
 import { expect, test } from "vitest";
-import { judgeToken, type TokenFacts } from "#tools/doctor/judge/token.ts";
+import { assessToken, type TokenFacts } from "#tools/doctor/judge/token.ts";
 
 const codes = (size: string, ...values: readonly string[]): string[] => {
   const facts: TokenFacts = { type: "found", size, values };
-  return judgeToken("http://d/t", facts, undefined).findings.map(({ code }) => code);
+  return assessToken("http://d/t", facts, undefined).findings.map(({ code }) => code);
 };
 
 test.each<[why: string, size: string, values: readonly string[], codes: readonly string[]]>([
@@ -50,14 +50,14 @@ test.each<[why: string, size: string, values: readonly string[], codes: readonly
 
 test("doctor reports a full token in a cloud-config for new machines", () => {
   const forNew = (...values: readonly string[]): unknown =>
-    judgeToken("", { type: "found", size: "1", values }, undefined, { isForNewMachines: true }).findings;
+    assessToken("", { type: "found", size: "1", values }, undefined, { isForNewMachines: true }).findings;
   expect(forNew()).toEqual([]);
   expect(forNew("a=http://h:1")).toMatchObject([{ code: "token_full" }]);
 });
 
 test("a member that would register etcd's default URL is warned before it does", () => {
   const self = { name: "a", urls: ["http://localhost:2380"], mayReturn: false };
-  expect(judgeToken("", { type: "found", size: "3", values: [] }, self).findings[0]?.code).toBe(
+  expect(assessToken("", { type: "found", size: "3", values: [] }, self).findings[0]?.code).toBe(
     "address_unreachable",
   );
 });

@@ -17,22 +17,22 @@ import {
   settings,
 } from "../support/frames.ts";
 import { accept, Pipe } from "../support/pipe.ts";
-import { codeOf } from "../support/raw-client.ts";
+import { getFrameErrorCode } from "../support/raw-client.ts";
 
 // On a busy machine a connection would yield in the middle of its input.
 beforeEach(() => stopClock());
 
-const budgetOf = (softBytes: number): SlowClientBudget =>
+const createBudget = (softBytes: number): SlowClientBudget =>
   new SlowClientBudget({ softBytes, hardBytes: 10_000_000 }, silentLogger);
 const kinds = (pipe: Pipe): string[] => pipe.seen.map(({ type, streamId }) => `${type} ${streamId}`);
 
 test("the responses of one event loop turn are sent in one write", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO);
-  await pipe.settled();
+  await pipe.settle();
   const before = pipe.writes;
   pipe.receive(...Array.from({ length: 50 }, (_, at) => call(at * 2 + 1, at % 2 === 0 ? "Echo" : "Later")));
-  await pipe.settled();
+  await pipe.settle();
   // One write carries the synchronous responses, and one the asynchronous ones.
   expect(pipe.writes - before).toBe(2);
   expect(pipe.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(50);
@@ -41,10 +41,10 @@ test("the responses of one event loop turn are sent in one write", async () => {
 test("a repeated response is three frames, with headers and trailers compressed to a few bytes", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, call(1, "Echo"));
-  await pipe.settled();
+  await pipe.settle();
   const before = pipe.seen.length;
   pipe.receive(call(3, "Echo", Buffer.from("hello")));
-  await pipe.settled();
+  await pipe.settle();
   const [head, body, trailers] = pipe.seen.slice(before);
   expect(head).toMatchObject({ headers: [":status", "200", "content-type", "application/grpc"] });
   expect(head?.payload.toString("hex")).toBe("88bf");
@@ -56,23 +56,23 @@ test("a repeated response is three frames, with headers and trailers compressed 
 test("a connection stops reading while the client leaves its control frames unread", async () => {
   const pipe = new Pipe({ accept, streamsMax: 0 });
   pipe.receive(HELLO);
-  await pipe.settled();
+  await pipe.settle();
   pipe.stall();
   const list = block(["x", "y"]);
-  const refused = (from: number): Buffer[] =>
+  const rejectedCalls = (from: number): Buffer[] =>
     Array.from({ length: 1000 }, (_, at) =>
       frame(FrameType.headers, FrameFlag.endHeaders, from + at * 2, list),
     );
   let from = 1;
   for (let times = 0; times < 9 && !pipe.isPaused; times++, from += 2000) {
-    pipe.receive(...refused(from));
-    await pipe.settled();
+    pipe.receive(...rejectedCalls(from));
+    await pipe.settle();
   }
   expect(pipe.isPaused).toBe(true);
   // Each takes 13 bytes, and the bound is 64 KiB.
   expect(from).toBe(12_001);
   pipe.read();
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.isPaused).toBe(false);
   expect(pipe.failures).toEqual([]);
 });
@@ -80,7 +80,7 @@ test("a connection stops reading while the client leaves its control frames unre
 test("a connection keeps reading from a client that reads, even if writes complete late as with TLS", async () => {
   const pipe = new Pipe({ accept, streamsMax: 0 });
   pipe.receive(HELLO);
-  await pipe.settled();
+  await pipe.settle();
   const list = block(["x", "y"]);
   for (let from = 1; from < 14_001; from += 2000) {
     pipe.stall();
@@ -89,9 +89,9 @@ test("a connection keeps reading from a client that reads, even if writes comple
         frame(FrameType.headers, FrameFlag.endHeaders, from + at * 2, list),
       ),
     );
-    await pipe.settled();
+    await pipe.settle();
     pipe.read();
-    await pipe.settled();
+    await pipe.settle();
     expect(pipe.isPaused).toBe(false);
   }
 });
@@ -107,7 +107,7 @@ test("a message of half a window can complete, wherever in the window it begins"
   send(message(Buffer.alloc(32_762)));
   // This fills the window and leaves the message four bytes short.
   send(message(Buffer.alloc(32_767)).subarray(0, 32_768));
-  await pipe.settled();
+  await pipe.settle();
   expect(kinds(pipe)).toContain("windowUpdate 1");
 });
 
@@ -123,43 +123,43 @@ test("an idle connection is pinged, and closed when the ping is not acknowledged
   const start = performance.now();
   const pipe = new Pipe({ keepalive: { minTimeMs: 0, intervalMs: 1000, timeoutMs: 500 } }, start);
   pipe.receive(HELLO);
-  await pipe.settled();
+  await pipe.settle();
   pipe.connection.tick(start + 2000);
-  await pipe.settled();
+  await pipe.settle();
   const ping = pipe.seen.find(({ type }) => type === "ping");
   pipe.receive(frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
-  await pipe.settled();
+  await pipe.settle();
   pipe.connection.tick(start + 2600);
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.isClosed).toBe(false);
   pipe.connection.tick(start + 4000);
   pipe.connection.tick(start + 4500);
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.isClosed).toBe(true);
 });
 
 test("a draining connection ignores calls after the final GOAWAY, and ends with the last response", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
-  await pipe.settled();
+  await pipe.settle();
   pipe.connection.drain();
-  await pipe.settled();
+  await pipe.settle();
   const ping = pipe.seen.find(({ type }) => type === "ping");
   const [first] = pipe.seen.filter(({ type }) => type === "goAway");
   expect(first?.payload.readUInt32BE()).toBe(2 ** 31 - 1);
   // The client sent this call before it read the GOAWAY.
   pipe.receive(call(3, "Echo"), frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.seen.some(({ streamId, isLast }) => streamId === 3 && isLast)).toBe(true);
   const [, last] = pipe.seen.filter(({ type }) => type === "goAway");
   expect(last?.payload.readUInt32BE()).toBe(3);
   // The client sent this call after it read the GOAWAY.
   pipe.receive(call(5, "Echo"));
-  await pipe.settled();
+  await pipe.settle();
   expect(kinds(pipe)).not.toContain("headers 5");
   expect(pipe.isClosed).toBe(false);
   pipe.receive(data(1, Buffer.alloc(0)));
-  await pipe.settled();
+  await pipe.settle();
   expect(kinds(pipe).at(-1)).toBe("headers 1");
   expect(pipe.connection.socket.writableEnded).toBe(true);
 });
@@ -167,9 +167,9 @@ test("a draining connection ignores calls after the final GOAWAY, and ends with 
 test("a draining connection ignores frames of streams opened after the final GOAWAY", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
-  await pipe.settled();
+  await pipe.settle();
   pipe.connection.drain();
-  await pipe.settled();
+  await pipe.settle();
   const ping = pipe.seen.find(({ type }) => type === "ping");
   pipe.receive(frame(FrameType.ping, FrameFlag.ack, 0, ping?.payload));
   pipe.receive(
@@ -177,7 +177,7 @@ test("a draining connection ignores frames of streams opened after the final GOA
     data(3, message(Buffer.alloc(5)), false),
     data(3, Buffer.alloc(0)),
   );
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.failures).toEqual([]);
   expect(kinds(pipe).filter((kind) => kind.endsWith(" 3"))).toEqual([]);
 });
@@ -187,15 +187,15 @@ test("DATA beyond the connection's window ends the connection", async () => {
   // A single chunk keeps the window from being refilled in between. Data of rejected streams also counts.
   const flood = Array.from({ length: 260 }, () => data(1, Buffer.alloc(16_384), false));
   pipe.receive(HELLO, headers(1, grpcHeaders("Nothing")), ...flood);
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.failures).toEqual(["DATA exceeds the connection's window"]);
   const end = pipe.seen.at(-1);
   expect(end?.type).toBe("goAway");
-  expect(end === undefined ? "" : codeOf(end)).toBe("flowControlError");
+  expect(end === undefined ? "" : getFrameErrorCode(end)).toBe("flowControlError");
 });
 
 test("a lost connection releases its budget bytes and its streams", async () => {
-  const budget = budgetOf(1_000_000);
+  const budget = createBudget(1_000_000);
   const open = { streams: 0, streamsMax: 1000 };
   const pipe = new Pipe({ accept, budget, open });
   const half = message(Buffer.alloc(50_000)).subarray(0, 16_000);
@@ -203,10 +203,10 @@ test("a lost connection releases its budget bytes and its streams", async () => 
     HELLO,
     ...[1, 3, 5].map((id) => Buffer.concat([headers(id, grpcHeaders("Echo")), data(id, half, false)])),
   );
-  await pipe.settled();
+  await pipe.settle();
   expect([budget.bytes, open.streams]).toEqual([48_000, 3]);
   pipe.break();
-  await pipe.settled();
+  await pipe.settle();
   expect([budget.bytes, open.streams]).toEqual([0, 0]);
   expect(pipe.isClosed).toBe(true);
 });
@@ -219,12 +219,12 @@ test("when the shared budget is exhausted, clients with much unsent output must 
     message(Buffer.alloc(16_000)).subarray(0, 16_000),
     message(Buffer.alloc(16_000)).subarray(16_000),
   ] as const;
-  const ask = (id: number): Buffer =>
+  const largeCall = (id: number): Buffer =>
     Buffer.concat([headers(id, grpcHeaders("Echo")), data(id, large[0], false), data(id, large[1])]);
   for (const pipe of slow) {
     pipe.receive(HELLO, closed);
-    for (let at = 0; at < 10; at++) pipe.receive(ask(at * 2 + 1));
-    await pipe.settled();
+    for (let at = 0; at < 10; at++) pipe.receive(largeCall(at * 2 + 1));
+    await pipe.settle();
   }
   const begun = slow.map(
     (pipe) => pipe.seen.filter(({ type, isLast }) => type === "headers" && !isLast).length,
@@ -233,16 +233,16 @@ test("when the shared budget is exhausted, clients with much unsent output must 
   expect(begun).toEqual([10, 3, 0]);
   const quick = new Pipe({ accept, budget });
   quick.receive(HELLO, headers(1, grpcHeaders("Echo")), data(1, message(Buffer.alloc(10))));
-  await quick.settled();
+  await quick.settle();
   expect(quick.seen.filter(({ type, isLast }) => type === "headers" && isLast)).toHaveLength(1);
   slow[0]?.break();
-  await slow[0]?.settled();
+  await slow[0]?.settle();
   const begunLater = (): number =>
     slow[1]?.seen.filter(({ type, isLast }) => type === "headers" && !isLast).length ?? 0;
-  for (let turn = 0; turn < 10; turn++) await quick.settled();
+  for (let turn = 0; turn < 10; turn++) await quick.settle();
   expect(begunLater()).toBeGreaterThan(3);
   for (const pipe of slow) pipe.break();
-  await quick.settled();
+  await quick.settle();
   expect(budget.bytes).toBe(0);
 });
 
@@ -255,7 +255,7 @@ test("an unexpected exception in the framing is reported and ends only its conne
     onBug: (error) => void bugs.push(error),
   });
   pipe.receive(HELLO, call(1, "Echo"));
-  await pipe.settled();
+  await pipe.settle();
   expect([bugs, pipe.isClosed]).toEqual([[new TypeError("a planted bug")], true]);
 });
 
@@ -275,7 +275,7 @@ test("slow compressed input is spread over several turns, and none of it is lost
   );
   const counts = (): string[] =>
     pipe.seen.filter(({ type }) => type === "data").map(({ payload }) => payload.toString("latin1", 5));
-  await pipe.settled();
+  await pipe.settle();
   expect(counts().length).toBeLessThan(5);
   await expect.poll(counts).toEqual(ids.map(() => "100000"));
 });
@@ -285,40 +285,40 @@ test("a connection with many idle streams leaves streams for other connections",
   const greedy = new Pipe({ accept, open });
   const other = new Pipe({ accept, open });
   greedy.receive(HELLO, ...Array.from({ length: 60 }, (_, at) => headers(at * 2 + 1, grpcHeaders("Stuck"))));
-  await greedy.settled();
+  await greedy.settle();
   other.receive(HELLO, call(1, "Echo"));
-  await other.settled();
+  await other.settle();
   expect(kinds(other)).toContain("data 1");
 });
 
 test("a new connection gets a stream even if the others have used up the server's limit", async () => {
   const pipe = new Pipe({ accept, open: { streams: 60, streamsMax: 60 } });
   pipe.receive(HELLO, call(1, "Echo"));
-  await pipe.settled();
+  await pipe.settle();
   expect(kinds(pipe)).toContain("data 1");
 });
 
 test("a frame with hundreds of slow stream messages is spread over many turns of the event loop", async () => {
   const pipe = new Pipe({ accept });
   pipe.receive(HELLO, headers(1, grpcHeaders("Chat")));
-  await pipe.settled();
+  await pipe.settle();
   const send = pipe.connection.sender.sendMessage.bind(pipe.connection.sender);
   const sent = vi.spyOn(pipe.connection.sender, "sendMessage").mockImplementation((...all) => {
     vi.advanceTimersByTime(1);
     send(...all);
   });
   pipe.receive(data(1, Buffer.concat(Array.from({ length: 500 }, () => message(Buffer.alloc(27)))), false));
-  await pipe.settled();
+  await pipe.settle();
   expect(sent.mock.calls.length).toBeLessThan(50);
   expect(pipe.isPaused).toBe(true);
-  while (sent.mock.calls.length < 500) await pipe.settled();
+  while (sent.mock.calls.length < 500) await pipe.settle();
 });
 
 test("a call that the scheduler rejects gets ResourceExhausted with a retry time", async () => {
   const pipe = new Pipe({ accept });
   vi.spyOn(pipe.connection.lane, "checkBacklog").mockReturnValue(3);
   pipe.receive(HELLO, call(1, "Echo"));
-  await pipe.settled();
+  await pipe.settle();
   expect(pipe.seen.find(({ type }) => type === "headers")?.headers?.slice(4)).toEqual([
     "grpc-status",
     "8",

@@ -94,11 +94,11 @@ test.each([
   const { port } = await serve();
   const client = await RawClient.connect(port);
   client.send(bytes);
-  expect((await client.goAway())[0]).toBe(code);
+  expect((await client.waitForGoAway())[0]).toBe(code);
   // The server still works.
   const next = await RawClient.connect(port);
   next.send(call(1, "Echo"));
-  expect(await next.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(await next.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
 test.each([
@@ -111,7 +111,7 @@ test.each([
   ],
 ])("a connection that begins with %s is ended (§3.4)", async (_what, hello) => {
   const { port } = await serve();
-  expect((await (await RawClient.connect(port, hello)).goAway())[0]).toBe("protocolError");
+  expect((await (await RawClient.connect(port, hello)).waitForGoAway())[0]).toBe("protocolError");
 });
 
 test.each([
@@ -160,8 +160,8 @@ test.each([
   const { port } = await serve();
   const client = await RawClient.connect(port);
   client.send(bytes, call(3, "Echo"));
-  expect(await client.reset(1)).toBe(code);
-  expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForReset(1)).toBe(code);
+  expect(await client.waitForTrailers(3)).toMatchObject({ "grpc-status": "0" });
 });
 
 test("unknown frames and settings are ignored (§4.1, §6.5.2)", async () => {
@@ -172,7 +172,7 @@ test("unknown frames and settings are ignored (§4.1, §6.5.2)", async () => {
     frame(FrameType.goAway, 0, 0, "0000000000000000"),
     call(1, "Echo"),
   );
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
 test("padding and priority fields are skipped (§6.1, §6.2)", async () => {
@@ -188,8 +188,8 @@ test("padding and priority fields are skipped (§6.1, §6.2)", async () => {
     frame(FrameType.headers, FrameFlag.endHeaders | FrameFlag.padded | FrameFlag.priority, 1, padded),
     frame(FrameType.data, FrameFlag.padded | FrameFlag.endStream, 1, body),
   );
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
-  expect(client.of("data", 1)[0]?.payload.subarray(5).toString()).toBe("hello");
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(client.listFrames("data", 1)[0]?.payload.subarray(5).toString()).toBe("hello");
 });
 
 test("a header block may span CONTINUATION frames, and trailers end a body (§6.10, §8.1)", async () => {
@@ -202,13 +202,13 @@ test("a header block may span CONTINUATION frames, and trailers end a body (§6.
     data(1, message(Buffer.alloc(3)), false),
     headers(1, ["x-checksum", "1"], true),
   );
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
 });
 
 test("PING is acknowledged with the same payload (§6.7)", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(frame(FrameType.ping, 0, 0, "0102030405060708"));
-  const answer = await client.until(({ type }) => type === "ping");
+  const answer = await client.waitForFrame(({ type }) => type === "ping");
   expect(answer.payload.toString("hex")).toBe("0102030405060708");
 });
 
@@ -220,50 +220,51 @@ test("frames for a stream that was just reset are ignored (§5.1)", async () => 
     data(1, message(Buffer.alloc(10)), false),
     data(1, Buffer.alloc(5)),
   );
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "12" });
-  expect(await client.reset(1)).toBe("noError");
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "12" });
+  expect(await client.waitForReset(1)).toBe("noError");
   client.send(call(3, "Echo"), windowUpdate(1, 5), rstStream(1));
-  expect(await client.trailers(3)).toMatchObject({ "grpc-status": "0" });
-  expect(client.of("rstStream")).toHaveLength(1);
+  expect(await client.waitForTrailers(3)).toMatchObject({ "grpc-status": "0" });
+  expect(client.listFrames("rstStream")).toHaveLength(1);
 });
 
 test("DATA on a closed stream is rejected with STREAM_CLOSED", async () => {
   const client = await RawClient.connect((await serve()).port);
   client.send(call(1, "Echo"));
-  await client.trailers(1);
+  await client.waitForTrailers(1);
   client.send(data(1, Buffer.alloc(3)));
-  expect(await client.reset(1)).toBe("streamClosed");
+  expect(await client.waitForReset(1)).toBe("streamClosed");
 });
 
 test("a response never exceeds the stream's flow-control window (§5.2)", async () => {
   const client = await RawClient.connect((await serve()).port);
-  const sent = (): number => client.of("data", 1).reduce((sum, { payload }) => sum + payload.length, 0);
+  const sent = (): number =>
+    client.listFrames("data", 1).reduce((sum, { payload }) => sum + payload.length, 0);
   client.send(settings([Setting.initialWindowSize, 10]), headers(1, grpcHeaders("Echo")));
   client.send(data(1, message(Buffer.alloc(16_000, 1)), false), data(1, Buffer.alloc(0)));
-  await client.until(({ type }) => type === "data");
-  await client.settled();
+  await client.waitForFrame(({ type }) => type === "data");
+  await client.roundTrip();
   expect(sent()).toBe(10);
   client.send(windowUpdate(1, 5));
-  await client.settled();
+  await client.roundTrip();
   expect(sent()).toBe(15);
   // The setting also changes the windows of open streams, even to negative values.
   client.send(settings([Setting.initialWindowSize, 0]), windowUpdate(1, 10));
-  await client.settled();
+  await client.roundTrip();
   expect(sent()).toBe(15);
   client.send(settings([Setting.initialWindowSize, 100_000]));
-  expect(await client.trailers(1)).toMatchObject({ "grpc-status": "0" });
+  expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "0" });
   expect(sent()).toBe(16_005);
 });
 
 test("the connection's window limits all streams together (§6.9.1)", async () => {
   const client = await RawClient.connect((await serve()).port);
-  const sent = (): number => client.of("data").reduce((sum, { payload }) => sum + payload.length, 0);
+  const sent = (): number => client.listFrames("data").reduce((sum, { payload }) => sum + payload.length, 0);
   client.send(...[1, 3, 5, 7, 9, 11].map((id) => call(id, "Echo", Buffer.alloc(16_000, 1))));
-  await client.until(() => sent() >= 65_535);
-  await client.settled();
+  await client.waitForFrame(() => sent() >= 65_535);
+  await client.roundTrip();
   expect(sent()).toBe(65_535);
   client.send(windowUpdate(0, 100_000));
-  await client.trailers(11);
+  await client.waitForTrailers(11);
   expect(sent()).toBe(6 * 16_005);
 });
 
@@ -273,7 +274,7 @@ test("a stream that overruns its window is reset with FLOW_CONTROL_ERROR (§6.9)
   // The handler reads nothing, so the window is not refilled.
   client.send(headers(1, grpcHeaders("Stuck")));
   client.send(...Array.from({ length: 5 }, () => data(1, message(Buffer.alloc(16_000)), false)));
-  expect(await client.reset(1)).toBe("flowControlError");
+  expect(await client.waitForReset(1)).toBe("flowControlError");
 });
 
 test("responses are split at the client's maximum frame size (§4.2)", async () => {
@@ -285,7 +286,7 @@ test("responses are split at the client's maximum frame size (§4.2)", async () 
   client.send(headers(1, grpcHeaders("Echo")));
   const body = message(Buffer.alloc(50_000, 1));
   client.send(...[0, 1, 2, 3].map((at) => data(1, body.subarray(at * 16_000, (at + 1) * 16_000), at === 3)));
-  await client.trailers(1);
-  expect(client.of("data", 1).map(({ payload }) => payload.length)).toEqual([20_000, 20_000, 10_005]);
+  await client.waitForTrailers(1);
+  expect(client.listFrames("data", 1).map(({ payload }) => payload.length)).toEqual([20_000, 20_000, 10_005]);
   expect(uint32(1)).toHaveLength(4);
 });

@@ -11,14 +11,14 @@ function recorder(): { readonly seen: string[]; readonly reader: FrameReader } {
   const hex = (bytes: Uint8Array, from: number, to: number): string =>
     Buffer.from(bytes.subarray(from, to)).toString("hex");
   const reader = new FrameReader({
-    dataBegins(streamId, length) {
+    onDataStart(streamId, length) {
       data = `data ${streamId} ${length} `;
     },
-    dataPiece(bytes, from, to) {
+    onData(bytes, from, to) {
       data += hex(bytes, from, to);
     },
-    dataEnds: (isLast) => seen.push(data + (isLast ? " last" : "")),
-    frame: (type, flags, streamId, payload) =>
+    onDataEnd: (isLast) => seen.push(data + (isLast ? " last" : "")),
+    onFrame: (type, flags, streamId, payload) =>
       seen.push(`${type} ${flags} ${streamId} ${hex(payload, 0, payload.length)}`),
   });
   return { seen, reader };

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import { huffmanDecode, huffmanEncode, huffmanLength } from "#wire/grpc/http2/huffman.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { getHuffmanLength, huffmanDecode, huffmanEncode } from "#wire/grpc/http2/huffman.ts";
 
 const encode = (text: string): Uint8Array => {
-  const out = new Uint8Array(huffmanLength(text));
+  const out = new Uint8Array(getHuffmanLength(text));
   expect(huffmanEncode(text, out, 0)).toBe(out.length);
   return out;
 };
@@ -50,5 +50,5 @@ test("overlong or invalid Huffman padding is rejected (RFC 7541 §5.2)", () => {
   expect(decode(Uint8Array.of((a[0] ?? 0) & 0xf8))).toBeUndefined();
   // A string must not contain the EOS symbol.
   expect(decode(Uint8Array.of(0xff, 0xff, 0xff, 0xff))).toBeUndefined();
-  expect(decode(bytesOfLatin1(""))).toBe("");
+  expect(decode(encodeLatin1(""))).toBe("");
 });

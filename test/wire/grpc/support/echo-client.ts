@@ -10,7 +10,7 @@ import {
 import { onTestFinished } from "vitest";
 import { ECHO } from "./echo.ts";
 
-export interface Answer {
+export interface EchoResponse {
   readonly message: Uint8Array;
   readonly metadata: Metadata;
   readonly trailers: Metadata;
@@ -31,15 +31,15 @@ export class EchoClient {
   }
 
   /** Makes a unary call. @throws ServiceError */
-  ask(
+  call(
     method: string,
     message: Uint8Array,
     options: CallOptions = {},
     metadata: Metadata = new Metadata(),
-  ): Promise<Answer> {
+  ): Promise<EchoResponse> {
     return new Promise((resolve, reject) => {
       let head = new Metadata();
-      let answer: Buffer | undefined;
+      let response: Buffer | undefined;
       const path = method.startsWith("/") ? method : `${ECHO}/${method}`;
       const call = this.client.makeUnaryRequest(
         path,
@@ -50,7 +50,7 @@ export class EchoClient {
         options,
         (error: ServiceError | null, value?: Buffer) => {
           if (error !== null) reject(error);
-          answer = value;
+          response = value;
         },
       );
       call.on("metadata", (received: Metadata) => {
@@ -58,7 +58,7 @@ export class EchoClient {
       });
       call.on("status", ({ metadata: trailers }: { metadata: Metadata }) => {
         // The callback runs either before this event or right after it.
-        setImmediate(() => resolve({ message: answer ?? Buffer.alloc(0), metadata: head, trailers }));
+        setImmediate(() => resolve({ message: response ?? Buffer.alloc(0), metadata: head, trailers }));
       });
     });
   }

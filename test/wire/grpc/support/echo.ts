@@ -1,7 +1,14 @@
 /** An echo service with methods of every type. */
 
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
-import { bidiStream, type Call, type Method, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import {
+  bidiStream,
+  type Method,
+  type Methods,
+  type ServerCall,
+  serverStream,
+  unary,
+} from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export const ECHO = "/test.Echo";
@@ -15,13 +22,13 @@ const same = (bytes: Uint8Array): Uint8Array => bytes;
  * @param onNever Called for each call that gets no response. `Never` waits for cancellation, `Stuck` is a stream that
  * reads nothing, and `Ignore` ignores cancellation.
  */
-export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
+export function createEchoMethods(onNever: (call: ServerCall) => void = () => {}): Methods {
   return new Map<string, Method>([
     [`${ECHO}/Empty`, unary(same, same, () => new Uint8Array(0))],
     [`${ECHO}/Echo`, unary(same, same, (message) => message)],
     [
       `${ECHO}/Metadata`,
-      unary(same, bytesOfLatin1, (_message, call) =>
+      unary(same, encodeLatin1, (_message, call) =>
         [call.metadata("x-sent"), ...call.metadataAll("x-sent")].join("+"),
       ),
     ],
@@ -66,7 +73,7 @@ export function echoMethods(onNever: (call: Call) => void = () => {}): Methods {
     ],
     [
       `${ECHO}/Count`,
-      bidiStream(same, bytesOfLatin1, (stream) => {
+      bidiStream(same, encodeLatin1, (stream) => {
         let bytes = 0;
         stream.onMessage((message) => {
           bytes += message.length;

@@ -1,6 +1,6 @@
 /** Builders for raw HTTP/2 frames. */
 import { HpackEncoder } from "#wire/grpc/http2/hpack-encoder.ts";
-import { ErrorCode, FrameFlag, FrameType, PREFACE } from "#wire/grpc/http2/http2.ts";
+import { FrameFlag, FrameType, Http2ErrorCode, PREFACE } from "#wire/grpc/http2/http2.ts";
 import { ECHO } from "./echo.ts";
 
 /** @param payload In hexadecimal, spaces allowed, or bytes. */
@@ -27,7 +27,7 @@ export const uint32 = (value: number): Buffer => {
 
 export const windowUpdate = (streamId: number, bytes: number): Buffer =>
   frame(FrameType.windowUpdate, 0, streamId, uint32(bytes));
-export const rstStream = (streamId: number, code = ErrorCode.cancel): Buffer =>
+export const rstStream = (streamId: number, code = Http2ErrorCode.cancel): Buffer =>
   frame(FrameType.rstStream, 0, streamId, uint32(code));
 export const data = (streamId: number, payload: Uint8Array, isLast = true): Buffer =>
   frame(FrameType.data, isLast ? FrameFlag.endStream : 0, streamId, payload);

@@ -7,9 +7,9 @@ import { GrpcCall } from "#wire/grpc/call.ts";
 import type { CallHost } from "#wire/grpc/call-host.ts";
 import { CallDeadlines } from "#wire/grpc/deadlines.ts";
 import { type ConnectionHost, Http2Connection } from "#wire/grpc/http2/connection.ts";
-import { RefusedRequest } from "#wire/grpc/refused-request.ts";
-import { echoMethods } from "./echo.ts";
-import { FrameLog, type Seen } from "./raw-client.ts";
+import { RejectedRequest } from "#wire/grpc/rejected-request.ts";
+import { createEchoMethods } from "./echo.ts";
+import { FrameLog, type ReceivedFrame } from "./raw-client.ts";
 
 type Ends = Duplex & { allowHalfOpen: boolean };
 
@@ -45,12 +45,12 @@ export class Pipe {
       headerListBytesMax: 65_536,
       keepalive: { minTimeMs: 0, intervalMs: 0, timeoutMs: 0 },
       open: { streams: 0, streamsMax: 1000 },
-      slotsOf: undefined,
-      accept: (connection, id) => new RefusedRequest(connection, id, [":status", "404"]),
-      closed: () => {
+      getSlots: undefined,
+      accept: (connection, id) => new RejectedRequest(connection, id, [":status", "404"]),
+      onClose: () => {
         this.isClosed = true;
       },
-      failed: (_connection, error) => void this.failures.push(error.message),
+      onError: (_connection, error) => void this.failures.push(error.message),
       onBug(error) {
         throw error;
       },
@@ -60,7 +60,7 @@ export class Pipe {
     this.connection = new Http2Connection(this.#end as never, host, now);
   }
 
-  get seen(): readonly Seen[] {
+  get seen(): readonly ReceivedFrame[] {
     return this.#log.seen;
   }
 
@@ -91,7 +91,7 @@ export class Pipe {
   }
 
   /** Waits for the end of this event loop turn. */
-  async settled(): Promise<void> {
+  async settle(): Promise<void> {
     await new Promise((resolve) => {
       setImmediate(resolve);
     });
@@ -101,7 +101,9 @@ export class Pipe {
   }
 }
 
-const methods = [...echoMethods()].map(([path, method]) => [path, { method, metrics: undefined }] as const);
+const methods = [...createEchoMethods()].map(
+  ([path, method]) => [path, { method, metrics: undefined }] as const,
+);
 const calls: CallHost = {
   methods: new Map(methods),
   services: new Set(["test.Echo"]),
@@ -116,5 +118,5 @@ const calls: CallHost = {
 /** Serves the echo methods, and 404 for everything that is not gRPC. */
 export const accept: ConnectionHost["accept"] = (connection, id, head) =>
   head?.grpc === undefined
-    ? new RefusedRequest(connection, id, [":status", "404"])
+    ? new RejectedRequest(connection, id, [":status", "404"])
     : new GrpcCall(connection, id, head, head.grpc, calls);

@@ -4,10 +4,10 @@ import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { FrameReader, type FrameSink } from "#wire/grpc/http2/frame-reader.ts";
 import { HpackDecoder } from "#wire/grpc/http2/hpack-decoder.ts";
-import { ErrorCode, FrameFlag, FrameType, PREFACE } from "#wire/grpc/http2/http2.ts";
+import { FrameFlag, FrameType, Http2ErrorCode, PREFACE } from "#wire/grpc/http2/http2.ts";
 import { HELLO, settings } from "./frames.ts";
 
-export interface Seen {
+export interface ReceivedFrame {
   /** `headers`, `data` … */
   readonly type: string;
   readonly streamId: number;
@@ -18,11 +18,11 @@ export interface Seen {
 }
 
 const TYPES = Object.fromEntries(Object.entries(FrameType).map(([name, type]) => [type, name]));
-const CODES = Object.fromEntries(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
+const CODES = Object.fromEntries(Object.entries(Http2ErrorCode).map(([name, code]) => [code, name]));
 
 /** Records a server's frames. */
 export class FrameLog {
-  readonly seen: Seen[] = [];
+  readonly seen: ReceivedFrame[] = [];
   readonly #decoder = new HpackDecoder(1_000_000);
   readonly #reader: FrameReader;
   #data: Buffer[] = [];
@@ -30,15 +30,15 @@ export class FrameLog {
 
   constructor() {
     const sink: FrameSink = {
-      dataBegins: (streamId) => {
+      onDataStart: (streamId) => {
         this.#dataStream = streamId;
         this.#data = [];
       },
-      dataPiece: (bytes, from, to) => {
+      onData: (bytes, from, to) => {
         this.#data.push(Buffer.from(bytes.subarray(from, to)));
       },
-      dataEnds: (isLast) => this.#note(FrameType.data, isLast, this.#dataStream, joined(this.#data)),
-      frame: (type, flags, streamId, payload) =>
+      onDataEnd: (isLast) => this.#note(FrameType.data, isLast, this.#dataStream, joinPieces(this.#data)),
+      onFrame: (type, flags, streamId, payload) =>
         this.#note(type, (flags & FrameFlag.endStream) !== 0, streamId, Buffer.from(payload)),
     };
     this.#reader = new FrameReader(sink, 2 ** 24 - 1);
@@ -56,12 +56,12 @@ export class FrameLog {
   }
 }
 
-function joined(pieces: readonly Buffer[]): Buffer {
+function joinPieces(pieces: readonly Buffer[]): Buffer {
   return (pieces.length === 1 ? pieces[0] : undefined) ?? Buffer.concat(pieces);
 }
 
 /** Returns the error code of an RST_STREAM or GOAWAY frame. */
-export function codeOf({ type, payload }: Seen): string {
+export function getFrameErrorCode({ type, payload }: ReceivedFrame): string {
   return CODES[payload.readUInt32BE(type === "goAway" ? 4 : 0)] ?? "?";
 }
 
@@ -98,7 +98,7 @@ export class RawClient {
     return client;
   }
 
-  get seen(): readonly Seen[] {
+  get seen(): readonly ReceivedFrame[] {
     return this.#log.seen;
   }
 
@@ -112,12 +112,12 @@ export class RawClient {
   }
 
   /** All frames of a type, of all streams or of one. */
-  of(type: string, streamId?: number): Seen[] {
+  listFrames(type: string, streamId?: number): ReceivedFrame[] {
     return this.seen.filter((each) => each.type === type && (streamId ?? each.streamId) === each.streamId);
   }
 
   /** Waits for the first matching frame, and tests each frame once. @throws if the connection closes first. */
-  async until(fits: (seen: Seen) => boolean): Promise<Seen> {
+  async waitForFrame(fits: (seen: ReceivedFrame) => boolean): Promise<ReceivedFrame> {
     for (let checked = 0; ; ) {
       const found = this.seen.slice(checked).find(fits);
       checked = this.seen.length;
@@ -132,35 +132,39 @@ export class RawClient {
   }
 
   /** Waits for the headers that end a stream. */
-  async trailers(streamId: number): Promise<Readonly<Record<string, string>>> {
-    const last = await this.until(
+  async waitForTrailers(streamId: number): Promise<Readonly<Record<string, string>>> {
+    const last = await this.waitForFrame(
       (seen) => seen.streamId === streamId && seen.isLast && seen.type === "headers",
     );
-    const all = this.of("headers", streamId).flatMap(({ headers }) => headers);
+    const all = this.listFrames("headers", streamId).flatMap(({ headers }) => headers);
     expectNever(last.headers.length === 0, "a stream ends without trailers");
     return Object.fromEntries(all.flatMap((name, at) => (at % 2 === 0 ? [[name, all[at + 1] ?? ""]] : [])));
   }
 
   /** Waits for the RST_STREAM of a stream, and returns its code. */
-  async reset(streamId: number): Promise<string> {
-    return codeOf(await this.until((seen) => seen.streamId === streamId && seen.type === "rstStream"));
+  async waitForReset(streamId: number): Promise<string> {
+    return getFrameErrorCode(
+      await this.waitForFrame((seen) => seen.streamId === streamId && seen.type === "rstStream"),
+    );
   }
 
   /** Waits for the GOAWAY that ends the connection, and returns its code and text. */
-  async goAway(): Promise<readonly [code: string, text: string]> {
-    const seen = await this.until(({ type, payload }) => type === "goAway" && payload.readUInt32BE(4) !== 0);
+  async waitForGoAway(): Promise<readonly [code: string, text: string]> {
+    const seen = await this.waitForFrame(
+      ({ type, payload }) => type === "goAway" && payload.readUInt32BE(4) !== 0,
+    );
     if (!this.socket.destroyed) {
       this.socket.end();
       await once(this.socket, "close");
     }
-    return [codeOf(seen), seen.payload.toString("utf8", 8)];
+    return [getFrameErrorCode(seen), seen.payload.toString("utf8", 8)];
   }
 
   /** Makes a round trip, which proves that the server has read all earlier frames. */
-  async settled(): Promise<void> {
+  async roundTrip(): Promise<void> {
     this.send(settings());
     let acknowledged = 0;
-    await this.until(
+    await this.waitForFrame(
       ({ type, payload }) =>
         type === "settings" && payload.length === 0 && ++acknowledged === this.#settingsSent,
     );

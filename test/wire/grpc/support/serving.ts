@@ -5,7 +5,7 @@ import { onTestFinished } from "vitest";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";
-import { echoMethods } from "./echo.ts";
+import { createEchoMethods } from "./echo.ts";
 
 export const RECEIVE_BYTES_MAX = 2_097_152;
 
@@ -21,7 +21,7 @@ export async function serve(
   budget?: SlowClientBudget,
 ): Promise<Serving> {
   const server = new GrpcServer({
-    methods: echoMethods(),
+    methods: createEchoMethods(),
     limits: { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: 2 ** 32 - 1 },
     keepalive: { minTimeMs: 5000, intervalMs: 0, timeoutMs: 0 },
     fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),

@@ -6,24 +6,24 @@ import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Passwords } from "#node/api/passwords.ts";
 import type { Event } from "#node/state/v2store/event.ts";
-import { compareAsBytes, nameOf } from "#node/state/v2store/path.ts";
+import { compareAsBytes, getBaseName } from "#node/state/v2store/path.ts";
 import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
-import { firstJsonValue } from "../json-value.ts";
+import { parseFirstJsonValue } from "../json-value.ts";
 import type { NodePort } from "../node-port.ts";
 import { nowNanoseconds } from "../wall-clock.ts";
 import {
-  AuthRefusal,
   decodeRole,
   decodeUser,
   encodeRole,
   encodeUser,
-  GUEST,
   GUEST_ROLE,
   mergeRole,
   mergeUser,
-  ROOT,
   ROOT_ROLE,
+  V2_GUEST,
+  V2_ROOT,
+  V2AuthError,
   type V2Role,
   type V2User,
   withRootRole,
@@ -32,18 +32,18 @@ import {
 const ROOT_PATH = "/2";
 
 /** The v2 store rejected a request for an auth record. */
-export class StoreRefusal extends Error {
+export class AuthStoreError extends Error {
   readonly error: V2Error;
   constructor(error: V2Error) {
     super(error.name);
-    this.name = "StoreRefusal";
+    this.name = "AuthStoreError";
     this.error = error;
   }
 }
 
 /**
  * Synchronous methods read this member's applied state. Asynchronous methods go through the log, and may throw
- * AuthRefusal, StoreRefusal or ApiError.
+ * V2AuthError, AuthStoreError or ApiError.
  */
 export class V2AuthStore {
   readonly #node: NodePort;
@@ -67,52 +67,54 @@ export class V2AuthStore {
   }
 
   /** Returns a user, or undefined if the record is missing or unreadable. */
-  user(name: string): V2User | undefined {
-    const json = this.#recordOf("users", name);
-    return json === undefined ? undefined : userOf(json);
+  findUser(name: string): V2User | undefined {
+    const json = this.#readRecord("users", name);
+    return json === undefined ? undefined : parseUser(json);
   }
 
-  role(name: string): V2Role | undefined {
-    if (name === ROOT) return ROOT_ROLE;
-    const json = this.#recordOf("roles", name);
-    return json === undefined ? undefined : roleOf(json);
+  findRole(name: string): V2Role | undefined {
+    if (name === V2_ROOT) return ROOT_ROLE;
+    const json = this.#readRecord("roles", name);
+    return json === undefined ? undefined : parseRole(json);
   }
 
-  userNames(): readonly string[] {
-    return namesIn(this.#read("/users/")).toSorted(compareAsBytes);
+  listUserNames(): readonly string[] {
+    return listChildNames(this.#read("/users/")).toSorted(compareAsBytes);
   }
 
-  roleNames(): readonly string[] {
-    return [ROOT, ...namesIn(this.#read("/roles/"))].toSorted(compareAsBytes);
+  listRoleNames(): readonly string[] {
+    return [V2_ROOT, ...listChildNames(this.#read("/roles/"))].toSorted(compareAsBytes);
   }
 
   async createUser(requested: V2User): Promise<V2User> {
     const user = withRootRole(requested);
     if (user.password === "")
-      throw new AuthRefusal(400, `Cannot create user ${user.user} with an empty password`);
+      throw new V2AuthError(400, `Cannot create user ${user.user} with an empty password`);
     const hashed = { ...user, password: await this.#passwords.hash(user.password) };
     await this.#write(`/users/${user.user}`, encodeUser(hashed), false).catch((error: unknown) => {
-      throw isRefused(error, "nodeExist") ? new AuthRefusal(409, `User ${user.user} already exists.`) : error;
+      throw isStoreError(error, "nodeExist")
+        ? new V2AuthError(409, `User ${user.user} already exists.`)
+        : error;
     });
     this.#logger.info("created a user", { "user-name": user.user });
     return hashed;
   }
 
-  async createOrUpdateUser(user: V2User): Promise<{ readonly user: V2User; readonly created: boolean }> {
-    const exists = await this.#currentUser(user.user).then(
+  async createOrUpdateUser(user: V2User): Promise<{ readonly findUser: V2User; readonly created: boolean }> {
+    const exists = await this.#fetchUser(user.user).then(
       () => true,
       () => false,
     );
-    if (exists) return { user: await this.updateUser(user), created: false };
-    return { user: await this.createUser(user), created: true };
+    if (exists) return { findUser: await this.updateUser(user), created: false };
+    return { findUser: await this.createUser(user), created: true };
   }
 
   async updateUser(change: V2User): Promise<V2User> {
-    const old = await this.#currentUser(change.user);
+    const old = await this.#fetchUser(change.user);
     const hash = change.password === "" ? "" : await this.#passwords.hash(change.password);
     const updated = mergeUser(old, change, hash);
     if (encodeUser(updated) === encodeUser(old)) {
-      throw new AuthRefusal(400, "User not updated. Use grant/revoke/password to update the user.");
+      throw new V2AuthError(400, "User not updated. Use grant/revoke/password to update the user.");
     }
     await this.#write(`/users/${change.user}`, encodeUser(updated), true);
     this.#logger.info("updated a user", { "user-name": change.user });
@@ -120,28 +122,30 @@ export class V2AuthStore {
   }
 
   async deleteUser(name: string): Promise<void> {
-    if (this.enabled && name === ROOT)
-      throw new AuthRefusal(403, "Cannot delete root user while auth is enabled.");
+    if (this.enabled && name === V2_ROOT)
+      throw new V2AuthError(403, "Cannot delete root user while auth is enabled.");
     await this.#remove(`/users/${name}`).catch((error: unknown) => {
-      throw isRefused(error, "keyNotFound") ? new AuthRefusal(404, `User ${name} does not exist`) : error;
+      throw isStoreError(error, "keyNotFound") ? new V2AuthError(404, `User ${name} does not exist`) : error;
     });
     this.#logger.info("deleted a user", { "user-name": name });
   }
 
   async createRole(role: V2Role): Promise<void> {
-    refuseRoot(role.role);
+    checkNotRoot(role.role);
     await this.#write(`/roles/${role.role}`, encodeRole(role), false).catch((error: unknown) => {
-      throw isRefused(error, "nodeExist") ? new AuthRefusal(409, `Role ${role.role} already exists.`) : error;
+      throw isStoreError(error, "nodeExist")
+        ? new V2AuthError(409, `Role ${role.role} already exists.`)
+        : error;
     });
     this.#logger.info("created a new role", { "role-name": role.role });
   }
 
   async updateRole(change: V2Role): Promise<V2Role> {
-    refuseRoot(change.role);
-    const old = await this.#currentRole(change.role);
+    checkNotRoot(change.role);
+    const old = await this.#fetchRole(change.role);
     const updated = mergeRole(old, change);
     if (encodeRole(updated) === encodeRole(old)) {
-      throw new AuthRefusal(400, "Role not updated. Use grant/revoke to update the role.");
+      throw new V2AuthError(400, "Role not updated. Use grant/revoke to update the role.");
     }
     await this.#write(`/roles/${change.role}`, encodeRole(updated), true);
     this.#logger.info("updated a new role", { "role-name": change.role });
@@ -149,20 +153,20 @@ export class V2AuthStore {
   }
 
   async deleteRole(name: string): Promise<void> {
-    refuseRoot(name);
+    checkNotRoot(name);
     await this.#remove(`/roles/${name}`).catch((error: unknown) => {
-      throw isRefused(error, "keyNotFound") ? new AuthRefusal(404, `Role ${name} doesn't exist.`) : error;
+      throw isStoreError(error, "keyNotFound") ? new V2AuthError(404, `Role ${name} doesn't exist.`) : error;
     });
     this.#logger.info("delete a new role", { "role-name": name });
   }
 
   async enable(): Promise<void> {
-    if (this.enabled) throw new AuthRefusal(409, "already enabled");
-    await this.#currentUser(ROOT).catch(() => {
-      throw new AuthRefusal(409, "No root user available, please create one");
+    if (this.enabled) throw new V2AuthError(409, "already enabled");
+    await this.#fetchUser(V2_ROOT).catch(() => {
+      throw new V2AuthError(409, "No root user available, please create one");
     });
-    await this.#currentRole(GUEST).catch(async () => {
-      this.#logger.info("no guest role access found; creating default", { "role-name": GUEST });
+    await this.#fetchRole(V2_GUEST).catch(async () => {
+      this.#logger.info("no guest role access found; creating default", { "role-name": V2_GUEST });
       await this.createRole(GUEST_ROLE);
     });
     await this.#write("/enabled", "true", true);
@@ -170,7 +174,7 @@ export class V2AuthStore {
   }
 
   async disable(): Promise<void> {
-    if (!this.enabled) throw new AuthRefusal(409, "already disabled");
+    if (!this.enabled) throw new V2AuthError(409, "already disabled");
     await this.#write("/enabled", "false", true);
     this.#logger.info("disabled auth");
   }
@@ -183,14 +187,14 @@ export class V2AuthStore {
    * Reads the JSON of a user or role. A name with a slash is never found, because `../../1/key` could otherwise reach a
    * key that any client may write.
    */
-  #recordOf(kind: "users" | "roles", name: string): string | undefined {
+  #readRecord(kind: "users" | "roles", name: string): string | undefined {
     const event = name.includes("/") ? undefined : this.#read(`/${kind}/${name}`);
     return event === undefined || event instanceof V2Error ? undefined : (event.node.value ?? "");
   }
 
   async #propose(request: Partial<Request> & Pick<Request, "method" | "path">): Promise<Event> {
     const result = await this.#node.propose({ ...EMPTY_REQUEST, ...request });
-    if (result instanceof V2Error) throw new StoreRefusal(result);
+    if (result instanceof V2Error) throw new AuthStoreError(result);
     return result;
   }
 
@@ -200,7 +204,7 @@ export class V2AuthStore {
       const event = await this.#propose({ method: "QGET", path: `${ROOT_PATH}${path}` });
       return event.node.value ?? "";
     } catch (error) {
-      if (isRefused(error, "keyNotFound")) return undefined;
+      if (isStoreError(error, "keyNotFound")) return undefined;
       throw error;
     }
   }
@@ -209,7 +213,7 @@ export class V2AuthStore {
     try {
       await this.#propose({ ...request, method: "PUT", prevExist: false });
     } catch (error) {
-      if (!isRefused(error, "nodeExist")) throw error;
+      if (!isStoreError(error, "nodeExist")) throw error;
     }
   }
 
@@ -232,41 +236,41 @@ export class V2AuthStore {
     await this.#propose({ method: "DELETE", path: `${ROOT_PATH}${path}`, prevExist: true });
   }
 
-  async #currentUser(name: string): Promise<V2User> {
+  async #fetchUser(name: string): Promise<V2User> {
     const json = await this.#readThroughLog(`/users/${name}`);
-    if (json === undefined) throw new AuthRefusal(404, `User ${name} does not exist.`);
-    return userOf(json) ?? unreadable(`user ${name}`);
+    if (json === undefined) throw new V2AuthError(404, `User ${name} does not exist.`);
+    return parseUser(json) ?? throwUnreadable(`user ${name}`);
   }
 
-  async #currentRole(name: string): Promise<V2Role> {
+  async #fetchRole(name: string): Promise<V2Role> {
     const json = await this.#readThroughLog(`/roles/${name}`);
-    if (json === undefined) throw new AuthRefusal(404, `Role ${name} does not exist.`);
-    return roleOf(json) ?? unreadable(`role ${name}`);
+    if (json === undefined) throw new V2AuthError(404, `Role ${name} does not exist.`);
+    return parseRole(json) ?? throwUnreadable(`role ${name}`);
   }
 }
 
-function refuseRoot(name: string): void {
-  if (name === ROOT) throw new AuthRefusal(403, `Cannot modify role ${name}: is root role.`);
+function checkNotRoot(name: string): void {
+  if (name === V2_ROOT) throw new V2AuthError(403, `Cannot modify role ${name}: is root role.`);
 }
 
-function isRefused(error: unknown, name: V2Error["name"]): boolean {
-  return error instanceof StoreRefusal && error.error.name === name;
+function isStoreError(error: unknown, name: V2Error["name"]): boolean {
+  return error instanceof AuthStoreError && error.error.name === name;
 }
 
-function namesIn(event: Event | V2Error): string[] {
-  return event instanceof V2Error ? [] : (event.node.nodes ?? []).map(({ key }) => nameOf(key));
+function listChildNames(event: Event | V2Error): string[] {
+  return event instanceof V2Error ? [] : (event.node.nodes ?? []).map(({ key }) => getBaseName(key));
 }
 
-function userOf(json: string): V2User | undefined {
-  const user = decodeUser(firstJsonValue(json));
+function parseUser(json: string): V2User | undefined {
+  const user = decodeUser(parseFirstJsonValue(json));
   return user === undefined ? undefined : withRootRole(user);
 }
 
-function roleOf(json: string): V2Role | undefined {
-  return decodeRole(firstJsonValue(json));
+function parseRole(json: string): V2Role | undefined {
+  return decodeRole(parseFirstJsonValue(json));
 }
 
 /** A record can only be unreadable if another program wrote to `/2`. */
-function unreadable(record: string): never {
+function throwUnreadable(record: string): never {
   throw new RefusedError("auth_record", `the JSON of ${record} below ${ROOT_PATH} cannot be read`);
 }

@@ -4,26 +4,26 @@
  */
 
 import { decodeBase64 } from "#lib/bytes/base64.ts";
-import { textOfRaw } from "#lib/bytes/raw-text.ts";
+import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { throttledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import type { Passwords } from "#node/api/passwords.ts";
 import type { V2AuthStore } from "./auth-store.ts";
-import { GUEST, ROOT, roleAllows, type V2User } from "./permissions.ts";
+import { isAllowedByRole, V2_GUEST, V2_ROOT, type V2User } from "./permissions.ts";
 
 /** Decides synchronously unless a password must be hashed. Promises may reject with ApiError tooManyRequests or stopped. */
 export class Authorizer {
   readonly #store: V2AuthStore;
   readonly #passwords: Passwords;
   readonly #clientCertAuth: boolean;
-  readonly #warn: ReturnType<typeof throttledLog>;
+  readonly #warn: ReturnType<typeof createThrottledLog>;
 
   constructor(store: V2AuthStore, passwords: Passwords, clientCertAuth: boolean, logger: Logger) {
     this.#store = store;
     this.#passwords = passwords;
     this.#clientCertAuth = clientCertAuth;
-    this.#warn = throttledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
   }
 
   /**
@@ -34,24 +34,25 @@ export class Authorizer {
     if (!this.#store.enabled) return true;
     const isWrite = request.method !== "GET" && request.method !== "HEAD";
     const header = request.header("authorization");
-    const certified = header === "" && this.#clientCertAuth ? this.#fromCertificate(request) : undefined;
+    const certified =
+      header === "" && this.#clientCertAuth ? this.#findUserByCertificate(request) : undefined;
     if (header === "" && certified === undefined) {
-      const guest = this.#store.role(GUEST);
+      const guest = this.#store.findRole(V2_GUEST);
       // Like etcd, do not require a guest's pattern to cover the keys below a recursive request.
-      const isAllowed = guest !== undefined && roleAllows(guest, key, isWrite, false);
-      if (!isAllowed) this.#warn("invalid access for a guest role on key", { "role-name": GUEST, key });
+      const isAllowed = guest !== undefined && isAllowedByRole(guest, key, isWrite, false);
+      if (!isAllowed) this.#warn("invalid access for a guest role on key", { "role-name": V2_GUEST, key });
       return isAllowed;
     }
     const decide = (user: V2User | undefined): boolean => {
       if (user === undefined) return false;
       const isAllowed = (user.roles ?? []).some((name) => {
-        const role = this.#store.role(name);
-        return role !== undefined && roleAllows(role, key, isWrite, isRecursive);
+        const role = this.#store.findRole(name);
+        return role !== undefined && isAllowedByRole(role, key, isWrite, isRecursive);
       });
       if (!isAllowed) this.#warn("invalid access for user on key", { "user-name": user.user, key });
       return isAllowed;
     };
-    const user = certified ?? this.#fromPassword(header, request);
+    const user = certified ?? this.#findUserByPassword(header, request);
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
@@ -60,11 +61,11 @@ export class Authorizer {
     const header = request.header("authorization");
     const decide = (found: V2User | undefined): boolean => {
       if (found === undefined) return false;
-      const isAllowed = found.roles?.includes(ROOT) === true;
+      const isAllowed = found.roles?.includes(V2_ROOT) === true;
       if (!isAllowed) {
         this.#warn("a user does not have root role for resource", {
           "root-user": found.user,
-          "root-role-name": ROOT,
+          "root-role-name": V2_ROOT,
           "resource-path": request.path,
         });
       }
@@ -72,18 +73,21 @@ export class Authorizer {
     };
     const user =
       header === "" && this.#clientCertAuth
-        ? this.#fromCertificate(request)
-        : this.#fromPassword(header, request);
+        ? this.#findUserByCertificate(request)
+        : this.#findUserByPassword(header, request);
     return user instanceof Promise ? user.then(decide) : decide(user);
   }
 
-  #fromPassword(header: string, { lane }: ApiRequest): V2User | undefined | Promise<V2User | undefined> {
-    const credentials = basicAuthOf(header);
+  #findUserByPassword(
+    header: string,
+    { lane }: ApiRequest,
+  ): V2User | undefined | Promise<V2User | undefined> {
+    const credentials = parseBasicAuth(header);
     if (credentials === undefined) {
       this.#warn("malformed basic auth encoding");
       return undefined;
     }
-    const user = this.#store.user(credentials.name);
+    const user = this.#store.findUser(credentials.name);
     if (user === undefined) return undefined;
     const settle = (matches: boolean): V2User | undefined => {
       if (!matches) this.#warn("incorrect password", { "user-name": credentials.name });
@@ -93,20 +97,20 @@ export class Authorizer {
     return typeof matches === "boolean" ? settle(matches) : matches.then(settle);
   }
 
-  #fromCertificate(request: ApiRequest): V2User | undefined {
-    for (const name of request.certificateNames()) {
-      const user = name === "" ? undefined : this.#store.user(name);
+  #findUserByCertificate(request: ApiRequest): V2User | undefined {
+    for (const name of request.getCertificateNames()) {
+      const user = name === "" ? undefined : this.#store.findUser(name);
       if (user !== undefined) return user;
     }
     return undefined;
   }
 }
 
-function basicAuthOf(header: string): { readonly name: string; readonly password: string } | undefined {
+function parseBasicAuth(header: string): { readonly name: string; readonly password: string } | undefined {
   const encoded = /^basic (.*)$/i.exec(header)?.[1];
   const bytes = encoded === undefined ? undefined : decodeBase64(encoded);
   if (bytes === undefined) return undefined;
-  const text = textOfRaw(bytes);
+  const text = decodeRawText(bytes);
   const at = text.indexOf(":");
   return at === -1 ? undefined : { name: text.slice(0, at), password: text.slice(at + 1) };
 }

@@ -3,10 +3,10 @@
  * from an empty list, because etcd treats that difference as a change. Source: etcd
  * `server/etcdserver/api/v2auth/auth.go`.
  */
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
 import { compareAsBytes } from "#node/state/v2store/path.ts";
-import { fieldOf, isObject } from "../json-value.ts";
+import { findJsonField, isObject } from "../json-value.ts";
 
 export type Names = readonly string[] | null;
 
@@ -32,29 +32,34 @@ export interface V2User {
 }
 
 /** A rejected change to users or roles, with etcd's status and message. */
-export class AuthRefusal extends Error {
+export class V2AuthError extends Error {
   readonly status: number;
   constructor(status: number, reason: string) {
     super(`auth: ${reason}`);
-    this.name = "AuthRefusal";
+    this.name = "V2AuthError";
     this.status = status;
   }
 }
 
 /** The name of both the user and the role that may do everything. */
-export const ROOT = "root";
+export const V2_ROOT = "root";
 /** The role of requests without credentials. */
-export const GUEST = "guest";
+export const V2_GUEST = "guest";
 
 const EVERYTHING: KeyPatterns = { read: ["/*"], write: ["/*"] };
-export const ROOT_ROLE: V2Role = { role: ROOT, permissions: EVERYTHING, grant: undefined, revoke: undefined };
+export const ROOT_ROLE: V2Role = {
+  role: V2_ROOT,
+  permissions: EVERYTHING,
+  grant: undefined,
+  revoke: undefined,
+};
 /** Enabling auth creates this role, unless a guest role exists. */
-export const GUEST_ROLE: V2Role = { ...ROOT_ROLE, role: GUEST };
+export const GUEST_ROLE: V2Role = { ...ROOT_ROLE, role: V2_GUEST };
 
 /** The user `root` always has the role `root`. */
 export function withRootRole(user: V2User): V2User {
-  if (user.user !== ROOT || user.roles?.includes(ROOT) === true) return user;
-  return { ...user, roles: [...(user.roles ?? []), ROOT] };
+  if (user.user !== V2_ROOT || user.roles?.includes(V2_ROOT) === true) return user;
+  return { ...user, roles: [...(user.roles ?? []), V2_ROOT] };
 }
 
 // ---- access
@@ -63,8 +68,8 @@ export function withRootRole(user: V2User): V2User {
  * Checks a key against a role's patterns.
  * @param isRecursive Whether the pattern must also cover all keys below `key`.
  */
-export function roleAllows(role: V2Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
-  if (role.role === ROOT) return true;
+export function isAllowedByRole(role: V2Role, key: string, isWrite: boolean, isRecursive: boolean): boolean {
+  if (role.role === V2_ROOT) return true;
   const patterns = (isWrite ? role.permissions.write : role.permissions.read) ?? [];
   return patterns.some((pattern) =>
     pattern.endsWith("*")
@@ -84,12 +89,12 @@ export function mergeUser(old: V2User, change: V2User, passwordHash: string): V2
   const roles = new Set(old.roles ?? []);
   for (const role of change.grant ?? []) {
     if (roles.has(role))
-      throw new AuthRefusal(409, `Granting duplicate role ${role} for user ${change.user}`);
+      throw new V2AuthError(409, `Granting duplicate role ${role} for user ${change.user}`);
     roles.add(role);
   }
   for (const role of change.revoke ?? []) {
     if (!roles.delete(role))
-      throw new AuthRefusal(409, `Revoking ungranted role ${role} for user ${change.user}`);
+      throw new V2AuthError(409, `Revoking ungranted role ${role} for user ${change.user}`);
   }
   return {
     user: old.user,
@@ -115,7 +120,7 @@ function grant(old: KeyPatterns, added: KeyPatterns): KeyPatterns {
     const patterns = new Set(old[kind] ?? []);
     for (const pattern of added[kind] ?? []) {
       if (patterns.has(pattern))
-        throw new AuthRefusal(409, `Granting duplicate ${kind} permission ${pattern}`);
+        throw new V2AuthError(409, `Granting duplicate ${kind} permission ${pattern}`);
       patterns.add(pattern);
     }
     return [...patterns].toSorted(compareAsBytes);
@@ -133,7 +138,7 @@ function revoke(old: KeyPatterns, toRevoke: KeyPatterns): KeyPatterns {
   return { read: take("read"), write: take("write") };
 }
 
-export function isEmpty(patterns: KeyPatterns | undefined): boolean {
+export function hasNoPatterns(patterns: KeyPatterns | undefined): boolean {
   return (patterns?.read?.length ?? 0) === 0 && (patterns?.write?.length ?? 0) === 0;
 }
 
@@ -141,8 +146,8 @@ export function isEmpty(patterns: KeyPatterns | undefined): boolean {
 
 /** Returns etcd's JSON byte for byte, because records are compared as text. */
 export function encodeUser({ user, password, roles, grant: granted, revoke: revoked }: V2User): string {
-  let text = `{"user":${goString(user)}`;
-  if (password !== "") text += `,"password":${goString(password)}`;
+  let text = `{"user":${toGoJsonString(user)}`;
+  if (password !== "") text += `,"password":${toGoJsonString(password)}`;
   text += `,"roles":${encodeNames(roles)}`;
   if (granted !== null && granted.length > 0) text += `,"grant":${encodeNames(granted)}`;
   if (revoked !== null && revoked.length > 0) text += `,"revoke":${encodeNames(revoked)}`;
@@ -150,7 +155,7 @@ export function encodeUser({ user, password, roles, grant: granted, revoke: revo
 }
 
 export function encodeRole({ role, permissions, grant: granted, revoke: revoked }: V2Role): string {
-  let text = `{"role":${goString(role)},"permissions":${encodePatterns(permissions)}`;
+  let text = `{"role":${toGoJsonString(role)},"permissions":${encodePatterns(permissions)}`;
   if (granted !== undefined) text += `,"grant":${encodePatterns(granted)}`;
   if (revoked !== undefined) text += `,"revoke":${encodePatterns(revoked)}`;
   return `${text}}`;
@@ -161,17 +166,17 @@ function encodePatterns({ read, write }: KeyPatterns): string {
 }
 
 function encodeNames(names: Names): string {
-  return names === null ? "null" : `[${names.map(goString).join(",")}]`;
+  return names === null ? "null" : `[${names.map(toGoJsonString).join(",")}]`;
 }
 
 /** Decodes a user. Returns undefined for JSON that Go could not decode as a user. */
 export function decodeUser(json: Json | undefined): V2User | undefined {
   if (json !== null && !isObject(json)) return undefined;
-  const user = textOf(fieldOf(json, "user"));
-  const password = textOf(fieldOf(json, "password"));
-  const roles = namesOf(fieldOf(json, "roles"));
-  const granted = namesOf(fieldOf(json, "grant"));
-  const revoked = namesOf(fieldOf(json, "revoke"));
+  const user = decodeString(findJsonField(json, "user"));
+  const password = decodeString(findJsonField(json, "password"));
+  const roles = decodeNames(findJsonField(json, "roles"));
+  const granted = decodeNames(findJsonField(json, "grant"));
+  const revoked = decodeNames(findJsonField(json, "revoke"));
   if (user === undefined || password === undefined || roles === undefined) return undefined;
   if (granted === undefined || revoked === undefined) return undefined;
   return { user, password, roles, grant: granted, revoke: revoked };
@@ -180,12 +185,12 @@ export function decodeUser(json: Json | undefined): V2User | undefined {
 /** Decodes a role. Returns undefined for JSON that Go could not decode as a role. */
 export function decodeRole(json: Json | undefined): V2Role | undefined {
   if (json !== null && !isObject(json)) return undefined;
-  const role = textOf(fieldOf(json, "role"));
-  const permissions = patternsOf(fieldOf(json, "permissions") ?? {});
-  const toGrant = fieldOf(json, "grant") ?? null;
-  const toRevoke = fieldOf(json, "revoke") ?? null;
-  const granted = toGrant === null ? undefined : patternsOf(toGrant);
-  const revoked = toRevoke === null ? undefined : patternsOf(toRevoke);
+  const role = decodeString(findJsonField(json, "role"));
+  const permissions = decodePatterns(findJsonField(json, "permissions") ?? {});
+  const toGrant = findJsonField(json, "grant") ?? null;
+  const toRevoke = findJsonField(json, "revoke") ?? null;
+  const granted = toGrant === null ? undefined : decodePatterns(toGrant);
+  const revoked = toRevoke === null ? undefined : decodePatterns(toRevoke);
   if (role === undefined || permissions === undefined) return undefined;
   if ((toGrant !== null && granted === undefined) || (toRevoke !== null && revoked === undefined))
     return undefined;
@@ -193,23 +198,23 @@ export function decodeRole(json: Json | undefined): V2Role | undefined {
 }
 
 /** Decodes null as "", because Go decodes null as the zero value of any type. */
-function textOf(json: Json | undefined): string | undefined {
+function decodeString(json: Json | undefined): string | undefined {
   if (json === undefined || json === null) return "";
   return typeof json === "string" ? json : undefined;
 }
 
-function namesOf(json: Json | undefined): Names | undefined {
+function decodeNames(json: Json | undefined): Names | undefined {
   if (json === undefined || json === null) return null;
   if (!Array.isArray(json)) return undefined;
-  const names = json.map((name: Json) => textOf(name));
+  const names = json.map((name: Json) => decodeString(name));
   return names.every((name) => name !== undefined) ? names : undefined;
 }
 
-function patternsOf(json: Json): KeyPatterns | undefined {
+function decodePatterns(json: Json): KeyPatterns | undefined {
   if (!isObject(json)) return undefined;
-  const kv = fieldOf(json, "kv") ?? {};
+  const kv = findJsonField(json, "kv") ?? {};
   if (!isObject(kv)) return undefined;
-  const read = namesOf(fieldOf(kv, "read"));
-  const write = namesOf(fieldOf(kv, "write"));
+  const read = decodeNames(findJsonField(kv, "read"));
+  const write = decodeNames(findJsonField(kv, "write"));
   return read === undefined || write === undefined ? undefined : { read, write };
 }

@@ -1,6 +1,6 @@
 /** `/v2/auth/users`, `/v2/auth/roles`, `/v2/auth/enable`. Source: etcd `server/etcdserver/api/v2http/client_auth.go`. */
 import { RefusedError } from "#lib/errors.ts";
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { parseParameters } from "#node/api/http/go-query.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
@@ -17,16 +17,16 @@ import {
 } from "#node/api/http/response.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { cleanPath } from "#node/state/v2store/path.ts";
-import { firstJsonValue } from "../json-value.ts";
-import { StoreRefusal, type V2AuthStore } from "./auth-store.ts";
+import { parseFirstJsonValue } from "../json-value.ts";
+import { AuthStoreError, type V2AuthStore } from "./auth-store.ts";
 import type { Authorizer } from "./authorizer.ts";
 import {
-  AuthRefusal,
   decodeRole,
   decodeUser,
   encodeRole,
   encodeUser,
-  isEmpty,
+  hasNoPatterns,
+  V2AuthError,
   type V2User,
 } from "./permissions.ts";
 
@@ -46,65 +46,65 @@ export class AuthRoutes {
   }
 
   /** Serves the list of users or roles, or a single one. */
-  records(kind: "users" | "roles", request: ApiRequest): ApiResponse | Promise<ApiResponse> {
+  handleRecords(kind: "users" | "roles", request: ApiRequest): ApiResponse | Promise<ApiResponse> {
     const [name = "", ...deeper] = cleanPath(request.path).slice(`/v2/auth/${kind}/`.length).split("/");
     if (deeper.length > 0) return messageError(400, "Invalid path");
     if (name === "") {
       if (request.method !== "GET") return methodNotAllowed("GET");
-      return this.#asRoot(request, () =>
-        kind === "users" ? this.#allUsers(request) : this.#allRoles(request),
+      return this.#runAsRoot(request, () =>
+        kind === "users" ? this.#listUsers(request) : this.#listRoles(request),
       );
     }
     if (!NAMED_ALLOW.split(",").includes(request.method)) return methodNotAllowed(NAMED_ALLOW);
-    return this.#asRoot(request, () =>
-      kind === "users" ? this.#oneUser(request, name) : this.#oneRole(request, name),
+    return this.#runAsRoot(request, () =>
+      kind === "users" ? this.#handleUser(request, name) : this.#handleRole(request, name),
     );
   }
 
-  enable(request: ApiRequest): ApiResponse | Promise<ApiResponse> {
-    if (request.method === "GET") return this.#ok(`{"enabled":${this.#store.enabled}}`);
+  handleEnable(request: ApiRequest): ApiResponse | Promise<ApiResponse> {
+    if (request.method === "GET") return this.#jsonResponse(`{"enabled":${this.#store.enabled}}`);
     if (request.method !== "PUT" && request.method !== "DELETE") return methodNotAllowed(NAMED_ALLOW);
-    return this.#asRoot(request, async () => {
+    return this.#runAsRoot(request, async () => {
       // Read the flag although it is not needed: etcd reads it here, and `/v2/stats/store` counts every read.
       void this.#store.enabled;
       await (request.method === "PUT" ? this.#store.enable() : this.#store.disable());
-      return this.#done();
+      return this.#emptyResponse();
     });
   }
 
-  #ok(body: string, status = 200): ApiResponse {
+  #jsonResponse(body: string, status = 200): ApiResponse {
     return jsonResponse(status, `${body}\n`, this.#clusterHeaders);
   }
 
-  #done(): ApiResponse {
+  #emptyResponse(): ApiResponse {
     return emptyResponse(200, [...this.#clusterHeaders, ...JSON_HEADERS]);
   }
 
   /** Runs an action that requires the root role, and converts its errors to responses. */
-  async #asRoot(request: ApiRequest, run: () => ApiResponse | Promise<ApiResponse>): Promise<ApiResponse> {
+  async #runAsRoot(request: ApiRequest, run: () => ApiResponse | Promise<ApiResponse>): Promise<ApiResponse> {
     try {
       if (!(await this.#authorizer.isRoot(request))) return messageError(401, "Insufficient credentials");
       return await run();
     } catch (error) {
-      return this.#failure(error);
+      return this.#toErrorResponse(error);
     }
   }
 
-  #failure(error: unknown): ApiResponse {
-    if (error instanceof AuthRefusal) return messageError(error.status, error.message, this.#clusterHeaders);
-    if (error instanceof StoreRefusal) return v2ErrorResponse(error.error, this.#clusterHeaders);
+  #toErrorResponse(error: unknown): ApiResponse {
+    if (error instanceof V2AuthError) return messageError(error.status, error.message, this.#clusterHeaders);
+    if (error instanceof AuthStoreError) return v2ErrorResponse(error.error, this.#clusterHeaders);
     if (!(error instanceof ApiError) && !(error instanceof RefusedError)) throw error;
     this.#logger.warn("unexpected v2 response error", { "internal-server-error": error.message });
     return messageError(500, "Internal Server Error", this.#clusterHeaders);
   }
 
-  #refuse(message: string): ApiResponse {
+  #badRequest(message: string): ApiResponse {
     return messageError(400, message, this.#clusterHeaders);
   }
 
-  async #bodyOf(request: ApiRequest): Promise<Json | undefined> {
+  async #readBody(request: ApiRequest): Promise<Json | undefined> {
     const body = await readJsonBody(request);
-    return body === undefined ? undefined : firstJsonValue(body.toString());
+    return body === undefined ? undefined : parseFirstJsonValue(body.toString());
   }
 
   /** These routes take no parameters, but etcd still rejects a malformed query. */
@@ -113,84 +113,84 @@ export class AuthRoutes {
     if (error !== undefined) throw new RefusedError("bad_query", error);
   }
 
-  #allRoles(request: ApiRequest): ApiResponse {
-    const roles = this.#store.roleNames().map((name) => {
-      const role = this.#store.role(name) ?? missingRecord("Role", name);
+  #listRoles(request: ApiRequest): ApiResponse {
+    const roles = this.#store.listRoleNames().map((name) => {
+      const role = this.#store.findRole(name) ?? throwNotFound("Role", name);
       return encodeRole(role);
     });
     this.#checkQuery(request);
-    return this.#ok(`{"roles":[${roles.join(",")}]}`);
+    return this.#jsonResponse(`{"roles":[${roles.join(",")}]}`);
   }
 
-  #allUsers(request: ApiRequest): ApiResponse {
+  #listUsers(request: ApiRequest): ApiResponse {
     this.#checkQuery(request);
-    const users = this.#store.userNames().map((name) => {
-      const user = this.#store.user(name) ?? missingRecord("User", name);
-      return this.#withRoles(user, "skip");
+    const users = this.#store.listUserNames().map((name) => {
+      const user = this.#store.findUser(name) ?? throwNotFound("User", name);
+      return this.#encodeWithRoles(user, "skip");
     });
-    return this.#ok(`{"users":${users.length === 0 ? "null" : `[${users.join(",")}]`}}`);
+    return this.#jsonResponse(`{"users":${users.length === 0 ? "null" : `[${users.join(",")}]`}}`);
   }
 
   /**
    * Encodes a user together with the full definition of each role.
    * @param missing How to treat a role that does not exist.
    */
-  #withRoles({ user, roles }: V2User, missing: "skip" | "reject"): string {
+  #encodeWithRoles({ user, roles }: V2User, missing: "skip" | "reject"): string {
     const found: string[] = [];
     for (const name of roles ?? []) {
-      const role = this.#store.role(name);
+      const role = this.#store.findRole(name);
       if (role !== undefined) found.push(encodeRole(role));
-      else if (missing === "reject") missingRecord("Role", name);
+      else if (missing === "reject") throwNotFound("Role", name);
     }
-    return `{"user":${goString(user)}${found.length === 0 ? "" : `,"roles":[${found.join(",")}]`}}`;
+    return `{"user":${toGoJsonString(user)}${found.length === 0 ? "" : `,"roles":[${found.join(",")}]`}}`;
   }
 
-  async #oneUser(request: ApiRequest, name: string): Promise<ApiResponse> {
+  async #handleUser(request: ApiRequest, name: string): Promise<ApiResponse> {
     if (request.method === "GET") {
-      const user = this.#store.user(name) ?? missingRecord("User", name);
+      const user = this.#store.findUser(name) ?? throwNotFound("User", name);
       this.#checkQuery(request);
-      return this.#ok(this.#withRoles(user, "reject"));
+      return this.#jsonResponse(this.#encodeWithRoles(user, "reject"));
     }
     if (request.method === "DELETE") {
       await this.#store.deleteUser(name);
-      return this.#done();
+      return this.#emptyResponse();
     }
-    const requested = decodeUser(await this.#bodyOf(request));
-    if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
-    if (requested.user !== name) return this.#refuse("User JSON name does not match the name in the URL");
+    const requested = decodeUser(await this.#readBody(request));
+    if (requested === undefined) return this.#badRequest("Invalid JSON in request body.");
+    if (requested.user !== name) return this.#badRequest("User JSON name does not match the name in the URL");
     const withoutPassword = (user: V2User): string => encodeUser({ ...user, password: "" });
     const hasRoles = (requested.roles?.length ?? 0) > 0;
     if ((requested.grant?.length ?? 0) > 0 || (requested.revoke?.length ?? 0) > 0) {
-      if (hasRoles) return this.#refuse("User JSON contains both roles and grant/revoke");
-      return this.#ok(withoutPassword(await this.#store.updateUser(requested)));
+      if (hasRoles) return this.#badRequest("User JSON contains both roles and grant/revoke");
+      return this.#jsonResponse(withoutPassword(await this.#store.updateUser(requested)));
     }
-    if (hasRoles) return this.#ok(withoutPassword(await this.#store.createUser(requested)));
-    const { user, created } = await this.#store.createOrUpdateUser(requested);
-    return this.#ok(withoutPassword(user), created ? 201 : 200);
+    if (hasRoles) return this.#jsonResponse(withoutPassword(await this.#store.createUser(requested)));
+    const { findUser: user, created } = await this.#store.createOrUpdateUser(requested);
+    return this.#jsonResponse(withoutPassword(user), created ? 201 : 200);
   }
 
-  async #oneRole(request: ApiRequest, name: string): Promise<ApiResponse> {
+  async #handleRole(request: ApiRequest, name: string): Promise<ApiResponse> {
     if (request.method === "GET") {
-      const role = this.#store.role(name) ?? missingRecord("Role", name);
-      return this.#ok(encodeRole(role));
+      const role = this.#store.findRole(name) ?? throwNotFound("Role", name);
+      return this.#jsonResponse(encodeRole(role));
     }
     if (request.method === "DELETE") {
       await this.#store.deleteRole(name);
-      return this.#done();
+      return this.#emptyResponse();
     }
-    const requested = decodeRole(await this.#bodyOf(request));
-    if (requested === undefined) return this.#refuse("Invalid JSON in request body.");
-    if (requested.role !== name) return this.#refuse("Role JSON name does not match the name in the URL");
-    if (isEmpty(requested.grant) && isEmpty(requested.revoke)) {
+    const requested = decodeRole(await this.#readBody(request));
+    if (requested === undefined) return this.#badRequest("Invalid JSON in request body.");
+    if (requested.role !== name) return this.#badRequest("Role JSON name does not match the name in the URL");
+    if (hasNoPatterns(requested.grant) && hasNoPatterns(requested.revoke)) {
       await this.#store.createRole(requested);
-      return this.#ok(encodeRole(requested), 201);
+      return this.#jsonResponse(encodeRole(requested), 201);
     }
-    if (!isEmpty(requested.permissions))
-      return this.#refuse("Role JSON contains both permissions and grant/revoke");
-    return this.#ok(encodeRole(await this.#store.updateRole(requested)));
+    if (!hasNoPatterns(requested.permissions))
+      return this.#badRequest("Role JSON contains both permissions and grant/revoke");
+    return this.#jsonResponse(encodeRole(await this.#store.updateRole(requested)));
   }
 }
 
-function missingRecord(kind: "User" | "Role", name: string): never {
-  throw new AuthRefusal(404, `${kind} ${name} does not exist.`);
+function throwNotFound(kind: "User" | "Role", name: string): never {
+  throw new V2AuthError(404, `${kind} ${name} does not exist.`);
 }

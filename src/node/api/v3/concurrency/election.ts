@@ -3,8 +3,8 @@
  * `client/v3/concurrency/election.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   type CampaignRequest,
   type CampaignResponse,
@@ -23,14 +23,14 @@ import type { V3Context } from "../context.ts";
 import type { MethodTable } from "../method-table.ts";
 import { servePaced } from "../paced-writer.ts";
 import {
-  createRevisionOf,
-  decodedKeyValue,
-  enqueueTxn,
-  firstCreated,
-  giveUp,
-  ifCreatedAt,
+  awaitKeyRemoval,
+  buildEnqueueTxn,
+  buildIfCreatedAtTxn,
+  buildOldestKeyRequest,
+  getEnqueuedRevision,
   isCancellation,
   type LockQueue,
+  toDecodedKeyValue,
 } from "./lock-queue.ts";
 import { observeLeader } from "./observe-leader.ts";
 
@@ -47,7 +47,7 @@ export function addElectionService(table: MethodTable, queue: LockQueue, context
   });
 
   table.unary(Election.Leader, async ({ name }, call) => {
-    const { header, found } = await queue.first(firstCreated(prefixOf(name)), call);
+    const { header, found } = await queue.findFirst(buildOldestKeyRequest(toKeyPrefix(name)), call);
     if (found === undefined) throw RPC_ERRORS.electionNoLeader;
     return { header, kv: found };
   });
@@ -58,27 +58,27 @@ export function addElectionService(table: MethodTable, queue: LockQueue, context
   });
 
   table.serverStream(Election.Observe, ({ name }, stream) => {
-    void servePaced(context, stream, (writer) => observeLeader(context, queue, prefixOf(name), writer));
+    void servePaced(context, stream, (writer) => observeLeader(context, queue, toKeyPrefix(name), writer));
   });
 }
 
 async function campaign(
   queue: LockQueue,
   { name, lease, value }: CampaignRequest,
-  call: Call,
+  call: ServerCall,
 ): Promise<CampaignResponse> {
-  const prefix = prefixOf(name);
-  const key = bytesOfLatin1(`${prefix}${lease.toString(16)}`);
-  const { header, found } = await queue.txn(enqueueTxn(key, value, lease), call);
-  const leader = { name, key, rev: createRevisionOf(found, header), lease };
+  const prefix = toKeyPrefix(name);
+  const key = encodeLatin1(`${prefix}${lease.toString(16)}`);
+  const { header, found } = await queue.txn(buildEnqueueTxn(key, value, lease), call);
+  const leader = { name, key, rev: getEnqueuedRevision(found, header), lease };
   const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
-  let isValueSet = existing === undefined || hasValue(decodedKeyValue(existing), value);
+  let isValueSet = existing === undefined || hasValue(toDecodedKeyValue(existing), value);
   try {
     if (!isValueSet) await proclaim(queue, leader, value, call);
     isValueSet = true;
     await queue.waitDeletes(prefix, leader.rev - 1, call);
   } catch (error) {
-    if (!isValueSet || isCancellation(error)) await giveUp(resign(queue, leader, call));
+    if (!isValueSet || isCancellation(error)) await awaitKeyRemoval(resign(queue, leader, call));
     throw error;
   }
   return { header, leader };
@@ -88,21 +88,21 @@ async function proclaim(
   queue: LockQueue,
   leader: LeaderKey,
   value: Uint8Array,
-  call: Call,
+  call: ServerCall,
 ): Promise<ResponseHeader> {
   const { key, rev, lease } = leader;
   const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
-  const { header, found } = await queue.txn(ifCreatedAt(key, rev, put), call);
+  const { header, found } = await queue.txn(buildIfCreatedAtTxn(key, rev, put), call);
   if (!found.succeeded) throw RPC_ERRORS.electionNotLeader;
   return header;
 }
 
-async function resign(queue: LockQueue, { key, rev }: LeaderKey, call: Call): Promise<ResponseHeader> {
+async function resign(queue: LockQueue, { key, rev }: LeaderKey, call: ServerCall): Promise<ResponseHeader> {
   const deletion = newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key }) });
-  const { header } = await queue.txn(ifCreatedAt(key, rev, deletion), call);
+  const { header } = await queue.txn(buildIfCreatedAtTxn(key, rev, deletion), call);
   return header;
 }
 
-const prefixOf = (name: Uint8Array): string => `${latin1Of(name)}/`;
+const toKeyPrefix = (name: Uint8Array): string => `${decodeLatin1(name)}/`;
 
 const hasValue = (kv: KeyValue, value: Uint8Array): boolean => Buffer.compare(kv.value, value) === 0;

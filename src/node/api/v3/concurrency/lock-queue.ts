@@ -4,9 +4,9 @@
  * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
  */
 
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { type Call, wholeMessage } from "#wire/grpc/service.ts";
+import { awaitWholeMessage, type ServerCall } from "#wire/grpc/service.ts";
 import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareResult,
@@ -27,7 +27,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire/proto/gen/rpc.ts";
-import type { Message } from "#wire/proto/pieces.ts";
+import type { EncodedMessage } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { Encoded } from "#wire/proto/wire.ts";
 import type { V3Context } from "../context.ts";
@@ -41,7 +41,7 @@ const SESSION_TTL = 60;
 const RENEW_MS = (SESSION_TTL * 1000) / 3;
 
 /** A result with its complete response header. */
-export interface WithHeader<T> {
+export interface QueueResult<T> {
   readonly header: ResponseHeader;
   readonly found: T;
 }
@@ -56,26 +56,30 @@ export class LockQueue {
   }
 
   /** Returns the first key in a range. */
-  async first(request: RangeRequest, call: Call): Promise<WithHeader<KeyValue | undefined>> {
-    const { header, kvs } = decodeRangeResponse(await responseOf(call, () => this.#kv.range(request, call)));
-    return { header: this.#context.headers.filled(header), found: kvs[0] && decodedKeyValue(kvs[0]) };
+  async findFirst(request: RangeRequest, call: ServerCall): Promise<QueueResult<KeyValue | undefined>> {
+    const { header, kvs } = decodeRangeResponse(
+      await collectResponse(call, () => this.#kv.range(request, call)),
+    );
+    return { header: this.#context.headers.fill(header), found: kvs[0] && toDecodedKeyValue(kvs[0]) };
   }
 
-  async txn(request: TxnRequest, call: Call): Promise<WithHeader<TxnResponse>> {
-    const found = decodeTxnResponse(await responseOf(call, () => this.#kv.txn(request, call)));
-    return { header: this.#context.headers.filled(found.header), found };
+  async txn(request: TxnRequest, call: ServerCall): Promise<QueueResult<TxnResponse>> {
+    const found = decodeTxnResponse(await collectResponse(call, () => this.#kv.txn(request, call)));
+    return { header: this.#context.headers.fill(found.header), found };
   }
 
-  async delete(key: Uint8Array, call: Call): Promise<ResponseHeader> {
-    const response = await responseOf(call, () => this.#kv.deleteRange(newDeleteRangeRequest({ key }), call));
-    return this.#context.headers.filled(decodeDeleteRangeResponse(response).header);
+  async delete(key: Uint8Array, call: ServerCall): Promise<ResponseHeader> {
+    const response = await collectResponse(call, () =>
+      this.#kv.deleteRange(newDeleteRangeRequest({ key }), call),
+    );
+    return this.#context.headers.fill(decodeDeleteRangeResponse(response).header);
   }
 
   /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
-  async withLease<T>(lease: bigint, call: Call, run: (lease: bigint) => Promise<T>): Promise<T> {
+  async withLease<T>(lease: bigint, call: ServerCall, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
     const { leases, logger } = this.#context;
-    const { id } = await withoutCode(() => grantLease(this.#context, { id: 0n, ttl: SESSION_TTL }, call));
+    const { id } = await withUnknownCode(() => grantLease(this.#context, { id: 0n, ttl: SESSION_TTL }, call));
     const renewing = setInterval(() => {
       // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
       leases.leaseKeepAlive(id).catch((error: unknown) => {
@@ -91,17 +95,17 @@ export class LockQueue {
   }
 
   /** Resolves when all keys with the prefix that were created up to `maxCreateRevision` are deleted. */
-  async waitDeletes(prefix: string, maxCreateRevision: number, call: Call): Promise<void> {
+  async waitDeletes(prefix: string, maxCreateRevision: number, call: ServerCall): Promise<void> {
     for (;;) {
-      const { header, found } = await this.first(lastCreated(prefix, maxCreateRevision), call);
+      const { header, found } = await this.findFirst(buildNewestKeyRequest(prefix, maxCreateRevision), call);
       // Release the memory reserved for the response, because the call may now wait for the lock for a long time.
       call.reservation?.release();
       if (found === undefined) return;
-      const key = latin1Of(found.key);
+      const key = decodeLatin1(found.key);
       const range = { key, rangeEnd: "", startRevision: header.revision + 1, noPut: true };
       const iterator = new WatchIterator(this.#context, call, range);
       try {
-        await withoutCode(() => iterator.next());
+        await withUnknownCode(() => iterator.next());
       } finally {
         iterator.close();
       }
@@ -110,7 +114,7 @@ export class LockQueue {
 }
 
 /** Builds a transaction that creates the key, or reads it if it exists. Both branches then read `also`. */
-export function enqueueTxn(
+export function buildEnqueueTxn(
   key: Uint8Array,
   value: Uint8Array,
   lease: bigint,
@@ -119,20 +123,20 @@ export function enqueueTxn(
   const others = also === undefined ? [] : [newRequestOp({ requestRange: also })];
   const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
   const get = newRequestOp({ requestRange: newRangeRequest({ key }) });
-  return { ...ifCreatedAt(key, 0, put), success: [put, ...others], failure: [get, ...others] };
+  return { ...buildIfCreatedAtTxn(key, 0, put), success: [put, ...others], failure: [get, ...others] };
 }
 
-/** Returns the create revision of the key from the response to `enqueueTxn`. */
-export function createRevisionOf(
+/** Returns the create revision of the key from the response to `buildEnqueueTxn`. */
+export function getEnqueuedRevision(
   { succeeded, responses }: TxnResponse,
   { revision }: ResponseHeader,
 ): number {
   const existing = responses[0]?.responseRange?.kvs[0];
-  return succeeded || existing === undefined ? revision : decodedKeyValue(existing).createRevision;
+  return succeeded || existing === undefined ? revision : toDecodedKeyValue(existing).createRevision;
 }
 
 /** Builds a transaction that runs `op` if the key has this create revision. Revision 0 matches a missing key. */
-export function ifCreatedAt(key: Uint8Array, revision: number, op: RequestOp): TxnRequest {
+export function buildIfCreatedAtTxn(key: Uint8Array, revision: number, op: RequestOp): TxnRequest {
   const compare = newCompare({
     key,
     target: CompareTarget.create,
@@ -143,9 +147,9 @@ export function ifCreatedAt(key: Uint8Array, revision: number, op: RequestOp): T
 }
 
 /** Builds a request for the oldest key with a prefix. */
-export function firstCreated(prefix: string): RangeRequest {
+export function buildOldestKeyRequest(prefix: string): RangeRequest {
   return newRangeRequest({
-    ...ofPrefix(prefix),
+    ...toPrefixRange(prefix),
     sortOrder: SortOrder.ascend,
     sortTarget: SortTarget.create,
     limit: 1,
@@ -153,33 +157,35 @@ export function firstCreated(prefix: string): RangeRequest {
 }
 
 /** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`. */
-function lastCreated(prefix: string, maxCreateRevision: number): RangeRequest {
+function buildNewestKeyRequest(prefix: string, maxCreateRevision: number): RangeRequest {
   const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
-  return newRangeRequest({ ...ofPrefix(prefix), ...order, maxCreateRevision });
+  return newRangeRequest({ ...toPrefixRange(prefix), ...order, maxCreateRevision });
 }
 
 /** Returns the `range_end` for a prefix that ends with `/`. */
-export function endOf(prefix: string): string {
+export function getQueueRangeEnd(prefix: string): string {
   return `${prefix.slice(0, -1)}0`;
 }
 
-function ofPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
-  return { key: bytesOfLatin1(prefix), rangeEnd: bytesOfLatin1(endOf(prefix)) };
+function toPrefixRange(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+  return { key: encodeLatin1(prefix), rangeEnd: encodeLatin1(getQueueRangeEnd(prefix)) };
 }
 
 /** Decodes a key-value pair if necessary. Pairs are still encoded if they come straight from the keyspace. */
-export function decodedKeyValue(kv: KeyValue | Encoded): KeyValue {
+export function toDecodedKeyValue(kv: KeyValue | Encoded): KeyValue {
   return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
 }
 
-const responseOf = (call: Call, run: () => Message | Promise<Message>): Promise<Uint8Array> =>
-  withoutCode(() => wholeMessage(run(), call));
+const collectResponse = (
+  call: ServerCall,
+  run: () => EncodedMessage | Promise<EncodedMessage>,
+): Promise<Uint8Array> => withUnknownCode(() => awaitWholeMessage(run(), call));
 
 /**
  * Like etcd, replaces an error's code with Unknown. Cancellations keep their code, and so does "server stopped", which
  * makes clients try another member.
  */
-async function withoutCode<T>(run: () => Promise<T>): Promise<T> {
+async function withUnknownCode<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
@@ -197,7 +203,7 @@ export function isCancellation(error: unknown): boolean {
  * Waits for the deletion of a waiter's key, and ignores an RpcError. If the deletion fails, later waiters have to wait
  * until the key's lease expires.
  */
-export async function giveUp(removal: Promise<unknown>): Promise<void> {
+export async function awaitKeyRemoval(removal: Promise<unknown>): Promise<void> {
   try {
     await removal;
   } catch (error) {

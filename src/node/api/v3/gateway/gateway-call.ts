@@ -1,37 +1,37 @@
-/** The `Call` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
+/** The `ServerCall` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
 import { Reservation } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { Account } from "#lib/limits/slow-client-budget.ts";
-import { timerMs } from "#lib/timer-ms.ts";
+import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */
   readonly path: string;
-  readonly metadata: Call["metadata"];
+  readonly metadata: ServerCall["metadata"];
   /** The client's address and port. */
   readonly remoteAddress: string;
   readonly lane: Lane;
-  /** See `Call`. The JSON gateway omits it, because etcd's gateway calls with its own certificate. */
+  /** See `ServerCall`. The JSON gateway omits it, because etcd's gateway calls with its own certificate. */
   readonly commonName?: string | undefined;
   /** Zero means no timeout. */
   readonly timeoutMs: number;
   readonly metrics: MethodMetrics;
-  readonly account?: Account | undefined;
+  readonly account?: BudgetAccount | undefined;
 }
 
-export class GatewayCall implements Call {
+export class GatewayCall implements ServerCall {
   readonly path: string;
   readonly remoteAddress: string;
   readonly lane: Lane;
   readonly commonName: string | undefined;
   readonly metrics: MethodMetrics;
   readonly reservation: Reservation | undefined;
-  readonly metadata: Call["metadata"];
-  startParts: Call["startParts"];
+  readonly metadata: ServerCall["metadata"];
+  startParts: ServerCall["startParts"];
   readonly #sendError: (error: RpcError) => void;
   readonly #startedAt: number = performance.now();
   readonly #timer: NodeJS.Timeout | undefined;
@@ -52,7 +52,7 @@ export class GatewayCall implements Call {
     this.#sendError = sendError;
     this.metrics.started();
     if (options.timeoutMs === 0) return;
-    this.#timer = setTimeout(() => this.abort(RPC_ERRORS.deadlineExceeded), timerMs(options.timeoutMs));
+    this.#timer = setTimeout(() => this.abort(RPC_ERRORS.deadlineExceeded), clampTimerMs(options.timeoutMs));
   }
 
   get isCanceled(): boolean {

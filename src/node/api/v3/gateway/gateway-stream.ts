@@ -9,12 +9,12 @@ import type { Logger } from "#lib/log/logger.ts";
 import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { type HeaderList, JSON_HEADERS } from "#node/api/http/response.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
-import { type Fields, fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
+import { createRequestSplitter, type Fields, parseJsonFields, UNEXPECTED_END } from "./json-message.ts";
 import { JsonWriter } from "./json-writer.ts";
 import { isShortMessage } from "./message-json.ts";
 
@@ -62,7 +62,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   constructor(incoming: Readable, body: Writable, options: GatewayStreamOptions) {
     this.#options = options;
-    this.#splitter = requestSplitter(options.jsonBytesMax);
+    this.#splitter = createRequestSplitter(options.jsonBytesMax);
     this.#incoming = incoming;
     this.#body = body;
     this.call = new GatewayCall(options, (error) => this.#sendError(error));
@@ -125,7 +125,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#hasMessages = true;
     this.#writeHead(200, RESULT_HEADERS);
     const hasRoom = this.guard(() => this.#writer.write(message, '{"result":', "}\n"));
-    call.reservation?.wrote(message.length);
+    call.reservation?.recordWrite(message.length);
     return hasRoom ?? true;
   }
 
@@ -144,14 +144,14 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     try {
       return run();
     } catch (error) {
-      this.call.abort(statusOfError(this.#options.logger, this.call.path, error));
+      this.call.abort(toRpcStatus(this.#options.logger, this.call.path, error));
       return undefined;
     }
   }
 
   #sendError(error: RpcError): void {
-    this.#writeHead(this.#options.dialect.errorResponse(error).status, JSON_HEADERS);
-    this.#writer.end(this.#options.dialect.errorChunk(error));
+    this.#writeHead(this.#options.dialect.toErrorResponse(error).status, JSON_HEADERS);
+    this.#writer.end(this.#options.dialect.formatErrorChunk(error));
   }
 
   #writeHead(status: number, headers: HeaderList): void {
@@ -169,7 +169,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     this.#isReading = true;
     while (this.#mayRead && this.#rest.length > 0) {
       if (!this.call.lane.takeTurn()) {
-        this.call.lane.later(() => {
+        this.call.lane.runLater(() => {
           this.#isReading = false;
           this.#read();
         });
@@ -215,8 +215,8 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   #deliver(value: Uint8Array): void {
     const { request, dialect } = this.#options;
-    const refuse = (error: unknown): void =>
-      this.#stopReading(statusOfError(this.#options.logger, this.call.path, error));
+    const reject = (error: unknown): void =>
+      this.#stopReading(toRpcStatus(this.#options.logger, this.call.path, error));
     const deliver = (fields: Fields): void => {
       const message = request.encode(fields);
       this.call.metrics.received(message.length);
@@ -224,20 +224,20 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       if (!this.call.isFinished) this.guard(() => this.#onMessage?.(message));
     };
     try {
-      const steps = fieldsOfJson(value, request, dialect.ignoresUnknownEnums);
-      const fields = isShortMessage(value) ? runToEnd(steps) : this.call.lane.inSlices(steps);
+      const steps = parseJsonFields(value, request, dialect.ignoresUnknownEnums);
+      const fields = isShortMessage(value) ? runToEnd(steps) : this.call.lane.runInSlices(steps);
       this.#isParsing = fields instanceof Promise;
       if (!(fields instanceof Promise)) deliver(fields);
       else
         void fields
           .then(deliver)
-          .catch(refuse)
+          .catch(reject)
           .finally(() => {
             this.#isParsing = false;
             this.#read();
           });
     } catch (error) {
-      refuse(error);
+      reject(error);
     }
   }
 

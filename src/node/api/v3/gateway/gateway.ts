@@ -6,35 +6,35 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { must } from "#lib/assert.ts";
-import { remoteOf } from "#lib/host-port.ts";
+import { formatRemoteAddress } from "#lib/host-port.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import { laneOf } from "#lib/limits/scheduler.ts";
+import { getLane } from "#lib/limits/scheduler.ts";
 import { runToEnd, STEP_BYTES, type Steps } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { JsonError } from "#node/api/http/json-splitter.ts";
 import { IncomingRequest } from "#node/api/http/request.ts";
 import { type ApiResponse, type HeaderList, plainError } from "#node/api/http/response.ts";
-import { accountOfRequest, sendResponse, writeHead } from "#node/api/http/send.ts";
+import { findRequestAccount, sendResponse, writeHead } from "#node/api/http/send.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
 import type { Method, Methods, UnaryMethod } from "#wire/grpc/service.ts";
-import { wholeMessage } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import { awaitWholeMessage } from "#wire/grpc/service.ts";
 import { parseTimeout } from "#wire/grpc/timeout.ts";
-import { NO_ROOM } from "#wire/grpc/when-room.ts";
+import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";
 import { takeUpgrade } from "#wire/server/upgrade.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
-import { type GatewayDialect, gatewayDialect } from "./gateway-dialect.ts";
+import { type GatewayDialect, getGatewayDialect } from "./gateway-dialect.ts";
 import { GatewayStream, RESULT_HEADERS } from "./gateway-stream.ts";
-import { fieldsOfJson, requestSplitter, UNEXPECTED_END } from "./json-message.ts";
+import { createRequestSplitter, parseJsonFields, UNEXPECTED_END } from "./json-message.ts";
 import { JsonParts } from "./json-parts.ts";
 import { JsonWriter } from "./json-writer.ts";
-import { isShortMessage, messageJson, messageNamed } from "./message-json.ts";
+import { formatMessageJson, getMessageDescriptor, isShortMessage } from "./message-json.ts";
 import { GATEWAY_ROUTES } from "./routes.ts";
-import { headersOfWebSocket, type WebSocketStream, WebSockets } from "./web-socket.ts";
+import { getWebSocketCallHeaders, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
 /** JSON may be this many times larger than its message, to allow for base64, field names and white space. */
 const JSON_SIZE_FACTOR = 4;
@@ -60,7 +60,7 @@ export interface JsonGatewayOptions {
 
 /** Sends the result of a unary call over HTTP or a WebSocket. */
 interface Reply {
-  readonly refuse: (error: RpcError) => void;
+  readonly reject: (error: RpcError) => void;
   readonly body: Writable;
   readonly sendHead?: (headers: HeaderList) => void;
 }
@@ -87,8 +87,8 @@ export class Gateway {
       this.#routes.set(url, {
         path,
         method: must(options.methods.get(path), () => `no method ${path}`),
-        request: messageNamed(requestName),
-        response: messageNamed(responseName),
+        request: getMessageDescriptor(requestName),
+        response: getMessageDescriptor(responseName),
         metrics: options.metrics(path, type),
       });
   }
@@ -97,7 +97,7 @@ export class Gateway {
    * Like etcd, rejects a client whose certificate has a common name, because the gateway would ignore that identity.
    * @param names The common names in the client's certificate chain, leaf first.
    */
-  refuseNames(names: readonly string[]): ApiResponse | undefined {
+  checkCertificateNames(names: readonly string[]): ApiResponse | undefined {
     if (!this.#options.clientCertAuth || !this.#options.isAuthEnabled() || (names[0] ?? "") === "")
       return undefined;
     return plainError(400, NAME_IGNORED);
@@ -113,30 +113,30 @@ export class Gateway {
     const upgrade = takeUpgrade(incoming, outgoing);
     if (upgrade !== undefined)
       this.#webSockets
-        .accept(upgrade, (opened) => this.#overWebSocket(incoming, opened, route))
+        .accept(upgrade, (opened) => this.#serveWebSocket(incoming, opened, route))
         .catch((error: unknown) => {
           logBug(this.#options.logger, `WebSocket ${path}`, error);
           upgrade.socket.destroy();
         });
     else if (route === undefined) sendResponse(outgoing, this.#dialect.notFound, extra);
     else if (incoming.method !== "POST") sendResponse(outgoing, this.#dialect.wrongMethod, extra);
-    else this.#overHttp(incoming, outgoing, route, extra);
+    else this.#serveHttp(incoming, outgoing, route, extra);
   }
 
   get #dialect(): GatewayDialect {
-    return gatewayDialect(this.#options.serverVersion());
+    return getGatewayDialect(this.#options.serverVersion());
   }
 
-  #overHttp(incoming: IncomingMessage, outgoing: ServerResponse, route: Route, extra: HeaderList): void {
-    const call = callOptionsOf(incoming, incoming.headers, route);
-    const refuse = (error: RpcError): void =>
+  #serveHttp(incoming: IncomingMessage, outgoing: ServerResponse, route: Route, extra: HeaderList): void {
+    const call = buildCallOptions(incoming, incoming.headers, route);
+    const reject = (error: RpcError): void =>
       sendResponse(
         outgoing,
-        this.#dialect.errorResponse(error),
+        this.#dialect.toErrorResponse(error),
         error === NO_ROOM ? [...extra, "Retry-After", "1"] : extra,
       );
     if (call instanceof RpcError) {
-      refuse(call);
+      reject(call);
       return;
     }
     const { method } = route;
@@ -148,10 +148,10 @@ export class Gateway {
     }
     let bodyBytes = 0;
     const reply: Reply = {
-      refuse: (error) => {
-        if (bodyBytes <= this.#options.receiveBytesMax) refuse(error);
+      reject: (error) => {
+        if (bodyBytes <= this.#options.receiveBytesMax) reject(error);
         else {
-          const timer = setTimeout(refuse, bodyBytes / REJECTED_BYTES_PER_MS, error);
+          const timer = setTimeout(reject, bodyBytes / REJECTED_BYTES_PER_MS, error);
           outgoing.once("close", () => clearTimeout(timer));
         }
       },
@@ -163,7 +163,7 @@ export class Gateway {
       (body) => {
         bodyBytes = body?.length ?? this.#jsonBytesMax;
         const announced = Number(incoming.headers["content-length"] ?? this.#jsonBytesMax + 1);
-        if (body === undefined) reply.refuse(messageTooLarge(announced, this.#options.receiveBytesMax));
+        if (body === undefined) reply.reject(messageTooLarge(announced, this.#options.receiveBytesMax));
         else this.#callUnary(reply, route, method, body, call);
       },
       () => outgoing.destroy(),
@@ -171,7 +171,7 @@ export class Gateway {
   }
 
   #callUnary(
-    { refuse, body, sendHead }: Reply,
+    { reject, body, sendHead }: Reply,
     { request, response }: Route,
     method: UnaryMethod,
     json: Uint8Array,
@@ -179,7 +179,7 @@ export class Gateway {
   ): void {
     let parts: JsonParts | undefined;
     // Once the first part has been sent, the only way to report an error is to break the connection.
-    const sendError = (error: RpcError): unknown => (parts === undefined ? refuse(error) : body.destroy());
+    const sendError = (error: RpcError): unknown => (parts === undefined ? reject(error) : body.destroy());
     const call = new GatewayCall(callOptions, sendError);
     call.startParts = (length) => {
       call.metrics.sent(length);
@@ -188,16 +188,16 @@ export class Gateway {
       return parts.write.bind(parts);
     };
     body.once("close", () => call.disconnect());
-    const failed = (error: unknown): void => {
-      const status = statusOfError(this.#options.logger, call.path, error);
+    const onFailure = (error: unknown): void => {
+      const status = toRpcStatus(this.#options.logger, call.path, error);
       if (call.finish(status.code)) sendError(status);
     };
-    const succeeded = (bytes: Uint8Array): void => {
+    const onSuccess = (bytes: Uint8Array): void => {
       if (call.isFinished) return;
       if (parts === undefined) call.metrics.sent(bytes.length);
       if (parts !== undefined) parts.end(bytes);
       else if (isShortMessage(bytes)) {
-        const text = messageJson(response.decode(bytes), response);
+        const text = formatMessageJson(response.decode(bytes), response);
         sendHead?.(["Content-Length", String(Buffer.byteLength(text))]);
         body.end(text);
       } else {
@@ -208,22 +208,22 @@ export class Gateway {
       }
       call.finish(Code.ok);
     };
-    const answer = (message: Uint8Array): void => {
+    const callMethod = (message: Uint8Array): void => {
       if (call.isFinished) return;
       if (message.length > this.#options.receiveBytesMax)
         throw messageTooLarge(message.length, this.#options.receiveBytesMax);
       call.metrics.received(message.length);
-      const result = method.answer(message, call);
-      if (result instanceof Uint8Array) succeeded(result);
-      else wholeMessage(result, call).then(succeeded).catch(failed);
+      const result = method.handle(message, call);
+      if (result instanceof Uint8Array) onSuccess(result);
+      else awaitWholeMessage(result, call).then(onSuccess).catch(onFailure);
     };
     call.start(() => {
       try {
-        const steps = firstMessage(json, request, this.#jsonBytesMax, this.#dialect);
-        if (isShortMessage(json)) answer(runToEnd(steps));
-        else Promise.resolve(call.lane.inSlices(steps)).then(answer).catch(failed);
+        const steps = encodeFirstMessage(json, request, this.#jsonBytesMax, this.#dialect);
+        if (isShortMessage(json)) callMethod(runToEnd(steps));
+        else Promise.resolve(call.lane.runInSlices(steps)).then(callMethod).catch(onFailure);
       } catch (error) {
-        failed(error);
+        onFailure(error);
       }
     });
   }
@@ -236,7 +236,7 @@ export class Gateway {
     callOptions: GatewayCallOptions,
     sendHead: (status: number, headers: HeaderList) => void,
   ): void {
-    const onConsumed = (): void => Http1Meter.of(socket)?.consumed();
+    const onConsumed = (): void => Http1Meter.find(socket)?.markConsumed();
     const opened = new GatewayStream(incoming, body, {
       ...callOptions,
       request,
@@ -259,19 +259,19 @@ export class Gateway {
   }
 
   /** Like etcd, serves every method over a WebSocket. A unary method takes only the first message. */
-  #overWebSocket(
+  #serveWebSocket(
     request: IncomingMessage,
     { incoming, body }: WebSocketStream,
     route: Route | undefined,
   ): void {
-    const refuse = (error: RpcError): unknown => body.end(this.#dialect.errorJson(error));
+    const reject = (error: RpcError): unknown => body.end(this.#dialect.formatError(error));
     if (route === undefined) {
       body.end("Not Found");
       return;
     }
-    const callOptions = callOptionsOf(request, headersOfWebSocket(request.headers), route);
+    const callOptions = buildCallOptions(request, getWebSocketCallHeaders(request.headers), route);
     if (callOptions instanceof RpcError) {
-      refuse(callOptions);
+      reject(callOptions);
       return;
     }
     const { method } = route;
@@ -280,7 +280,7 @@ export class Gateway {
       return;
     }
     incoming.once("data", (message: Uint8Array) =>
-      this.#callUnary({ refuse, body }, route, method, message, callOptions),
+      this.#callUnary({ reject, body }, route, method, message, callOptions),
     );
   }
 }
@@ -289,7 +289,7 @@ const NAME_IGNORED =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
 
 /** Builds a call's options from the request and its headers. Returns an RpcError if the timeout header is invalid. */
-function callOptionsOf(
+function buildCallOptions(
   incoming: IncomingMessage,
   headers: IncomingHttpHeaders,
   { path, metrics }: Route,
@@ -304,11 +304,11 @@ function callOptionsOf(
     metadata: (name) =>
       (name === "authorization" ? headers.authorization : undefined) ??
       headers[`grpc-metadata-${name}`]?.toString(),
-    remoteAddress: remoteOf(incoming.socket),
+    remoteAddress: formatRemoteAddress(incoming.socket),
     timeoutMs,
     metrics,
-    lane: laneOf(incoming),
-    account: accountOfRequest(incoming),
+    lane: getLane(incoming),
+    account: findRequestAccount(incoming),
   };
 }
 
@@ -316,13 +316,13 @@ function callOptionsOf(
  * Converts the first JSON value in a body to an encoded message. An empty body gives a message without fields.
  * @throws RpcError invalidArgument
  */
-function* firstMessage(
+function* encodeFirstMessage(
   body: Uint8Array,
   request: MessageDescriptor,
   jsonBytesMax: number,
   { ignoresUnknownEnums }: GatewayDialect,
 ): Steps<Uint8Array> {
-  const splitter = requestSplitter(jsonBytesMax);
+  const splitter = createRequestSplitter(jsonBytesMax);
   let value: Uint8Array | undefined;
   try {
     for (let at = 0; at < body.length && value === undefined; at += STEP_BYTES) {
@@ -336,5 +336,5 @@ function* firstMessage(
   }
   if (value === undefined && splitter.isBetweenValues) return request.encode({});
   if (splitter.isIncomplete) throw UNEXPECTED_END;
-  return request.encode(yield* fieldsOfJson(value ?? body, request, ignoresUnknownEnums));
+  return request.encode(yield* parseJsonFields(value ?? body, request, ignoresUnknownEnums));
 }

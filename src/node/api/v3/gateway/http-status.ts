@@ -21,4 +21,4 @@ const STATUSES: Readonly<Record<Code, number>> = {
   [Code.unauthenticated]: 401,
 };
 
-export const httpStatusOf = (code: Code): number => STATUSES[code];
+export const grpcCodeToHttpStatus = (code: Code): number => STATUSES[code];

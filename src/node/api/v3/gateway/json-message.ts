@@ -17,7 +17,7 @@ import {
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS } from "#wire/proto/gen/descriptors.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { messageNamed } from "./message-json.ts";
+import { getMessageDescriptor } from "./message-json.ts";
 
 /** The limit on the nesting of messages. The binary decoder has the same limit (src/wire/proto/wire.ts). */
 const DEPTH_MAX = 600;
@@ -33,7 +33,7 @@ const VALUES_MIN = 1024;
 const VALUE_BYTES = 512;
 
 /** A splitter for requests of up to `jsonBytesMax` bytes. */
-export function requestSplitter(jsonBytesMax: number): JsonSplitter {
+export function createRequestSplitter(jsonBytesMax: number): JsonSplitter {
   return new JsonSplitter(Math.max(VALUES_MIN, Math.floor(jsonBytesMax / BYTES_PER_VALUE)));
 }
 
@@ -47,19 +47,20 @@ export type Fields = Readonly<Record<string, unknown>>;
  * @returns The fields of the message, keyed by the property names of its generated type.
  * @throws RpcError invalidArgument
  */
-export function fieldsOfJson(
+export function parseJsonFields(
   bytes: Uint8Array,
   descriptor: MessageDescriptor,
   ignoresUnknownEnums = false,
 ): Steps<Fields> {
   const { buffer, byteOffset, byteLength } = bytes;
-  return new JsonMessage(Buffer.from(buffer, byteOffset, byteLength).toString(), ignoresUnknownEnums).read(
-    descriptor,
-  );
+  return new JsonMessageReader(
+    Buffer.from(buffer, byteOffset, byteLength).toString(),
+    ignoresUnknownEnums,
+  ).read(descriptor);
 }
 
 /** Reads JSON token by token. `JSON.parse` would round 64-bit numbers, and build objects for unknown fields. */
-class JsonMessage {
+class JsonMessageReader {
   readonly #text: string;
   readonly #ignoresUnknownEnums: boolean;
   readonly #meter = new StepMeter();
@@ -72,19 +73,19 @@ class JsonMessage {
   }
 
   read(descriptor: MessageDescriptor): Steps<Fields> {
-    this.#space();
-    return this.#message(descriptor, 0);
+    this.#skipSpace();
+    return this.#readMessage(descriptor, 0);
   }
 
   /** Charges the meter for one value and for the text read since the last call. Returns true if it is time to yield. */
   #endsStep(): boolean {
     const length = this.#at - this.#meteredAt;
     this.#meteredAt = this.#at;
-    return this.#meter.ends(VALUE_BYTES + length);
+    return this.#meter.shouldYield(VALUE_BYTES + length);
   }
 
-  *#message({ byName }: MessageDescriptor, depth: number): Steps<Fields> {
-    if (depth === DEPTH_MAX) throw refused("exceeded max depth");
+  *#readMessage({ byName }: MessageDescriptor, depth: number): Steps<Fields> {
+    if (depth === DEPTH_MAX) throw invalidArgumentError("exceeded max depth");
     if (this.#isNull) {
       yield* this.#skip();
       return {};
@@ -94,46 +95,48 @@ class JsonMessage {
     const fields = new Map<string, readonly [property: string, value: unknown]>();
     while (this.#next("}")) {
       if (this.#endsStep()) yield;
-      const field = byName.get(textOf(this.#string()));
-      this.#space();
+      const field = byName.get(decodeString(this.#readString()));
+      this.#skipSpace();
       this.#at += 1;
-      this.#space();
+      this.#skipSpace();
       if (field === undefined || this.#isNull || this.#isIgnoredEnum(field)) yield* this.#skip();
       else
         fields.set(field.oneof ?? field.property, [
           field.property,
-          field.isRepeated === true ? yield* this.#list(field, depth) : yield* this.#value(field, depth),
+          field.isRepeated === true
+            ? yield* this.#readList(field, depth)
+            : yield* this.#readValue(field, depth),
         ]);
     }
     return Object.fromEntries(fields.values());
   }
 
-  *#list(field: FieldDescriptor, depth: number): Steps<unknown[]> {
+  *#readList(field: FieldDescriptor, depth: number): Steps<unknown[]> {
     this.#enter("[", "[]json.RawMessage");
     const list: unknown[] = [];
     while (this.#next("]")) {
       if (this.#endsStep()) yield;
       if (this.#isIgnoredEnum(field)) yield* this.#skip();
-      else list.push(yield* this.#value(field, depth));
+      else list.push(yield* this.#readValue(field, depth));
     }
     return list;
   }
 
-  *#value(field: FieldDescriptor, depth: number): Steps<unknown> {
-    if (field.kind !== "message") return scalarOf(this.#scalar(), field);
-    const descriptor = messageNamed(field.type);
-    return descriptor.create(yield* this.#message(descriptor, depth + 1));
+  *#readValue(field: FieldDescriptor, depth: number): Steps<unknown> {
+    if (field.kind !== "message") return parseScalar(this.#readScalar(), field);
+    const descriptor = getMessageDescriptor(field.type);
+    return descriptor.create(yield* this.#readMessage(descriptor, depth + 1));
   }
 
   /** Returns the source text of a scalar, or the opening bracket of an object or array. */
-  #scalar(): string {
+  #readScalar(): string {
     const first = this.#text.charAt(this.#at);
-    if (first === '"') return this.#string();
+    if (first === '"') return this.#readString();
     if (first === "{" || first === "[") return first;
     WORD.lastIndex = this.#at;
     const [raw = ""] = WORD.exec(this.#text) ?? [];
     this.#at += raw.length;
-    return validated(raw);
+    return validateJson(raw);
   }
 
   /** Skips a value of any depth without recursion. */
@@ -141,19 +144,19 @@ class JsonMessage {
     let depth = 0;
     do {
       if (this.#endsStep()) yield;
-      this.#space();
+      this.#skipSpace();
       const first = this.#text.charAt(this.#at);
       if (first === "{" || first === "[") depth += 1;
       else if (first === "}" || first === "]") depth -= 1;
       if ("{}[],:".includes(first)) this.#at += 1;
-      else this.#scalar();
+      else this.#readScalar();
     } while (depth > 0);
   }
 
   #isIgnoredEnum({ kind, type = "" }: FieldDescriptor): boolean {
     const start = this.#at;
     if (!this.#ignoresUnknownEnums || kind !== "enum" || this.#text[start] !== '"') return false;
-    const name = textOf(this.#string());
+    const name = decodeString(this.#readString());
     this.#at = start;
     return !Object.hasOwn(ENUMS[type] ?? {}, name);
   }
@@ -164,16 +167,16 @@ class JsonMessage {
 
   /** Consumes an opening bracket. @param goType The Go type that etcd decodes into, for the error message. */
   #enter(start: string, goType: string): void {
-    if (this.#text[this.#at] !== start) throw mismatch(this.#scalar(), goType);
+    if (this.#text[this.#at] !== start) throw typeMismatchError(this.#readScalar(), goType);
     this.#at += 1;
   }
 
   /** Advances to the next member or element. @returns False at the closing bracket. */
   #next(end: string): boolean {
-    this.#space();
+    this.#skipSpace();
     if (this.#text[this.#at] === ",") {
       this.#at += 1;
-      this.#space();
+      this.#skipSpace();
     }
     if (this.#text[this.#at] !== end) return true;
     this.#at += 1;
@@ -181,7 +184,7 @@ class JsonMessage {
   }
 
   /** Returns the source text of a string, including its quotes. */
-  #string(): string {
+  #readString(): string {
     const start = this.#at;
     let end = start;
     let slashes: number;
@@ -192,10 +195,10 @@ class JsonMessage {
     } while (slashes % 2 === 1);
     this.#at = end + 1;
     const raw = this.#text.slice(start, this.#at);
-    return raw.includes("\\") ? validated(raw) : raw;
+    return raw.includes("\\") ? validateJson(raw) : raw;
   }
 
-  #space(): void {
+  #skipSpace(): void {
     if (this.#text.charCodeAt(this.#at) > 0x20) return;
     SPACE.lastIndex = this.#at;
     if (SPACE.test(this.#text)) this.#at = SPACE.lastIndex;
@@ -207,7 +210,7 @@ const SPACE = /[ \t\r\n]+/y;
 const WORD = /[-+.\w]+/y;
 
 /** Decodes the source text of a string. */
-const textOf = (raw: string): string =>
+const decodeString = (raw: string): string =>
   raw.includes("\\") ? (JSON.parse(raw) as string).toWellFormed() : raw.slice(1, -1);
 
 /** The Go type names that appear in error messages. */
@@ -232,87 +235,90 @@ const RANGES = {
 } as const;
 
 /** Converts a JSON scalar to the field's type. @param raw The source text of the value. */
-function scalarOf(raw: string, field: FieldDescriptor): unknown {
+function parseScalar(raw: string, field: FieldDescriptor): unknown {
   const kind = field.kind === "message" ? "bytes" : field.kind;
   const isText = raw.startsWith('"');
   switch (kind) {
     case "bool":
-      if (!/^[tfn]/.test(raw)) throw mismatch(raw, GO_TYPES.bool);
+      if (!/^[tfn]/.test(raw)) throw typeMismatchError(raw, GO_TYPES.bool);
       return raw === "true";
     case "string":
     case "bytes": {
-      if (!isText && raw !== "null") throw mismatch(raw, GO_TYPES[kind]);
-      const text = isText ? textOf(raw) : "";
-      return kind === "string" ? text : bytesOfBase64(text);
+      if (!isText && raw !== "null") throw typeMismatchError(raw, GO_TYPES[kind]);
+      const text = isText ? decodeString(raw) : "";
+      return kind === "string" ? text : decodeBase64Field(text);
     }
     case "enum":
-      return isText ? numberOfName(raw, field.type) : Number(integerOf(raw, kind));
+      return isText ? parseEnumName(raw, field.type) : Number(parseInteger(raw, kind));
     case "int32":
     case "uint32":
-      return Number(integerOf(raw, kind));
+      return Number(parseInteger(raw, kind));
     default: {
-      const value = integerOf(raw, kind);
-      return field.isCount === true ? saturated(value) : value;
+      const value = parseInteger(raw, kind);
+      return field.isCount === true ? clampToSafeInteger(value) : value;
     }
   }
 }
 
-function numberOfName(raw: string, type = ""): number {
+function parseEnumName(raw: string, type = ""): number {
   const numbers = ENUMS[type] ?? {};
   const name = raw.slice(1, -1);
   const number = Object.hasOwn(numbers, name) ? numbers[name] : undefined;
   if (number === undefined)
-    throw refused(`unknown value ${JSON.stringify(truncate(raw, QUOTED_LENGTH_MAX))} for enum ${type}`);
+    throw invalidArgumentError(
+      `unknown value ${JSON.stringify(truncate(raw, QUOTED_LENGTH_MAX))} for enum ${type}`,
+    );
   return number;
 }
 
 /** Parses an integer and checks its range. The number may be in quotes. */
-function integerOf(raw: string, kind: keyof typeof RANGES): bigint {
-  if (raw.length > NUMBER_LENGTH_MAX) throw refused(NUMBER_TOO_LONG);
-  const json = raw.startsWith('"') ? validated(raw.slice(1, -1)).trim() : raw;
+function parseInteger(raw: string, kind: keyof typeof RANGES): bigint {
+  if (raw.length > NUMBER_LENGTH_MAX) throw invalidArgumentError(NUMBER_TOO_LONG);
+  const json = raw.startsWith('"') ? validateJson(raw.slice(1, -1)).trim() : raw;
   if (json === "null") return 0n;
-  if (!/^[-\d]/.test(json)) throw mismatch(json, GO_TYPES[kind]);
+  if (!/^[-\d]/.test(json)) throw typeMismatchError(json, GO_TYPES[kind]);
   const [min, max] = RANGES[kind];
   const value = /^-?\d+$/.test(json) ? BigInt(json) : undefined;
-  if (value === undefined || value < min || value > max) throw mismatch(json, GO_TYPES[kind], ` ${json}`);
+  if (value === undefined || value < min || value > max)
+    throw typeMismatchError(json, GO_TYPES[kind], ` ${json}`);
   return value;
 }
 
 /** Returns the text unchanged. @throws RpcError invalidArgument unless it is exactly one JSON value. */
-function validated(text: string): string {
+function validateJson(text: string): string {
   try {
     parseJson(text);
   } catch (error) {
-    if (error instanceof JsonError) throw refused(error.message);
+    if (error instanceof JsonError) throw invalidArgumentError(error.message);
     throw error;
   }
   return text;
 }
 
-function saturated(value: bigint): number {
+function clampToSafeInteger(value: bigint): number {
   const { MAX_SAFE_INTEGER: max, MIN_SAFE_INTEGER: min } = Number;
   return Math.max(min, Math.min(max, Number(value)));
 }
 
 /** Decodes base64 like Go, which ignores line breaks. */
-function bytesOfBase64(text: string): Uint8Array {
-  const fault = faultOfBase64(text);
-  if (fault !== undefined) throw refused(`illegal base64 data at input byte ${fault}`);
+function decodeBase64Field(text: string): Uint8Array {
+  const fault = findBase64Error(text);
+  if (fault !== undefined) throw invalidArgumentError(`illegal base64 data at input byte ${fault}`);
   return new Uint8Array(Buffer.from(text, "base64"));
 }
 
 /** Returns the position at which Go rejects the text, or undefined for valid base64. */
-function faultOfBase64(text: string): number | undefined {
-  const afterBreaks = (from: number): number => from + text.slice(from).search(/[^\r\n]|$/);
+function findBase64Error(text: string): number | undefined {
+  const skipLineBreaks = (from: number): number => from + text.slice(from).search(/[^\r\n]|$/);
   const end = /^[A-Za-z0-9+/\r\n]*/.exec(text)?.[0].length ?? 0;
   const partial = (end - countLineBreaks(text.slice(0, end))) % 4;
   if (end === text.length) return partial === 0 ? undefined : end - partial;
   if (text[end] !== "=" || partial < 2) return end;
-  let next = afterBreaks(end + 1);
+  let next = skipLineBreaks(end + 1);
   if (partial === 2) {
     if (next === text.length) return next;
     if (text[next] !== "=") return next - 1;
-    next = afterBreaks(next + 1);
+    next = skipLineBreaks(next + 1);
   }
   return next === text.length ? undefined : next;
 }
@@ -329,10 +335,10 @@ function countLineBreaks(text: string): number {
  * @param raw The source text of the value.
  * @param detail Text to append to the name of its JSON type.
  */
-function mismatch(raw: string, goType: string, detail = ""): RpcError {
+function typeMismatchError(raw: string, goType: string, detail = ""): RpcError {
   const jsonType =
     { "{": "object", "[": "array", '"': "string", t: "bool", f: "bool" }[raw.charAt(0)] ?? "number";
-  return refused(`json: cannot unmarshal ${jsonType}${detail} into Go value of type ${goType}`);
+  return invalidArgumentError(`json: cannot unmarshal ${jsonType}${detail} into Go value of type ${goType}`);
 }
 
-const refused = (message: string): RpcError => new RpcError(Code.invalidArgument, message);
+const invalidArgumentError = (message: string): RpcError => new RpcError(Code.invalidArgument, message);

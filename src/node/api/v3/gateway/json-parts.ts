@@ -1,7 +1,7 @@
 /** Writes the parts of one message to a body as a single JSON object. A list may continue from one part to the next. */
 import type { Writable } from "node:stream";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { messageJson } from "./message-json.ts";
+import { formatMessageJson } from "./message-json.ts";
 
 export class JsonParts {
   readonly #body: Writable;
@@ -24,17 +24,17 @@ export class JsonParts {
   write(part: Uint8Array): Promise<void> {
     return new Promise((resolve) => {
       this.#onRoom = resolve;
-      if (this.#body.write(Buffer.from(this.#textOf(part))) || this.#body.destroyed) resolve();
+      if (this.#body.write(Buffer.from(this.#formatPart(part))) || this.#body.destroyed) resolve();
     });
   }
 
   /** Writes the last part and ends the body. @param part Must not contain a list. */
   end(part: Uint8Array): void {
-    this.#body.end(`${this.#textOf(part)}}`);
+    this.#body.end(`${this.#formatPart(part)}}`);
   }
 
-  #textOf(part: Uint8Array): string {
-    const fields = messageJson(this.#descriptor.decode(part), this.#descriptor).slice(1, -1);
+  #formatPart(part: Uint8Array): string {
+    const fields = formatMessageJson(this.#descriptor.decode(part), this.#descriptor).slice(1, -1);
     const before = this.#openList;
     const list = /^"\w+":\[/.exec(fields)?.[0];
     const head = before === undefined ? this.#separator : "],";

@@ -5,12 +5,12 @@
 
 import type { Writable } from "node:stream";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { Account, Meter } from "#lib/limits/slow-client-budget.ts";
+import type { BudgetAccount, Meter } from "#lib/limits/slow-client-budget.ts";
 import { StepMeter } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { isShortMessage, jsonFragments, messageJson } from "./message-json.ts";
+import { formatMessageJson, generateJsonFragments, isShortMessage } from "./message-json.ts";
 
 /**
  * The fixed cost that a `StepMeter` is charged for each short message or field, in addition to the length of its text.
@@ -20,7 +20,7 @@ const FRAGMENT_BYTES = 2048;
 export interface JsonWriterOptions {
   readonly response: MessageDescriptor;
   readonly lane: Lane;
-  readonly account?: Account | undefined;
+  readonly account?: BudgetAccount | undefined;
   /** Called when writing may continue after `write` has returned false. */
   readonly onDrain?: () => void;
   readonly logger: Logger;
@@ -64,11 +64,11 @@ export class JsonWriter {
   write(message: Uint8Array, before = "", after = ""): boolean {
     const { response, account } = this.#options;
     if (this.#queue.length === 0 && isShortMessage(message))
-      return this.#body.write(before + messageJson(response.decode(message), response) + after);
+      return this.#body.write(before + formatMessageJson(response.decode(message), response) + after);
     this.#queuedBytes += message.length;
-    this.#queue.push(this.#pieces(message, before, after));
+    this.#queue.push(this.#generatePieces(message, before, after));
     if (this.#queue.length === 1) this.#continue();
-    this.#meter ??= account?.meter(() => this.#queuedBytes);
+    this.#meter ??= account?.addMeter(() => this.#queuedBytes);
     this.#meter?.update();
     return false;
   }
@@ -79,11 +79,15 @@ export class JsonWriter {
     if (this.#queue.length === 0) this.#end();
   }
 
-  *#pieces(message: Uint8Array, before: string, after: string): Generator<Buffer | string, void, void> {
+  *#generatePieces(
+    message: Uint8Array,
+    before: string,
+    after: string,
+  ): Generator<Buffer | string, void, void> {
     const meter = new StepMeter();
     let text = before;
-    for (const fragment of jsonFragments(message, this.#options.response)) {
-      if (meter.ends(FRAGMENT_BYTES + fragment.length)) {
+    for (const fragment of generateJsonFragments(message, this.#options.response)) {
+      if (meter.shouldYield(FRAGMENT_BYTES + fragment.length)) {
         yield Buffer.from(text);
         text = "";
       }
@@ -96,7 +100,7 @@ export class JsonWriter {
 
   #continue(): void {
     this.#isBlocked = false;
-    this.#options.lane.later(() => {
+    this.#options.lane.runLater(() => {
       try {
         this.#step();
       } catch (error) {

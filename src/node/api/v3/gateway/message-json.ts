@@ -5,41 +5,41 @@
  */
 
 import { must } from "#lib/assert.ts";
-import { goString } from "#lib/go/json.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import { http } from "#lib/node-http.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { ENUMS, MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import type { RpcError } from "#wire/proto/rpc-error.ts";
 import { Reader } from "#wire/proto/wire.ts";
-import { httpStatusOf } from "./http-status.ts";
+import { grpcCodeToHttpStatus } from "./http-status.ts";
 
 /** The response body of a failed unary call. */
-export function errorJson({ code, message }: RpcError): string {
-  const text = goString(message);
+export function formatErrorJson({ code, message }: RpcError): string {
+  const text = toGoJsonString(message);
   return message === "" ? `{"code":${code}}` : `{"error":${text},"code":${code},"message":${text}}`;
 }
 
 /** The last chunk of a failed stream. It has no trailing newline. */
-export function errorChunk({ code, message }: RpcError): string {
-  const status = httpStatusOf(code);
-  const text = message === "" ? "" : `"message":${goString(message)},`;
+export function formatErrorChunk({ code, message }: RpcError): string {
+  const status = grpcCodeToHttpStatus(code);
+  const text = message === "" ? "" : `"message":${toGoJsonString(message)},`;
   return `{"error":{"grpc_code":${code},"http_code":${status},${text}"http_status":"${http.STATUS_CODES[status]}"}}`;
 }
 
 /** Returns the descriptor of a message that the generated code refers to, by its full name. */
-export const messageNamed = (name = ""): MessageDescriptor =>
+export const getMessageDescriptor = (name = ""): MessageDescriptor =>
   must(MESSAGES[name], () => `no message ${name}`);
 
 /** Converts a message to JSON. @param message A value of the generated type, with its nested messages decoded. */
-export function messageJson(message: object, { fields }: MessageDescriptor): string {
+export function formatMessageJson(message: object, { fields }: MessageDescriptor): string {
   let text = "";
   for (const field of fields) {
     const value: unknown = Reflect.get(message, field.property);
     if (!isSet(value, field)) continue;
     text += `${text === "" ? "" : ","}"${field.name}":${
       Array.isArray(value)
-        ? `[${value.map((item: unknown) => valueText(item, field)).join(",")}]`
-        : valueText(value, field)
+        ? `[${value.map((item: unknown) => formatValue(item, field)).join(",")}]`
+        : formatValue(value, field)
     }`;
   }
   return `{${text}}`;
@@ -53,10 +53,10 @@ const BASE64_PART_BYTES = 3 * 16_384;
 export const isShortMessage = ({ length }: Uint8Array): boolean => length <= SHORT_MESSAGE_BYTES;
 
 /**
- * Like `messageJson`, but lazily, in short fragments and without decoding the whole message.
+ * Like `formatMessageJson`, but lazily, in short fragments and without decoding the whole message.
  * @param message Our own encoding of a response: its fields are in order, without defaults and without packed lists.
  */
-export function* jsonFragments(
+export function* generateJsonFragments(
   message: Uint8Array,
   descriptor: MessageDescriptor,
 ): Generator<string, void, void> {
@@ -71,15 +71,15 @@ export function* jsonFragments(
     open = field;
     if (field.kind === "message") {
       const nested = reader.bytes();
-      const type = messageNamed(field.type);
+      const type = getMessageDescriptor(field.type);
       const isShort = isShortMessage(nested);
-      yield isShort ? head + messageJson(type.decode(nested), type) : head;
-      if (!isShort) yield* jsonFragments(nested, type);
+      yield isShort ? head + formatMessageJson(type.decode(nested), type) : head;
+      if (!isShort) yield* generateJsonFragments(nested, type);
     } else if (field.kind === "bytes") {
       const bytes = reader.bytes();
       let text = `${head}"`;
       for (let at = 0; at < bytes.length; at += BASE64_PART_BYTES, text = "")
-        yield text + base64Of(bytes.subarray(at, at + BASE64_PART_BYTES));
+        yield text + toBase64(bytes.subarray(at, at + BASE64_PART_BYTES));
       yield `${text}"`;
     } else {
       reader.skip();
@@ -87,7 +87,7 @@ export function* jsonFragments(
         descriptor.decode(message.subarray(start, reader.position)),
         field.property,
       );
-      yield head + valueText(Array.isArray(value) ? value[0] : value, field);
+      yield head + formatValue(Array.isArray(value) ? value[0] : value, field);
     }
   }
   if (open === undefined) yield "{}";
@@ -102,7 +102,7 @@ function formatFieldHead(previous: FieldDescriptor | undefined, field: FieldDesc
   return previous.isRepeated === true ? `],${name}` : `,${name}`;
 }
 
-const base64Of = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
+const toBase64 = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
   Buffer.from(buffer, byteOffset, byteLength).toString("base64");
 
 function isSet(value: unknown, { oneof }: FieldDescriptor): boolean {
@@ -113,28 +113,28 @@ function isSet(value: unknown, { oneof }: FieldDescriptor): boolean {
   return value !== 0 && value !== 0n && value !== "" && value !== false;
 }
 
-function valueText(value: unknown, { kind, type = "" }: FieldDescriptor): string {
+function formatValue(value: unknown, { kind, type = "" }: FieldDescriptor): string {
   switch (kind) {
     case "message":
-      return messageJson(value as object, messageNamed(type));
+      return formatMessageJson(value as object, getMessageDescriptor(type));
     case "enum":
-      return enumText(
+      return formatEnum(
         value as number,
         must(ENUMS[type], () => `no enum ${type}`),
       );
     case "bytes":
-      return `"${base64Of(value as Uint8Array)}"`;
+      return `"${toBase64(value as Uint8Array)}"`;
     case "int64":
     case "uint64":
       return `"${String(value)}"`;
     case "string":
-      return goString(value as string);
+      return toGoJsonString(value as string);
     default:
       return JSON.stringify(value);
   }
 }
 
-function enumText(value: number, numbers: Readonly<Record<string, number>>): string {
+function formatEnum(value: number, numbers: Readonly<Record<string, number>>): string {
   const found = Object.entries(numbers).find(([, number]) => number === value);
   return found === undefined ? String(value) : `"${found[0]}"`;
 }

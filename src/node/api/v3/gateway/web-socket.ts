@@ -7,8 +7,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
-import { laneOf } from "#lib/limits/scheduler.ts";
-import { accountOf } from "#lib/limits/slow-client-budget.ts";
+import { getLane } from "#lib/limits/scheduler.ts";
+import { getBudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Upgrade } from "#wire/server/upgrade.ts";
 
@@ -43,12 +43,12 @@ export class WebSockets {
     // Ignore errors until the library has added its own listener. A `close` event follows every error.
     socket.on("error", () => undefined);
     this.#server ??= await openServer(this.#messageBytesMax);
-    this.#server.handleUpgrade(request, socket, head, (webSocket) => open(streamOf(webSocket, socket)));
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => open(createStream(webSocket, socket)));
   }
 }
 
-function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStream {
-  const lane = laneOf(socket);
+function createStream(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStream {
+  const lane = getLane(socket);
   let isFull = false;
   let isWaiting = false;
   // A `readable` listener stops the socket from flowing, so the library only gets the bytes that this function reads.
@@ -57,7 +57,7 @@ function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStr
       if (isFull) return;
       isWaiting = socket.readableLength > 0 && !lane.takeTurn();
       if (isWaiting)
-        lane.later(() => {
+        lane.runLater(() => {
           isWaiting = false;
           feed();
         });
@@ -86,7 +86,7 @@ function streamOf(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocketStr
       done(null);
     },
   });
-  accountOf(socket)?.meter(() => body.writableLength);
+  getBudgetAccount(socket)?.addMeter(() => body.writableLength);
   // The `close` event that follows ends the call.
   body.on("error", () => undefined);
   webSocket.on("message", (message: Buffer) => {
@@ -114,7 +114,7 @@ async function openServer(messageBytesMax: number): Promise<WebSocketServer> {
  * Returns the headers to use for the call. Browsers can only set the subprotocol and cookies, so the token comes from
  * one of those. etcd forwards it as `Bearer TOKEN` and then fails to recognize it.
  */
-export function headersOfWebSocket(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+export function getWebSocketCallHeaders(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   const { cookie = "", "sec-websocket-protocol": protocols = "" } = headers;
   const token =
     /(?:^|;)\s*token="?([^";]*)/.exec(cookie)?.[1] ?? /\bBearer\s*,\s*([^\s,]+)/.exec(protocols)?.[1];

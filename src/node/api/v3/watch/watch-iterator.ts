@@ -2,7 +2,7 @@
 
 import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
-import type { Call } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#wire/grpc/service.ts";
 import type { Event } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
@@ -22,7 +22,7 @@ export type WatchRange = Pick<WatchOptions, "key" | "rangeEnd" | "startRevision"
 export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #node: V3NodePort;
   readonly #streams: OpenStreams;
-  readonly #call: Call;
+  readonly #call: ServerCall;
   readonly #watch: Watch;
   /** The unread batch. The hub holds back further batches until it is taken. */
   #batch: WatchBatch | undefined = undefined;
@@ -32,7 +32,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #onAbort = (): void => this.fail(this.#call.signal.reason as RpcError);
 
   /** @param call Cancelling this call ends the watch. */
-  constructor({ node, streams }: V3Context, call: Call, range: WatchRange) {
+  constructor({ node, streams }: V3Context, call: ServerCall, range: WatchRange) {
     this.#node = node;
     this.#streams = streams;
     this.#call = call;
@@ -46,12 +46,12 @@ export class WatchIterator implements WatchReceiver, OpenStream {
     return this.#batch === undefined;
   }
 
-  events(_watch: Watch, batch: WatchBatch): void {
+  onEvents(_watch: Watch, batch: WatchBatch): void {
     this.#batch = batch;
     this.#wake?.();
   }
 
-  compacted(): void {
+  onCompacted(): void {
     this.fail(RPC_ERRORS.compacted);
   }
 

@@ -5,23 +5,23 @@ import { type ResponseHeader, WATCH_RESPONSE, writeWatchResponse } from "#wire/p
 import { emptyWriter } from "#wire/proto/wire.ts";
 
 /** Returns one message with all events of a batch. */
-export function eventsResponse(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
-  return withFields(header, watchId, false, [batch.fields]);
+export function encodeEventsResponse(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
+  return encodeWithFields(header, watchId, false, [batch.fields]);
 }
 
 /**
  * Splits events into several messages. All except the last are marked as fragments.
  * @param bytesMax Messages are smaller than this, unless they hold a single event.
  */
-export function eventsFragments(
+export function encodeEventFragments(
   header: ResponseHeader,
   watchId: number,
   batch: WatchBatch,
   bytesMax: number,
 ): readonly Uint8Array[] {
-  const whole = eventsResponse(header, watchId, batch);
+  const whole = encodeEventsResponse(header, watchId, batch);
   if (whole.length < bytesMax || batch.events.length < 2) return [whole];
-  const headBytes = withFields(header, watchId, true, []).length;
+  const headBytes = encodeWithFields(header, watchId, true, []).length;
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];
   let bytes = headBytes;
@@ -35,10 +35,10 @@ export function eventsFragments(
     bytes += field.length;
   }
   parts.push(part);
-  return parts.map((fields, at) => withFields(header, watchId, at < parts.length - 1, fields));
+  return parts.map((fields, at) => encodeWithFields(header, watchId, at < parts.length - 1, fields));
 }
 
-function withFields(
+function encodeWithFields(
   header: ResponseHeader,
   watchId: number,
   fragment: boolean,

@@ -4,12 +4,13 @@
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
 
-import { latin1Of } from "#lib/bytes/latin1.ts";
-import { timerMs } from "#lib/timer-ms.ts";
-import type { Caller } from "#node/state/auth/caller.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
+import type { AuthCaller } from "#node/state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { statusOfError } from "#wire/grpc/status-of-error.ts";
+import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
+import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";
 import {
   encodeWatchResponse,
   FilterType,
@@ -18,12 +19,11 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { goErrorText } from "#wire/proto/go-error-text.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "../call-checks.ts";
 import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
 import type { OpenStream } from "../open-streams.ts";
-import { eventsFragments, eventsResponse } from "./watch-responses.ts";
+import { encodeEventFragments, encodeEventsResponse } from "./watch-responses.ts";
 
 /** The watch id that asks the server to assign one. */
 const AUTO_ID = 0;
@@ -36,7 +36,7 @@ const NO_WATCH_ID = -1;
 /** The limit on the estimated memory of all watches on a member, enough for about a million. More are rejected. */
 const ALL_BYTES_MAX = 2 ** 30;
 /** A stream may use this much for watches even when the member has reached its limit. */
-const FAIR_BYTES = 4096;
+const STREAM_ALLOWANCE_BYTES = 4096;
 /** The estimated bytes for one watch, without its keys. */
 const WATCH_BYTES = 1024;
 
@@ -89,8 +89,10 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const stream = this.#stream;
     this.#context.watchUsage.streams += 1;
     this.#context.streams.add(this, needsLeader(stream.call));
-    stream.onMessage((request) => this.#context.timers.watch("control", () => this.#request(request)));
-    stream.onDrain(() => this.#drained());
+    stream.onMessage((request) =>
+      this.#context.timers.timeWatch("control", () => this.#handleRequest(request)),
+    );
+    stream.onDrain(() => this.#onDrain());
     stream.call.onCancel(() => this.#close());
   }
 
@@ -106,16 +108,16 @@ export class WatchStream implements WatchReceiver, OpenStream {
   /**
    * Sends a batch of events. It never throws, because the store calls it and an exception there would stop the node.
    */
-  events(watch: Watch, batch: WatchBatch): void {
+  onEvents(watch: Watch, batch: WatchBatch): void {
     try {
-      this.#context.timers.watch("events", () => this.#sendEvents(watch, batch), batch.events.length);
+      this.#context.timers.timeWatch("events", () => this.#sendEvents(watch, batch), batch.events.length);
     } catch (error) {
       this.#failWith(error);
     }
   }
 
   #failWith(error: unknown): void {
-    this.fail(statusOfError(this.#context.logger, this.#stream.call.path, error));
+    this.fail(toRpcStatus(this.#context.logger, this.#stream.call.path, error));
   }
 
   #sendEvents(watch: Watch, batch: WatchBatch): void {
@@ -124,13 +126,13 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const header = this.#context.headers.at(batch.revision);
     if (open.isFragmented) {
       const bytesMax = this.#context.maxRequestBytes + GRPC_OVERHEAD_BYTES;
-      for (const part of eventsFragments(header, open.id, batch, bytesMax)) this.#send(part);
-    } else this.#send(eventsResponse(header, open.id, batch));
+      for (const part of encodeEventFragments(header, open.id, batch, bytesMax)) this.#send(part);
+    } else this.#send(encodeEventsResponse(header, open.id, batch));
     if (open.isQuiet !== undefined) open.isQuiet = false;
     this.#context.watchUsage.events += batch.events.length;
   }
 
-  compacted(watch: Watch, compactRevision: number): void {
+  onCompacted(watch: Watch, compactRevision: number): void {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
     open.isCompacted = true;
@@ -142,7 +144,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#close();
   }
 
-  #request({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
+  #handleRequest({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
     if (createRequest !== undefined) this.#create(createRequest);
     else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
     else if (progressRequest !== undefined) this.#sendStreamProgress();
@@ -150,22 +152,22 @@ export class WatchStream implements WatchReceiver, OpenStream {
 
   #create(request: WatchCreateRequest): void {
     if (request.startRevision < 0) {
-      this.#refuseWith(RPC_ERRORS.compacted.message);
+      this.#rejectWatch(RPC_ERRORS.compacted.message);
       return;
     }
     try {
-      const caller = this.#context.authenticator.callerOf(this.#stream.call);
+      const caller = this.#context.authenticator.identifyCaller(this.#stream.call);
       if (caller instanceof Promise) this.#createLater(request, caller);
       else this.#createAs(request, caller);
     } catch (error) {
-      this.#refuse(error);
+      this.#rejectForAuth(error);
     }
   }
 
-  #createLater(request: WatchCreateRequest, pendingCaller: Promise<Caller>): void {
+  #createLater(request: WatchCreateRequest, pendingCaller: Promise<AuthCaller>): void {
     this.#isChecking = true;
     this.#applyBackpressure();
-    const settled = (then: () => void): void => {
+    const settle = (then: () => void): void => {
       this.#isChecking = false;
       if (this.#isClosed) return;
       then();
@@ -173,25 +175,25 @@ export class WatchStream implements WatchReceiver, OpenStream {
     };
     pendingCaller
       .then(
-        (caller) => settled(() => this.#createAs(request, caller)),
-        (error: unknown) => settled(() => this.#refuse(error)),
+        (caller) => settle(() => this.#createAs(request, caller)),
+        (error: unknown) => settle(() => this.#rejectForAuth(error)),
       )
       .catch((error: unknown) => this.#failWith(error));
   }
 
-  #createAs(request: WatchCreateRequest, caller: Caller): void {
+  #createAs(request: WatchCreateRequest, caller: AuthCaller): void {
     const { node } = this.#context;
     const key = request.key.length === 0 ? SMALLEST_KEY : request.key;
     try {
       node.machine.auth.checkRead(caller, key, request.rangeEnd);
     } catch (error) {
-      this.#refuse(error);
+      this.#rejectForAuth(error);
       return;
     }
-    const range = { key: latin1Of(key), rangeEnd: latin1Of(request.rangeEnd) };
+    const range = { key: decodeLatin1(key), rangeEnd: decodeLatin1(request.rangeEnd) };
     if (range.rangeEnd !== "" && range.rangeEnd !== "\0" && range.rangeEnd <= range.key)
-      this.#refuseWith(EMPTY_RANGE);
-    else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId)) this.#refuseWith(DUPLICATE_ID);
+      this.#rejectWatch(EMPTY_RANGE);
+    else if (request.watchId !== AUTO_ID && this.#byId.has(request.watchId)) this.#rejectWatch(DUPLICATE_ID);
     else this.#open(request, range);
   }
 
@@ -199,11 +201,11 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const { node, watchUsage, watchBytesMax = ALL_BYTES_MAX } = this.#context;
     const { startRevision } = request;
     const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
-    if (watchUsage.bytes + bytes > watchBytesMax && this.#bytes + bytes > FAIR_BYTES) {
-      this.#refuseWith(TOO_MANY);
+    if (watchUsage.bytes + bytes > watchBytesMax && this.#bytes + bytes > STREAM_ALLOWANCE_BYTES) {
+      this.#rejectWatch(TOO_MANY);
       return;
     }
-    this.#count(bytes);
+    this.#addUsage(bytes);
     const watch = node.watches.watch(
       {
         ...range,
@@ -214,7 +216,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
       },
       this,
     );
-    const id = request.watchId === AUTO_ID ? this.#freeId() : request.watchId;
+    const id = request.watchId === AUTO_ID ? this.#allocateId() : request.watchId;
     const isQuiet = request.progressNotify ? true : undefined;
     const open = {
       id,
@@ -231,12 +233,12 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#respond({ watchId: id, created: true });
   }
 
-  #count(bytes: number): void {
+  #addUsage(bytes: number): void {
     this.#bytes += bytes;
     this.#context.watchUsage.bytes += bytes;
   }
 
-  #freeId(): number {
+  #allocateId(): number {
     while (this.#byId.has(this.#nextId)) this.#nextId += 1;
     const id = this.#nextId;
     this.#nextId += 1;
@@ -244,17 +246,17 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   /** Reports an RpcError to the client, and rethrows any other error. */
-  #refuse(error: unknown): void {
+  #rejectForAuth(error: unknown): void {
     if (!(error instanceof RpcError)) throw error;
     const reported = REPORTED_ERRORS.includes(error) ? error : RPC_ERRORS.permissionDenied;
-    this.#refuseWith(goErrorText(reported));
+    this.#rejectWatch(formatGoRpcError(reported));
   }
 
   /** Cancels a watch. An unknown id gets no response. */
   #cancel(id: number): void {
     const open = this.#byId.get(id);
     if (open === undefined) return;
-    this.#count(-open.bytes);
+    this.#addUsage(-open.bytes);
     this.#byId.delete(id);
     this.#byWatch.delete(open.watch);
     if (!open.isCompacted) this.#context.node.watches.cancel(open.watch);
@@ -280,9 +282,9 @@ export class WatchStream implements WatchReceiver, OpenStream {
     if (this.#progressTimer !== undefined) return;
     const { watchProgressMs, timers } = this.#context;
     // Jitter spreads the notifications of streams that reconnected at the same time.
-    const everyMs = timerMs(Math.max(watchProgressMs, PROGRESS_MS_MIN) * (1 + Math.random() / 10));
+    const everyMs = clampTimerMs(Math.max(watchProgressMs, PROGRESS_MS_MIN) * (1 + Math.random() / 10));
     this.#progressTimer = setInterval(
-      () => timers.watch("progress", () => this.#sendWatchProgress()),
+      () => timers.timeWatch("progress", () => this.#sendWatchProgress()),
       everyMs,
     );
     this.#progressTimer.unref();
@@ -297,13 +299,13 @@ export class WatchStream implements WatchReceiver, OpenStream {
     }
   }
 
-  #refuseWith(cancelReason: string): void {
+  #rejectWatch(cancelReason: string): void {
     this.#respond({ watchId: NO_WATCH_ID, created: true, canceled: true, cancelReason });
   }
 
   /** Sends a response without events. With only an ID, it is a progress notification. */
   #respond(fields: Partial<WatchResponse>): void {
-    this.#send(encodeWatchResponse({ ...WATCH_RESPONSE, header: this.#context.headers.filled(), ...fields }));
+    this.#send(encodeWatchResponse({ ...WATCH_RESPONSE, header: this.#context.headers.fill(), ...fields }));
   }
 
   #send(response: Uint8Array): void {
@@ -312,7 +314,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#applyBackpressure();
   }
 
-  #drained(): void {
+  #onDrain(): void {
     if (this.#isClosed) return;
     this.#isReading = true;
     this.#lacksRoom = false;
@@ -332,7 +334,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     clearInterval(this.#progressTimer);
     for (const { watch, isCompacted } of this.#byId.values())
       if (!isCompacted) this.#context.node.watches.cancel(watch);
-    this.#count(-this.#bytes);
+    this.#addUsage(-this.#bytes);
     this.#byId.clear();
     this.#byWatch.clear();
     this.#context.watchUsage.streams -= 1;

@@ -12,7 +12,7 @@ const put = (url: string, path: string, body?: unknown): Promise<Response> =>
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
 
-const valueOf = (node: OneMemberNode, path: string): string | undefined => {
+const readValue = (node: OneMemberNode, path: string): string | undefined => {
   const found = node.store.get(path, false, false, 0n);
   return found instanceof V2Error ? undefined : found.node.value;
 };
@@ -32,8 +32,8 @@ test("v2 auth changes propose the same Raft requests as etcd", async () => {
     "PUT /2/roles/r",
     "DELETE /2/roles/r",
   ]);
-  expect(valueOf(node, "/2/enabled")).toBe("false");
-  expect(valueOf(node, "/2/users/bob")).toMatch(
+  expect(readValue(node, "/2/enabled")).toBe("false");
+  expect(readValue(node, "/2/users/bob")).toMatch(
     /^\{"user":"bob","password":"\$2a\$10\$.{53}","roles":null\}$/,
   );
 });
@@ -41,7 +41,7 @@ test("v2 auth changes propose the same Raft requests as etcd", async () => {
 test("a v2 role is stored in etcd's JSON format", async () => {
   const { url, node } = await serveApi();
   await put(url, "roles/r", { role: "r", permissions: { kv: { read: ["/<a>"] } } });
-  expect(valueOf(node, "/2/roles/r")).toBe(
+  expect(readValue(node, "/2/roles/r")).toBe(
     '{"role":"r","permissions":{"kv":{"read":["/\\u003ca\\u003e"],"write":null}}}',
   );
 });
@@ -55,10 +55,10 @@ test("a v2 user stored in etcd's format can log in", async () => {
   node.store.create("/2/users/root", false, root, false, forever, 0n);
   node.store.create("/2/enabled", false, "true", false, forever, 0n);
   const { url } = await serveApi({}, node);
-  const as = (password: string): Promise<Response> =>
+  const listUsersWith = (password: string): Promise<Response> =>
     fetch(`${url}/v2/auth/users`, { headers: { Authorization: `Basic ${btoa(`root:${password}`)}` } });
-  expect((await as("r")).status).toBe(200);
-  expect((await as("x")).status).toBe(401);
+  expect((await listUsersWith("r")).status).toBe(200);
+  expect((await listUsersWith("x")).status).toBe(401);
 });
 
 test("a failed v2 auth proposal answers 500 and is logged", async () => {

@@ -36,7 +36,7 @@ function from(names: readonly string[], authorization = "", method = "GET"): Api
     query: "",
     header: (name) => (name === "authorization" ? authorization : ""),
     readBody: () => undefined,
-    certificateNames: () => names,
+    getCertificateNames: () => names,
   };
 }
 

@@ -16,7 +16,7 @@
 import { request } from "node:http";
 import { maskJsonSyntaxErrors } from "#test/node/api/support/json-errors.ts";
 
-export interface Place {
+export interface TranscriptTarget {
   readonly port: number;
   /** These values are shown as `$CLUSTER`, `$MEMBER`, `$PEER` and `$CLIENT`. */
   readonly clusterId: string;
@@ -27,7 +27,7 @@ export interface Place {
   readonly masks?: readonly (readonly [RegExp, string])[];
 }
 
-interface Ask {
+interface TranscriptRequest {
   readonly method: string;
   readonly target: string;
   readonly headers: readonly (readonly [string, string])[];
@@ -48,7 +48,7 @@ const LEFT_OUT = [
 ];
 
 /** Sends a transcript's requests, and returns the transcript with the actual responses. */
-export async function replay(transcript: string, place: Place): Promise<string> {
+export async function replay(transcript: string, server: TranscriptTarget): Promise<string> {
   const lines: string[] = [];
   const tokens: string[] = [];
   const given = transcript.split("\n");
@@ -58,14 +58,19 @@ export async function replay(transcript: string, place: Place): Promise<string> 
     if (!line.startsWith("> ")) continue;
     const extra: string[] = [];
     while (given[at + 1]?.startsWith("| ") === true) extra.push(given[++at] ?? "");
-    const ask = parse(line, extra, place, tokens.at(-1) ?? "");
-    lines.push(line, ...extra, await answerTo(ask, place, tokens), "");
+    const step = parse(line, extra, server, tokens.at(-1) ?? "");
+    lines.push(line, ...extra, await sendRequest(step, server, tokens), "");
   }
   return `${lines.join("\n").trimEnd()}\n`;
 }
 
-function parse(line: string, extra: readonly string[], place: Place, token: string): Ask {
-  const filled = line.replaceAll("$MEMBER", place.memberId).replaceAll("\\n", "\n");
+function parse(
+  line: string,
+  extra: readonly string[],
+  server: TranscriptTarget,
+  token: string,
+): TranscriptRequest {
+  const filled = line.replaceAll("$MEMBER", server.memberId).replaceAll("\\n", "\n");
   const [, method = "", target = "", body] = /^> (\S+) (\S+)(?: (.*))?$/s.exec(filled) ?? [];
   const headers = extra.map((each): [string, string] => {
     const [, name = "", value = ""] = /^\| ([^:]+): ?(.*)$/.exec(each) ?? [];
@@ -82,17 +87,17 @@ function parse(line: string, extra: readonly string[], place: Place, token: stri
  * Sends one request, and returns its response as text.
  * @param tokens The auth tokens issued so far. Any token in this response is appended.
  */
-function answerTo(ask: Ask, place: Place, tokens: string[]): Promise<string> {
+function sendRequest(step: TranscriptRequest, server: TranscriptTarget, tokens: string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
       {
-        port: place.port,
+        port: server.port,
         host: "127.0.0.1",
-        method: ask.method,
-        path: ask.target,
+        method: step.method,
+        path: step.target,
         headers: {
-          ...Object.fromEntries(ask.headers),
-          ...(ask.body === undefined ? {} : { "Content-Length": Buffer.byteLength(ask.body) }),
+          ...Object.fromEntries(step.headers),
+          ...(step.body === undefined ? {} : { "Content-Length": Buffer.byteLength(step.body) }),
         },
         agent: false,
       },
@@ -101,7 +106,7 @@ function answerTo(ask: Ask, place: Place, tokens: string[]): Promise<string> {
         incoming.setEncoding("utf8");
         incoming.on("data", (chunk: string) => {
           text += chunk;
-          if (text.split("\n").length <= ask.lines) return;
+          if (text.split("\n").length <= step.lines) return;
           incoming.removeAllListeners();
           incoming.on("error", () => undefined);
           done();
@@ -118,19 +123,22 @@ function answerTo(ask: Ask, place: Place, tokens: string[]): Promise<string> {
           const head = [`${incoming.statusCode} ${incoming.statusMessage}`, ...headers.toSorted()].join("\n");
           const [, token] = /"token":"([^"]+)"/.exec(text) ?? [];
           if (token !== undefined) tokens.push(token);
-          const shown = masked(token === undefined ? text : text.replaceAll(token, "$TOKEN"), place);
+          const shown = maskResponse(token === undefined ? text : text.replaceAll(token, "$TOKEN"), server);
           const length = shown === text ? head : head.replace(/^Content-Length: .*$/m, "Content-Length: N");
-          resolve(masked(shown === "" ? head : `${length}\n\n${shown.replace(/\n$/, "")}`, place));
+          resolve(maskResponse(shown === "" ? head : `${length}\n\n${shown.replace(/\n$/, "")}`, server));
         };
         incoming.on("end", done);
       },
     );
     outgoing.on("error", reject);
-    outgoing.end(ask.body);
+    outgoing.end(step.body);
   });
 }
 
-function masked(text: string, { clusterId, memberId, peerUrl, clientUrl, masks = [] }: Place): string {
+function maskResponse(
+  text: string,
+  { clusterId, memberId, peerUrl, clientUrl, masks = [] }: TranscriptTarget,
+): string {
   return masks
     .reduce((rest, [pattern, shown]) => rest.replaceAll(pattern, shown), maskJsonSyntaxErrors(text))
     .replaceAll(clusterId, "$CLUSTER")

@@ -5,27 +5,34 @@ import { runToEnd } from "#lib/limits/steps.ts";
 import { decodeLeaderResponse, encodeLeaderRequest, type LeaderKey } from "#wire/proto/gen/election.ts";
 import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ask, openServerStream, refusalOf, TestCall, type TestStream, turns } from "../support/calls.ts";
+import {
+  callUnary,
+  describeRejection,
+  openServerStream,
+  TestCall,
+  type TestStream,
+  waitTurns,
+} from "../support/calls.ts";
 import { CAMPAIGN, DELETE, GRANT, LEADER, OBSERVE, PROCLAIM, RESIGN } from "../support/methods.ts";
-import { bytes, callOf, enableAuth, type Opened, openApi, text, valueOf } from "../support/open.ts";
+import { bytes, enableAuth, getValue, logIn, type Opened, openApi, text } from "../support/open.ts";
 
 const name = bytes("e");
 
 async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
   const opened = openApi();
-  for (const id of ids) await ask(opened.api, GRANT, { id, ttl: 100 });
+  for (const id of ids) await callUnary(opened.api, GRANT, { id, ttl: 100 });
   return opened;
 }
 
 async function campaign({ api }: Opened, lease: bigint, value: string, call?: TestCall): Promise<LeaderKey> {
-  const { leader } = await ask(api, CAMPAIGN, { name, lease, value: bytes(value) }, call);
+  const { leader } = await callUnary(api, CAMPAIGN, { name, lease, value: bytes(value) }, call);
   if (leader === undefined) throw new Error("no leader");
   return leader;
 }
 
 /** Returns the leader as `KEY=VALUE`. */
-async function leaderOf({ api }: Opened): Promise<string> {
-  const { kv } = await ask(api, LEADER, { name });
+async function readLeader({ api }: Opened): Promise<string> {
+  const { kv } = await callUnary(api, LEADER, { name });
   if (kv === undefined || "encoded" in kv) throw new Error("no leader");
   return `${text(kv.key)}=${text(kv.value)}`;
 }
@@ -33,57 +40,57 @@ async function leaderOf({ api }: Opened): Promise<string> {
 test("an election's leader can proclaim and resign, and the next candidate then leads", async () => {
   const opened = await openLeases(10n, 11n);
   const { api } = opened;
-  expect(await refusalOf(ask(api, LEADER, { name }))).toBe("2 election: no leader");
+  expect(await describeRejection(callUnary(api, LEADER, { name }))).toBe("2 election: no leader");
   const first = await campaign(opened, 10n, "1");
   expect(first).toEqual({ name, key: bytes("e/a"), rev: 2, lease: 10n });
   const second = campaign(opened, 11n, "2");
-  await turns(10);
-  expect(await leaderOf(opened)).toBe("e/a=1");
-  await ask(api, PROCLAIM, { leader: first, value: bytes("1b") });
-  expect(await leaderOf(opened)).toBe("e/a=1b");
-  await ask(api, RESIGN, { leader: first });
+  await waitTurns(10);
+  expect(await readLeader(opened)).toBe("e/a=1");
+  await callUnary(api, PROCLAIM, { leader: first, value: bytes("1b") });
+  expect(await readLeader(opened)).toBe("e/a=1b");
+  await callUnary(api, RESIGN, { leader: first });
   expect((await second).rev).toBe(3);
-  expect(await leaderOf(opened)).toBe("e/b=2");
-  expect(await refusalOf(ask(api, PROCLAIM, { leader: first, value: bytes("x") }))).toBe(
+  expect(await readLeader(opened)).toBe("e/b=2");
+  expect(await describeRejection(callUnary(api, PROCLAIM, { leader: first, value: bytes("x") }))).toBe(
     "2 election: not leader",
   );
   // Resigning a second time changes nothing.
-  expect((await ask(api, RESIGN, { leader: first })).header?.revision).toBe(5);
+  expect((await callUnary(api, RESIGN, { leader: first })).header?.revision).toBe(5);
 });
 
 test("a second campaign with the same lease proclaims the new value", async () => {
   const opened = await openLeases(10n);
   const first = await campaign(opened, 10n, "1");
   expect(await campaign(opened, 10n, "2")).toEqual(first);
-  expect(await leaderOf(opened)).toBe("e/a=2");
+  expect(await readLeader(opened)).toBe("e/a=2");
 });
 
 test("a candidate that cancels its campaign is removed from the election", async () => {
   const opened = await openLeases(10n, 11n);
   await campaign(opened, 10n, "1");
   const call = new TestCall(CAMPAIGN.path);
-  const waiting = refusalOf(campaign(opened, 11n, "2", call));
+  const waiting = describeRejection(campaign(opened, 11n, "2", call));
   await expect.poll(() => opened.node.watches.watchCount).toBe(1);
   call.cancel();
   expect(await waiting).toBe("1 context canceled");
-  await expect.poll(() => valueOf(opened.api, "e/b")).toBeUndefined();
+  await expect.poll(() => getValue(opened.api, "e/b")).toBeUndefined();
 });
 
 test("Proclaim and Resign require a leader key, and Proclaim requires an existing lease", async () => {
   const opened = await openLeases(10n);
   const { api } = opened;
   const missing = '2 "leader" field must be provided';
-  expect(await refusalOf(ask(api, PROCLAIM, { leader: undefined, value: name }))).toBe(missing);
-  expect(await refusalOf(ask(api, RESIGN, { leader: undefined }))).toBe(missing);
+  expect(await describeRejection(callUnary(api, PROCLAIM, { leader: undefined, value: name }))).toBe(missing);
+  expect(await describeRejection(callUnary(api, RESIGN, { leader: undefined }))).toBe(missing);
   const leader = { ...(await campaign(opened, 10n, "1")), lease: 77n };
-  expect(await refusalOf(ask(api, PROCLAIM, { leader, value: name }))).toBe(
+  expect(await describeRejection(callUnary(api, PROCLAIM, { leader, value: name }))).toBe(
     "2 etcdserver: requested lease not found",
   );
 });
 
-const said = (stream: TestStream): readonly string[] =>
-  stream.written.splice(0).map((answer) => {
-    const { header, kv } = decodeLeaderResponse(answer);
+const takeResponses = (stream: TestStream): readonly string[] =>
+  stream.written.splice(0).map((response) => {
+    const { header, kv } = decodeLeaderResponse(response);
     if (kv === undefined || "encoded" in kv) throw new Error("no leader");
     return `${text(kv.key)}=${text(kv.value)}@${header?.revision}`;
   });
@@ -91,10 +98,10 @@ const said = (stream: TestStream): readonly string[] =>
 /** Lets pending work finish, including the delivery of past events by the watch hub. */
 async function settle({ node }: Opened): Promise<void> {
   for (let i = 0; i < 5; i += 1) {
-    await turns();
+    await waitTurns();
     runToEnd(node.watches.catchUp());
   }
-  await turns();
+  await waitTurns();
 }
 
 test("an observer gets the leader at once, and then every change", async () => {
@@ -102,21 +109,21 @@ test("an observer gets the leader at once, and then every change", async () => {
   const { api, node } = opened;
   const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
   await settle(opened);
-  expect(said(stream)).toEqual([]);
+  expect(takeResponses(stream)).toEqual([]);
   const first = await campaign(opened, 10n, "1");
   await settle(opened);
-  expect(said(stream)).toEqual(["e/a=1@2"]);
-  await ask(api, PROCLAIM, { leader: first, value: bytes("1b") });
+  expect(takeResponses(stream)).toEqual(["e/a=1@2"]);
+  await callUnary(api, PROCLAIM, { leader: first, value: bytes("1b") });
   await settle(opened);
   const second = campaign(opened, 11n, "2");
   await settle(opened);
-  await ask(api, RESIGN, { leader: first });
+  await callUnary(api, RESIGN, { leader: first });
   await second;
   await settle(opened);
-  expect(said(stream)).toEqual(["e/a=1b@3", "e/b=2@5"]);
+  expect(takeResponses(stream)).toEqual(["e/a=1b@3", "e/b=2@5"]);
   const late = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
   await settle(opened);
-  expect(said(late)).toEqual(["e/b=2@5"]);
+  expect(takeResponses(late)).toEqual(["e/b=2@5"]);
   stream.call.cancel();
   api.close();
   await settle(opened);
@@ -130,11 +137,11 @@ test("an election observer does not leak listeners as leaders change", async () 
   for (const value of ["1", "2", "3"]) {
     const leader = await campaign(opened, 10n, value);
     await settle(opened);
-    await ask(opened.api, RESIGN, { leader });
+    await callUnary(opened.api, RESIGN, { leader });
     await settle(opened);
     counts.push(stream.call.listenerCount);
   }
-  expect(said(stream)).toHaveLength(3);
+  expect(takeResponses(stream)).toHaveLength(3);
   expect(new Set(counts).size).toBe(1);
 });
 
@@ -144,12 +151,12 @@ test("a slow observer gets its updates later", async () => {
   const leader = await campaign(opened, 10n, "1");
   const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
   stream.room = 1;
-  for (const value of ["2", "3"]) await ask(api, PROCLAIM, { leader, value: bytes(value) });
+  for (const value of ["2", "3"]) await callUnary(api, PROCLAIM, { leader, value: bytes(value) });
   await settle(opened);
   expect(stream.written.length).toBe(1);
   stream.drain();
   await settle(opened);
-  expect(said(stream).at(-1)).toBe("e/a=3@4");
+  expect(takeResponses(stream).at(-1)).toBe("e/a=3@4");
 });
 
 test("an election observer that requires a Raft leader ends without one, and leaves no watch", async () => {
@@ -169,10 +176,10 @@ test("an observer without permission gets an empty stream, as from etcd", async 
   const opened = await openLeases(10n);
   const { api } = opened;
   await enableAuth(api);
-  const alice = await callOf(api, "alice", "a");
+  const alice = await logIn(api, "alice", "a");
   const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }), alice());
   await expect.poll(() => stream.status).toBe("ok");
   expect(stream.written).toEqual([]);
   const deletion = newDeleteRangeRequest({ key: bytes("a") });
-  expect((await ask(api, DELETE, deletion, alice())).deleted).toBe(0);
+  expect((await callUnary(api, DELETE, deletion, alice())).deleted).toBe(0);
 });

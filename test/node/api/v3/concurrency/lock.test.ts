@@ -4,13 +4,13 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { ask, refusalOf, TestCall, turns } from "../support/calls.ts";
+import { callUnary, describeRejection, TestCall, waitTurns } from "../support/calls.ts";
 import { GRANT, LOCK, PUT, REVOKE, UNLOCK } from "../support/methods.ts";
-import { bytes, callOf, enableAuth, type Opened, openApi, text, valueOf } from "../support/open.ts";
+import { bytes, enableAuth, getValue, logIn, type Opened, openApi, text } from "../support/open.ts";
 
 async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
   const opened = openApi();
-  for (const id of ids) await ask(opened.api, GRANT, { id, ttl: 100 });
+  for (const id of ids) await callUnary(opened.api, GRANT, { id, ttl: 100 });
   return opened;
 }
 
@@ -18,44 +18,44 @@ const name = bytes("l");
 
 test("a lock is granted to waiters in the order of their requests", async () => {
   const { api } = await openLeases(10n, 11n, 12n);
-  const { key, header } = await ask(api, LOCK, { name, lease: 10n });
+  const { key, header } = await callUnary(api, LOCK, { name, lease: 10n });
   expect([text(key), header?.revision]).toEqual(["l/a", 2]);
-  expect((await ask(api, LOCK, { name, lease: 10n })).header?.revision).toBe(2);
+  expect((await callUnary(api, LOCK, { name, lease: 10n })).header?.revision).toBe(2);
   const order: string[] = [];
   const wait = async (lease: bigint): Promise<void> => {
-    const answer = await ask(api, LOCK, { name, lease });
-    order.push(`${text(answer.key)}@${answer.header?.revision}`);
+    const response = await callUnary(api, LOCK, { name, lease });
+    order.push(`${text(response.key)}@${response.header?.revision}`);
   };
   const second = wait(11n);
-  await turns();
+  await waitTurns();
   const third = wait(12n);
-  await turns(10);
+  await waitTurns(10);
   expect(order).toEqual([]);
-  await ask(api, UNLOCK, { key });
+  await callUnary(api, UNLOCK, { key });
   await second;
-  await turns(10);
+  await waitTurns(10);
   expect(order).toEqual(["l/b@5"]);
-  await ask(api, REVOKE, { id: 11n });
+  await callUnary(api, REVOKE, { id: 11n });
   await third;
   expect(order).toEqual(["l/b@5", "l/c@6"]);
 });
 
 test("a canceled Lock call removes its key and its watch", async () => {
   const { api, node } = await openLeases(10n, 11n);
-  await ask(api, LOCK, { name, lease: 10n });
+  await callUnary(api, LOCK, { name, lease: 10n });
   const call = new TestCall(LOCK.path);
-  const waiting = ask(api, LOCK, { name, lease: 11n }, call);
-  await turns(10);
-  expect(await valueOf(api, "l/b")).toBe("");
+  const waiting = callUnary(api, LOCK, { name, lease: 11n }, call);
+  await waitTurns(10);
+  expect(await getValue(api, "l/b")).toBe("");
   call.cancel();
-  expect(await refusalOf(waiting)).toBe("1 context canceled");
-  expect([await valueOf(api, "l/b"), node.watches.watchCount]).toEqual([undefined, 0]);
+  expect(await describeRejection(waiting)).toBe("1 context canceled");
+  expect([await getValue(api, "l/b"), node.watches.watchCount]).toEqual([undefined, 0]);
 });
 
 test("a lock waiter gets a retryable error when the server stops", async () => {
   const { api, node } = await openLeases(10n, 11n);
-  await ask(api, LOCK, { name, lease: 10n });
-  const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
+  await callUnary(api, LOCK, { name, lease: 10n });
+  const waiting = describeRejection(callUnary(api, LOCK, { name, lease: 11n }));
   await expect.poll(() => node.watches.watchCount).toBe(1);
   api.close();
   expect(await waiting).toBe(`14 ${RPC_ERRORS.stopped.message}`);
@@ -63,17 +63,17 @@ test("a lock waiter gets a retryable error when the server stops", async () => {
 
 test("Lock fails if the waiter's lease is revoked before its turn", async () => {
   const { api, node } = await openLeases(10n, 11n);
-  const { key } = await ask(api, LOCK, { name, lease: 10n });
-  const waiting = refusalOf(ask(api, LOCK, { name, lease: 11n }));
+  const { key } = await callUnary(api, LOCK, { name, lease: 10n });
+  const waiting = describeRejection(callUnary(api, LOCK, { name, lease: 11n }));
   await expect.poll(() => node.watches.watchCount).toBe(1);
-  await ask(api, REVOKE, { id: 11n });
-  await ask(api, UNLOCK, { key });
+  await callUnary(api, REVOKE, { id: 11n });
+  await callUnary(api, UNLOCK, { key });
   expect(await waiting).toBe("2 mutex: session is expired");
 });
 
 test("Lock without a lease grants a 60-second lease", async () => {
   const { api, node } = openApi();
-  const { key } = await ask(api, LOCK, { name, lease: 0n });
+  const { key } = await callUnary(api, LOCK, { name, lease: 0n });
   const [lease = 0n] = runToEnd(node.machine.lessor.list());
   expect(text(key)).toBe(`l/${lease.toString(16)}`);
   expect(node.machine.lessor.timeToLive(lease, performance.now())?.grantedTtl).toBe(60);
@@ -81,34 +81,38 @@ test("Lock without a lease grants a 60-second lease", async () => {
 
 test("Lock runs with the caller's permissions and reports errors with code Unknown", async () => {
   const { api } = openApi();
-  expect(await refusalOf(ask(api, LOCK, { name, lease: 77n }))).toBe(
+  expect(await describeRejection(callUnary(api, LOCK, { name, lease: 77n }))).toBe(
     "2 etcdserver: requested lease not found",
   );
-  expect(await refusalOf(ask(api, UNLOCK, { key: bytes("") }))).toBe("2 etcdserver: key is not provided");
-  await ask(api, GRANT, { id: 7n, ttl: 100 });
+  expect(await describeRejection(callUnary(api, UNLOCK, { key: bytes("") }))).toBe(
+    "2 etcdserver: key is not provided",
+  );
+  await callUnary(api, GRANT, { id: 7n, ttl: 100 });
   await enableAuth(api);
-  expect(await refusalOf(ask(api, LOCK, { name, lease: 7n }))).toBe("2 etcdserver: user name is empty");
-  const alice = await callOf(api, "alice", "a");
-  expect(await refusalOf(ask(api, LOCK, { name, lease: 7n }, alice()))).toBe(
+  expect(await describeRejection(callUnary(api, LOCK, { name, lease: 7n }))).toBe(
+    "2 etcdserver: user name is empty",
+  );
+  const alice = await logIn(api, "alice", "a");
+  expect(await describeRejection(callUnary(api, LOCK, { name, lease: 7n }, alice()))).toBe(
     "2 etcdserver: permission denied",
   );
-  expect(text((await ask(api, LOCK, { name: bytes("a"), lease: 7n }, alice())).key)).toBe("a/7");
+  expect(text((await callUnary(api, LOCK, { name: bytes("a"), lease: 7n }, alice())).key)).toBe("a/7");
 });
 
 test("Lock waits for every earlier key under its prefix, even one from a plain put", async () => {
   const { api } = await openLeases(10n);
-  await ask(api, PUT, newPutRequest({ key: bytes("l/other") }));
+  await callUnary(api, PUT, newPutRequest({ key: bytes("l/other") }));
   let isTaken = false;
-  const waiting = ask(api, LOCK, { name, lease: 10n }).then(() => (isTaken = true));
-  await turns(10);
+  const waiting = callUnary(api, LOCK, { name, lease: 10n }).then(() => (isTaken = true));
+  await waitTurns(10);
   expect(isTaken).toBe(false);
-  await ask(api, UNLOCK, { key: bytes("l/other") });
+  await callUnary(api, UNLOCK, { key: bytes("l/other") });
   await waiting;
 });
 
 test("the lease that Lock grants is renewed only while the call waits", async () => {
   const { api, node } = await openLeases(10n);
-  const { key } = await ask(api, LOCK, { name, lease: 10n });
+  const { key } = await callUnary(api, LOCK, { name, lease: 10n });
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => {
     vi.useRealTimers();
@@ -118,11 +122,11 @@ test("the lease that Lock grants is renewed only while the call waits", async ()
     renewed.push(id);
     return Promise.resolve(60);
   };
-  const waiting = ask(api, LOCK, { name, lease: 0n });
+  const waiting = callUnary(api, LOCK, { name, lease: 0n });
   await expect.poll(() => node.watches.watchCount).toBe(1);
   vi.advanceTimersByTime(70_000);
   expect(renewed).toHaveLength(3);
-  await ask(api, UNLOCK, { key });
+  await callUnary(api, UNLOCK, { key });
   await waiting;
   vi.advanceTimersByTime(70_000);
   expect(renewed).toHaveLength(3);

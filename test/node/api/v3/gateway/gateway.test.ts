@@ -3,7 +3,7 @@ import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway } from "#node/api/v3/gateway/gateway.ts";
-import { bidiStream, type Call, type ServerStream, serverStream, unary } from "#wire/grpc/service.ts";
+import { bidiStream, type ServerCall, type ServerStream, serverStream, unary } from "#wire/grpc/service.ts";
 import {
   decodeRangeRequest,
   decodeSnapshotRequest,
@@ -28,12 +28,12 @@ const WATCH = "/etcdserverpb.Watch/Watch";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 
 /** Fakes a Range method that responds only when the test tells it to. */
-function heldRange(): {
+function holdRange(): {
   readonly methods: Map<string, ReturnType<typeof unary>>;
-  readonly called: Promise<Call>;
+  readonly called: Promise<ServerCall>;
   readonly answer: (response: RangeResponse) => void;
 } {
-  const called = Promise.withResolvers<Call>();
+  const called = Promise.withResolvers<ServerCall>();
   const answered = Promise.withResolvers<RangeResponse>();
   const method = unary(decodeRangeRequest, encodeRangeResponse, (_request, call) => {
     called.resolve(call);
@@ -43,7 +43,7 @@ function heldRange(): {
 }
 
 /** Fakes a Watch method, and hands its stream to the test. */
-function heldWatch(): {
+function holdWatch(): {
   readonly methods: Map<string, ReturnType<typeof bidiStream>>;
   readonly opened: Promise<ServerStream<WatchRequest, WatchResponse>>;
 } {
@@ -59,46 +59,46 @@ function heldWatch(): {
 const post = (port: number, path: string, headers: Record<string, string> = {}): ClientRequest =>
   request({ port, path, method: "POST", headers, agent: false });
 
-const answerOf = async (asked: ClientRequest): Promise<IncomingMessage> => {
-  const [incoming] = (await once(asked, "response")) as [IncomingMessage];
+const waitForResponse = async (outgoing: ClientRequest): Promise<IncomingMessage> => {
+  const [incoming] = (await once(outgoing, "response")) as [IncomingMessage];
   return incoming;
 };
 
-async function textOf(incoming: IncomingMessage): Promise<string> {
+async function readText(incoming: IncomingMessage): Promise<string> {
   let text = "";
   for await (const chunk of incoming) text += String(chunk);
   return text;
 }
 
 /** Waits for the next message of a stream. */
-const message = (stream: ServerStream<WatchRequest, WatchResponse>): Promise<WatchRequest> =>
+const nextMessage = (stream: ServerStream<WatchRequest, WatchResponse>): Promise<WatchRequest> =>
   new Promise((resolve) => {
     stream.onMessage(resolve);
   });
 
 test("the gateway cancels a call when its client disconnects", async () => {
-  const { methods, called } = heldRange();
+  const { methods, called } = holdRange();
   const { port, counted } = await serveGateway({}, methods);
-  const asked = post(port, "/v3/kv/range");
-  asked.on("error", () => undefined);
-  asked.end("{}");
+  const outgoing = post(port, "/v3/kv/range");
+  outgoing.on("error", () => undefined);
+  outgoing.end("{}");
   const call = await called;
   const reason = new Promise<RpcError>((resolve) => call.onCancel(resolve));
-  asked.destroy();
+  outgoing.destroy();
   expect(await reason).toMatchObject({ code: Code.canceled });
   expect([call.isCanceled, call.signal.aborted]).toEqual([true, true]);
   expect(counted.get(RANGE)).toEqual({ started: 1, received: 1, sent: 0, handled: [Code.canceled] });
 });
 
 test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
-  const { methods, called, answer } = heldRange();
+  const { methods, called, answer } = holdRange();
   const { url, counted } = await serveGateway({}, methods);
-  const asked = fetch(`${url}/v3/kv/range`, {
+  const outgoing = fetch(`${url}/v3/kv/range`, {
     method: "POST",
     body: "{}",
     headers: { "Grpc-Timeout": "20m" },
   });
-  const answered = await asked;
+  const answered = await outgoing;
   expect([answered.status, await answered.text()]).toEqual([
     504,
     '{"error":"context deadline exceeded","code":4,"message":"context deadline exceeded"}',
@@ -110,22 +110,22 @@ test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
 });
 
 test("the gateway does not expire a deadline that exceeds the timer range", async () => {
-  const { methods, called, answer } = heldRange();
+  const { methods, called, answer } = holdRange();
   const { url } = await serveGateway({}, methods);
   const headers = { "Grpc-Timeout": "1000H" };
-  const asked = fetch(`${url}/v3/kv/range`, { method: "POST", body: "{}", headers });
+  const outgoing = fetch(`${url}/v3/kv/range`, { method: "POST", body: "{}", headers });
   const call = await called;
   // A timer whose delay overflows fires after 1 ms, so it would fire before this one.
   await new Promise((resolve) => setTimeout(resolve, 2));
   expect(call.isCanceled).toBe(false);
   answer(newRangeResponse());
-  expect((await asked).status).toBe(200);
+  expect((await outgoing).status).toBe(200);
 });
 
 test("the gateway passes the client's headers to the handler as metadata", async () => {
-  const { methods, called, answer } = heldRange();
+  const { methods, called, answer } = holdRange();
   const { url } = await serveGateway({}, methods);
-  const asked = fetch(`${url}/v3/kv/range`, {
+  const outgoing = fetch(`${url}/v3/kv/range`, {
     method: "POST",
     headers: {
       Authorization: "t",
@@ -140,7 +140,7 @@ test("the gateway passes the client's headers to the handler as metadata", async
   expect(call.metadata("x-other")).toBeUndefined();
   expect(call.commonName).toBeUndefined();
   answer(newRangeResponse({ count: 1 }));
-  await asked;
+  await outgoing;
 });
 
 test.each([
@@ -186,23 +186,26 @@ test("with auth enabled, the gateway rejects a client certificate that has a com
   const gateway = new Gateway({
     logger: silentLogger,
     methods: api.methods,
-    metrics: api.ofMethod,
+    metrics: api.getMethodMetrics,
     serverVersion: () => "3.5.16",
     receiveBytesMax: 1,
     clientCertAuth: true,
     isAuthEnabled: () => isAuthEnabled,
   });
-  expect(gateway.refuseNames(["root"])).toMatchObject({
+  expect(gateway.checkCertificateNames(["root"])).toMatchObject({
     status: 400,
     body: "CommonName of client sending a request against gateway will be ignored and not used as expected\n",
   });
-  expect([gateway.refuseNames([]), gateway.refuseNames([""])]).toEqual([undefined, undefined]);
+  expect([gateway.checkCertificateNames([]), gateway.checkCertificateNames([""])]).toEqual([
+    undefined,
+    undefined,
+  ]);
   isAuthEnabled = false;
-  expect(gateway.refuseNames(["root"])).toBeUndefined();
+  expect(gateway.checkCertificateNames(["root"])).toBeUndefined();
 });
 
 test("a gateway client's open stream does not hold up other calls", async () => {
-  const { methods, opened } = heldWatch();
+  const { methods, opened } = holdWatch();
   const { port, url } = await serveGateway({}, methods);
   post(port, "/v3/watch").end("{}");
   const watch = await opened;
@@ -212,16 +215,16 @@ test("a gateway client's open stream does not hold up other calls", async () => 
 });
 
 test("the gateway reads stream messages across chunk boundaries and answers each at once", async () => {
-  const { methods, opened } = heldWatch();
+  const { methods, opened } = holdWatch();
   const { port } = await serveGateway({}, methods);
-  const asked = post(port, "/v3/watch");
+  const outgoing = post(port, "/v3/watch");
   for (const piece of [
     '{"create_request":',
     '{"key":"YQ==',
     '"}}  {"cancel_',
     'request":{"watch_id":5}} {"pro',
   ])
-    await new Promise((resolve) => asked.write(piece, resolve));
+    await new Promise((resolve) => outgoing.write(piece, resolve));
   const stream = await opened;
   const got: WatchRequest[] = [];
   const two = new Promise<void>((resolve) => {
@@ -231,24 +234,24 @@ test("the gateway reads stream messages across chunk boundaries and answers each
       if (got.length === 2) resolve();
     });
   });
-  const incoming = await answerOf(asked);
+  const incoming = await waitForResponse(outgoing);
   await two;
   expect(
     got.map(({ createRequest, cancelRequest }) => createRequest?.key.length ?? cancelRequest?.watchId),
   ).toEqual([1, 5]);
   const ended = new Promise<void>((resolve) => stream.onEnd(resolve));
-  asked.end('gress_request":{}}');
+  outgoing.end('gress_request":{}}');
   await ended;
   expect(got).toHaveLength(3);
   stream.end();
-  expect(await textOf(incoming)).toBe([1, 2, 3].map((id) => `{"result":{"watch_id":"${id}"}}\n`).join(""));
+  expect(await readText(incoming)).toBe([1, 2, 3].map((id) => `{"result":{"watch_id":"${id}"}}\n`).join(""));
 });
 
 test("the gateway delivers no more messages while a stream is paused", async () => {
-  const { methods, opened } = heldWatch();
+  const { methods, opened } = holdWatch();
   const { port } = await serveGateway({}, methods);
-  const asked = post(port, "/v3/watch");
-  asked.end('{"progress_request":{}}'.repeat(3));
+  const outgoing = post(port, "/v3/watch");
+  outgoing.end('{"progress_request":{}}'.repeat(3));
   const stream = await opened;
   let count = 0;
   const first = new Promise<void>((resolve) => {
@@ -275,61 +278,61 @@ test("the gateway delivers no more messages while a stream is paused", async () 
   stream.resume();
   await ended;
   stream.end();
-  expect((await answerOf(asked)).statusCode).toBe(200);
+  expect((await waitForResponse(outgoing)).statusCode).toBe(200);
 });
 
 const NO_LEADER =
   '{"error":{"grpc_code":14,"http_code":503,"message":"etcdserver: no leader","http_status":"Service Unavailable"}}';
 
 test("the gateway rejects a malformed first stream message, and treats a later one as end of input", async () => {
-  const { methods, opened } = heldWatch();
+  const { methods, opened } = holdWatch();
   const { port } = await serveGateway({}, methods);
-  const asked = post(port, "/v3/watch");
-  asked.write('{"create_request":5}');
+  const outgoing = post(port, "/v3/watch");
+  outgoing.write('{"create_request":5}');
   (await opened).onMessage(() => undefined);
-  const incoming = await answerOf(asked);
+  const incoming = await waitForResponse(outgoing);
   expect([incoming.statusCode, incoming.headers["content-type"]]).toEqual([400, "application/json"]);
-  expect(await textOf(incoming)).toBe(
+  expect(await readText(incoming)).toBe(
     '{"error":{"grpc_code":3,"http_code":400,"message":"json: cannot unmarshal number into Go value of type map[string]json.RawMessage","http_status":"Bad Request"}}',
   );
-  asked.destroy();
+  outgoing.destroy();
 
-  const later = heldWatch();
+  const later = holdWatch();
   const { port: other } = await serveGateway({}, later.methods);
   const second = post(other, "/v3/watch");
   second.end('{"progress_request":{}}{"x"');
   const stream = await later.opened;
-  const got = message(stream);
+  const got = nextMessage(stream);
   await new Promise<void>((resolve) => stream.onEnd(resolve));
   expect((await got).progressRequest).toEqual({});
   stream.fail(new RpcError(Code.unavailable, "etcdserver: no leader"));
-  const answer = await answerOf(second);
-  expect([answer.statusCode, await textOf(answer)]).toEqual([503, NO_LEADER]);
+  const answer = await waitForResponse(second);
+  expect([answer.statusCode, await readText(answer)]).toEqual([503, NO_LEADER]);
 });
 
 test("the gateway sends a stream's error as the last line once the response has begun", async () => {
-  const { methods, opened } = heldWatch();
+  const { methods, opened } = holdWatch();
   const { port, counted } = await serveGateway({}, methods);
-  const asked = post(port, "/v3/watch");
-  asked.end("{}");
+  const outgoing = post(port, "/v3/watch");
+  outgoing.end("{}");
   const stream = await opened;
   stream.write(newWatchResponse({ created: true }));
   stream.fail(new RpcError(Code.unavailable, "etcdserver: no leader"));
-  const incoming = await answerOf(asked);
+  const incoming = await waitForResponse(outgoing);
   expect(incoming.statusCode).toBe(200);
-  expect(await textOf(incoming)).toBe(`{"result":{"created":true}}\n${NO_LEADER}`);
+  expect(await readText(incoming)).toBe(`{"result":{"created":true}}\n${NO_LEADER}`);
   expect(counted.get(WATCH)).toMatchObject({ started: 1, sent: 1, handled: [Code.unavailable] });
 });
 
 test("the gateway cancels a stream when its client disconnects", async () => {
-  const { methods, opened } = heldWatch();
+  const { methods, opened } = holdWatch();
   const { port } = await serveGateway({}, methods);
-  const asked = post(port, "/v3/watch");
-  asked.on("error", () => undefined);
-  asked.write("{}");
+  const outgoing = post(port, "/v3/watch");
+  outgoing.on("error", () => undefined);
+  outgoing.write("{}");
   const stream = await opened;
   const lost = new Promise<RpcError>((resolve) => stream.call.onCancel(resolve));
-  asked.destroy();
+  outgoing.destroy();
   expect(await lost).toMatchObject({ code: Code.canceled });
   expect(stream.write(newWatchResponse())).toBe(true);
 });
@@ -342,15 +345,15 @@ test("the gateway applies back-pressure to a slow reader", async () => {
     (_request, stream: ServerStream<never, SnapshotResponse>) => opened.resolve(stream),
   );
   const { port } = await serveGateway({}, new Map([[SNAPSHOT, method]]));
-  const asked = post(port, "/v3/maintenance/snapshot");
-  asked.end("{}");
+  const outgoing = post(port, "/v3/maintenance/snapshot");
+  outgoing.end("{}");
   const stream = await opened.promise;
   const blob = new Uint8Array(256 * 1024);
   let written = 0;
   while (stream.write(newSnapshotResponse({ blob }))) written += 1;
   expect(written).toBeLessThan(200);
   const drained = new Promise<void>((resolve) => stream.onDrain(resolve));
-  const incoming = await answerOf(asked);
+  const incoming = await waitForResponse(outgoing);
   incoming.resume();
   await drained;
   stream.end();

@@ -4,8 +4,13 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { runToEnd, STEP_BYTES } from "#lib/limits/steps.ts";
-import { fieldsOfJson } from "#node/api/v3/gateway/json-message.ts";
-import { errorChunk, errorJson, jsonFragments, messageJson } from "#node/api/v3/gateway/message-json.ts";
+import { parseJsonFields } from "#node/api/v3/gateway/json-message.ts";
+import {
+  formatErrorChunk,
+  formatErrorJson,
+  formatMessageJson,
+  generateJsonFragments,
+} from "#node/api/v3/gateway/message-json.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { codePoint } from "#test/support/code-point.ts";
@@ -15,7 +20,7 @@ import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import { newRangeResponse, newResponseOp, newWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
-const of = (name: string): MessageDescriptor => {
+const getDescriptor = (name: string): MessageDescriptor => {
   const descriptor = MESSAGES[name];
   if (descriptor === undefined) throw new Error(`no message ${name}`);
   return descriptor;
@@ -24,7 +29,7 @@ const of = (name: string): MessageDescriptor => {
 function values(field: FieldDescriptor, depth: number): fc.Arbitrary<unknown> {
   switch (field.kind) {
     case "message":
-      return depth > 3 ? fc.constant(undefined) : messages(of(field.type ?? ""), depth + 1);
+      return depth > 3 ? fc.constant(undefined) : messages(getDescriptor(field.type ?? ""), depth + 1);
     case "enum":
       return fc.constantFrom(...Object.values(ENUMS[field.type ?? ""] ?? {}), 99, -1);
     case "bool":
@@ -67,18 +72,18 @@ function messages(descriptor: MessageDescriptor, depth = 0): fc.Arbitrary<object
   });
 }
 
-const fieldsOf = (json: Uint8Array, descriptor: MessageDescriptor) =>
-  runToEnd(fieldsOfJson(json, descriptor));
+const parseFields = (json: Uint8Array, descriptor: MessageDescriptor) =>
+  runToEnd(parseJsonFields(json, descriptor));
 
 const read = (json: string, descriptor: MessageDescriptor): object =>
-  descriptor.create(fieldsOf(utf8Encode(json), descriptor));
+  descriptor.create(parseFields(utf8Encode(json), descriptor));
 
 test("every gRPC method has message descriptors and, except RangeStream, a gateway route", () => {
   expect(METHODS).toHaveLength(49);
   const routed = METHODS.filter(({ path }) => !path.endsWith("/RangeStream"));
   expect(new Set(Object.values(GATEWAY_ROUTES))).toEqual(new Set(routed));
   for (const { requestName, responseName } of METHODS)
-    expect([of(requestName), of(responseName)]).toHaveLength(2);
+    expect([getDescriptor(requestName), getDescriptor(responseName)]).toHaveLength(2);
 });
 
 test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descriptor] as const))(
@@ -86,7 +91,7 @@ test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descript
   (_name, descriptor) => {
     fc.assert(
       fc.property(messages(descriptor), (message) => {
-        expect(read(messageJson(message, descriptor), descriptor)).toEqual(message);
+        expect(read(formatMessageJson(message, descriptor), descriptor)).toEqual(message);
         expect(descriptor.decode(descriptor.encode({ ...message }))).toEqual(message);
       }),
       { numRuns: 30 },
@@ -95,11 +100,11 @@ test.each(Object.values(MESSAGES).map((descriptor) => [descriptor.name, descript
 );
 
 test("every response has the same JSON whether it is converted whole or in fragments", () => {
-  for (const descriptor of METHODS.map(({ responseName }) => of(responseName)))
+  for (const descriptor of METHODS.map(({ responseName }) => getDescriptor(responseName)))
     fc.assert(
       fc.property(messages(descriptor), (message) => {
-        const fragments = [...jsonFragments(descriptor.encode({ ...message }), descriptor)];
-        expect(fragments.join("")).toBe(messageJson(message, descriptor));
+        const fragments = [...generateJsonFragments(descriptor.encode({ ...message }), descriptor)];
+        expect(fragments.join("")).toBe(formatMessageJson(message, descriptor));
       }),
       { numRuns: 20 },
     );
@@ -108,12 +113,15 @@ test("every response has the same JSON whether it is converted whole or in fragm
 test("gateway JSON escapes strings as Go's encoding/json does", () => {
   const cancelReason = "<a> & \u2028 é\u0001";
   expect(
-    messageJson(newWatchResponse({ canceled: true, cancelReason }), of("etcdserverpb.WatchResponse")),
+    formatMessageJson(
+      newWatchResponse({ canceled: true, cancelReason }),
+      getDescriptor("etcdserverpb.WatchResponse"),
+    ),
   ).toBe('{"canceled":true,"cancel_reason":"\\u003ca\\u003e \\u0026 \\u2028 é\\u0001"}');
 });
 
 test("a long message becomes the same JSON in short fragments", () => {
-  const descriptor = of("etcdserverpb.TxnResponse");
+  const descriptor = getDescriptor("etcdserverpb.TxnResponse");
   const kvs = [0, 1, 49_152, 49_153, 1_000_000].map((length) =>
     newKeyValue({ value: new Uint8Array(length).fill(length) }),
   );
@@ -122,31 +130,31 @@ test("a long message becomes the same JSON in short fragments", () => {
     count: 3,
   });
   const message = { succeeded: true, responses: [newResponseOp({ responseRange })] };
-  const fragments = [...jsonFragments(descriptor.encode(message), descriptor)];
-  expect(fragments.join("") === messageJson(message, descriptor)).toBe(true);
+  const fragments = [...generateJsonFragments(descriptor.encode(message), descriptor)];
+  expect(fragments.join("") === formatMessageJson(message, descriptor)).toBe(true);
   expect(Math.max(...fragments.map(({ length }) => length))).toBeLessThan(STEP_BYTES);
 });
 
 test("a request with many values is read in steps", () => {
   const json = utf8Encode(JSON.stringify({ unknown: Array.from({ length: 5000 }, () => "a"), limit: 7 }));
-  expect([...fieldsOfJson(json, of("etcdserverpb.RangeRequest"))].length).toBeGreaterThan(10);
+  expect([...parseJsonFields(json, getDescriptor("etcdserverpb.RangeRequest"))].length).toBeGreaterThan(10);
 });
 
 test("gateway errors are encoded with their code and, if there is one, their message", () => {
-  expect(errorJson(new RpcError(Code.notFound, 'no "x"'))).toBe(
+  expect(formatErrorJson(new RpcError(Code.notFound, 'no "x"'))).toBe(
     '{"error":"no \\"x\\"","code":5,"message":"no \\"x\\""}',
   );
-  expect(errorChunk(new RpcError(Code.unknown, "a < b"))).toBe(
+  expect(formatErrorChunk(new RpcError(Code.unknown, "a < b"))).toBe(
     '{"error":{"grpc_code":2,"http_code":500,"message":"a \\u003c b","http_status":"Internal Server Error"}}',
   );
-  expect(errorJson(new RpcError(Code.internal, ""))).toBe('{"code":13}');
+  expect(formatErrorJson(new RpcError(Code.internal, ""))).toBe('{"code":13}');
 });
 
 /** Returns the error message for a put request, or "" if it is valid. */
-function complaint(json: string | Uint8Array): string {
+function getPutError(json: string | Uint8Array): string {
   const bytes = typeof json === "string" ? utf8Encode(json) : json;
   try {
-    fieldsOf(bytes, of("etcdserverpb.PutRequest"));
+    parseFields(bytes, getDescriptor("etcdserverpb.PutRequest"));
     return "";
   } catch (error) {
     return error instanceof RpcError ? error.message : "not refused";
@@ -155,7 +163,10 @@ function complaint(json: string | Uint8Array): string {
 
 test("invalid Unicode in gateway JSON is replaced with U+FFFD", () => {
   const name = (json: string | Uint8Array): unknown =>
-    fieldsOf(typeof json === "string" ? utf8Encode(json) : json, of("etcdserverpb.AuthRoleAddRequest"));
+    parseFields(
+      typeof json === "string" ? utf8Encode(json) : json,
+      getDescriptor("etcdserverpb.AuthRoleAddRequest"),
+    );
   const notUtf8 = Buffer.concat([Buffer.from('{"name":"a'), Buffer.from([0xff]), Buffer.from('"}')]);
   expect(name(notUtf8)).toEqual({ name: "a\ufffd" });
   expect(name('{"name":"\\ud83d\\ude00\\ud83d \\\\\\""}')).toEqual({ name: '\u{1f600}\ufffd \\"' });
@@ -171,19 +182,19 @@ test.each([
   ["YWI=\r\nx", 6],
   ["\nYWJjY", 5],
 ])("the invalid base64 %j is reported at byte %i", (key, at) => {
-  expect(complaint(JSON.stringify({ key }))).toBe(`illegal base64 data at input byte ${at}`);
+  expect(getPutError(JSON.stringify({ key }))).toBe(`illegal base64 data at input byte ${at}`);
 });
 
 test.each(["01", "1.", "-", "1e", "tru", "nulll", '"\\q"', '"\\u12"', '{"\\q":1}'])(
   "the invalid JSON %s is rejected even in an unknown field",
   (value) => {
-    expect(complaint(`{"x":${value}}`)).toMatch(/^invalid JSON: /);
+    expect(getPutError(`{"x":${value}}`)).toMatch(/^invalid JSON: /);
   },
 );
 
 test("line breaks in base64 are ignored", () => {
   const json = JSON.stringify({ key: "\nYW\r\nI\n=\n" });
-  expect(read(json, of("etcdserverpb.PutRequest"))).toMatchObject({ key: utf8Encode("ab") });
+  expect(read(json, getDescriptor("etcdserverpb.PutRequest"))).toMatchObject({ key: utf8Encode("ab") });
 });
 
 test.each([
@@ -194,16 +205,16 @@ test.each([
   ["true", "json: cannot unmarshal bool into Go value of type int64"],
   [" 7\t", ""],
   ["null", ""],
-])("the quoted int64 %j is parsed as if it were unquoted", (lease, said) => {
-  expect(complaint(`{"lease":"${lease}"}`)).toEqual(said);
+])("the quoted int64 %j is parsed as if it were unquoted", (lease, expected) => {
+  expect(getPutError(`{"lease":"${lease}"}`)).toEqual(expected);
 });
 
 test("gateway JSON limits the nesting depth of messages", () => {
   const nested = (depth: number): Uint8Array =>
     utf8Encode(`${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`);
-  const descriptor = of("etcdserverpb.TxnRequest");
-  expect(() => fieldsOf(nested(290), descriptor)).not.toThrow();
-  expect(() => fieldsOf(nested(310), descriptor)).toThrow("exceeded max depth");
+  const descriptor = getDescriptor("etcdserverpb.TxnRequest");
+  expect(() => parseFields(nested(290), descriptor)).not.toThrow();
+  expect(() => parseFields(nested(310), descriptor)).toThrow("exceeded max depth");
   const unknown = utf8Encode(`{"x":${"[".repeat(9000)}${"]".repeat(9000)}}`);
-  expect(fieldsOf(unknown, descriptor)).toEqual({});
+  expect(parseFields(unknown, descriptor)).toEqual({});
 });

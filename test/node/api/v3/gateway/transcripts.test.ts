@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { replay } from "#test/node/api/v2/support/transcript.ts";
-import { gatewayPlace } from "./support/place.ts";
+import { withGatewayMasks } from "./support/gateway-masks.ts";
 import { serveGateway } from "./support/serve.ts";
 
 const folder = join(import.meta.dirname, "transcripts");
@@ -17,7 +17,7 @@ test.each(["auth.txt", "json.txt", "kv.txt", "lease.txt", "../messages.txt"])(
   async (file) => {
     const { node, port } = await serveGateway();
     const transcript = readFileSync(join(folder, file), "utf8");
-    const place = gatewayPlace({
+    const place = withGatewayMasks({
       port,
       clusterId: String(node.clusterId),
       memberId: String(node.memberId),

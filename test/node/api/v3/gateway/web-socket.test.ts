@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
-import { bidiStream, type Call, type ServerStream, serverStream } from "#wire/grpc/service.ts";
+import { bidiStream, type ServerCall, type ServerStream, serverStream } from "#wire/grpc/service.ts";
 import { newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   decodeSnapshotRequest,
@@ -29,7 +29,7 @@ const WATCH = JSON.stringify({ create_request: { key: "YQ==" } });
 
 test("WebSocket messages form the request body, and each response line is sent as a message", async () => {
   const gateway = await serveGateway();
-  const { socket, received } = await connect(gateway, "/v3/watch");
+  const { socket, waitForMessages: received } = await connect(gateway, "/v3/watch");
   // A JSON value may continue in the next message, but not in the middle of a token, because messages are joined with a
   // newline.
   socket.send(WATCH.slice(0, 1));
@@ -44,7 +44,7 @@ test.each([
   ["/v3/kv/range", /^\{"header":\{[^}]*\}\}$/],
   ["/v3/nothing", /^Not Found$/],
 ])("a WebSocket to %s closes after the single response", async (path, answer) => {
-  const { socket, received, closed } = await connect(await serveGateway(), path);
+  const { socket, waitForMessages: received, closed } = await connect(await serveGateway(), path);
   socket.send('{"key":"YQ=="}');
   expect(await received(1)).toEqual([expect.stringMatching(answer)]);
   // Like etcd, the server sends no close frame.
@@ -55,7 +55,7 @@ test.each([
   ["the subprotocol", { protocols: ["Bearer", "abc.12"] }, "Bearer"],
   ["a cookie", { headers: { cookie: 'a=b; token="abc.12"' } }, ""],
 ])("a WebSocket client can send its auth token in %s", async (_where, options, protocol) => {
-  const opened = Promise.withResolvers<Call>();
+  const opened = Promise.withResolvers<ServerCall>();
   const method = bidiStream(decodeWatchRequest, encodeWatchResponse, ({ call }) => opened.resolve(call));
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
   const { socket } = await connect(gateway, "/v3/watch", options);
@@ -120,7 +120,7 @@ test("long requests and responses keep their order, and each response is one Web
     }),
   );
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
-  const { socket, received } = await connect(gateway, "/v3/watch");
+  const { socket, waitForMessages: received } = await connect(gateway, "/v3/watch");
   const keys = ["a".repeat(600_000), "bbbb", "c".repeat(400_000), "YQ=="];
   const unknown = Array.from({ length: 9000 }, () => 0);
   socket.send(keys.map((key) => JSON.stringify({ create_request: { key }, unknown })).join(""));
@@ -136,7 +136,7 @@ test("a range that is sent in parts is one JSON value, over HTTP and over a WebS
   const keys = Array.from("abcdefghi", (key) => btoa(key));
   for (const key of keys) await (await post("put", { key, value })).text();
   const range = { key: "AA==", range_end: "AA==" };
-  const { socket, received } = await connect(gateway, "/v3/kv/range");
+  const { socket, waitForMessages: received } = await connect(gateway, "/v3/kv/range");
   socket.send(JSON.stringify(range));
   for (const text of [await (await post("range", range)).text(), ...(await received(1))])
     expect(JSON.parse(text.replaceAll(/"value":"[^"]{1333336}"/g, '"value":"v"'))).toMatchObject({

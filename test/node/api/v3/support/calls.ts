@@ -3,11 +3,11 @@
 import { getEventListeners } from "node:events";
 import { Lane } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
-import type { Call, Decode, Encode, ServerStream } from "#wire/grpc/service.ts";
-import { wholeMessage } from "#wire/grpc/service.ts";
+import type { Decode, Encode, ServerCall, ServerStream } from "#wire/grpc/service.ts";
+import { awaitWholeMessage } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
-export class TestCall implements Call {
+export class TestCall implements ServerCall {
   readonly path: string;
   readonly remoteAddress = "127.0.0.1:50000";
   readonly lane: Lane = new Lane("127.0.0.1");
@@ -161,7 +161,7 @@ export interface Method<Request, Response> {
 }
 
 /** Calls a unary method. The promise rejects with an `RpcError` if the call fails. */
-export async function ask<Request, Response>(
+export async function callUnary<Request, Response>(
   api: Pick<V3Api, "methods">,
   { path, encodeRequest, decodeResponse }: Method<Request, Response>,
   request: Request,
@@ -169,7 +169,7 @@ export async function ask<Request, Response>(
 ): Promise<Response> {
   const method = api.methods.get(path);
   if (method?.type !== "unary") throw new Error(`${path} is not unary`);
-  return decodeResponse(await wholeMessage(method.answer(encodeRequest(request), call), call));
+  return decodeResponse(await awaitWholeMessage(method.handle(encodeRequest(request), call), call));
 }
 
 export function openStream(
@@ -199,9 +199,9 @@ export function openServerStream(
 }
 
 /** Waits for a call that must fail, and returns its code and message, such as `12 mvcc: …`. */
-export async function refusalOf(asking: Promise<unknown>): Promise<string> {
+export async function describeRejection(pending: Promise<unknown>): Promise<string> {
   try {
-    await asking;
+    await pending;
   } catch (error) {
     if (error instanceof RpcError) return `${error.code} ${error.message}`;
     throw error;
@@ -210,7 +210,7 @@ export async function refusalOf(asking: Promise<unknown>): Promise<string> {
 }
 
 /** Waits until the work that is already scheduled has run. */
-export async function turns(count = 4): Promise<void> {
+export async function waitTurns(count = 4): Promise<void> {
   for (let i = 0; i < count; i += 1) {
     await new Promise<void>((resolve) => {
       setImmediate(resolve);

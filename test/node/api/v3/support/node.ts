@@ -5,7 +5,7 @@ import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3NodePort } from "#node/api/v3/node-port.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import { hashPassword } from "#node/state/auth/bcrypt.ts";
-import { type Caller, NOBODY } from "#node/state/auth/caller.ts";
+import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
 import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 import { V3Machine } from "#node/state/v3-machine.ts";
@@ -48,7 +48,7 @@ export class TestNode implements V3NodePort {
   readonly proposed: {
     readonly kind: V3Kind;
     readonly request: unknown;
-    readonly caller: Caller | undefined;
+    readonly caller: AuthCaller | undefined;
   }[] = [];
   /** The targets that were passed to `transferLeadership`. */
   readonly transfers: bigint[] = [];
@@ -68,7 +68,7 @@ export class TestNode implements V3NodePort {
   constructor({ quotaBytes = Number.POSITIVE_INFINITY, tokens }: TestNodeOptions = {}) {
     this.tokens = tokens ?? { simple: new SimpleTokens(300_000), jwt: undefined };
     this.machine = runToEnd(
-      V3Machine.opening(this.backend, {
+      V3Machine.openInSteps(this.backend, {
         leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false },
         auth: { tokens: this.tokens.simple, hashPassword: (password) => hashPassword(password, BCRYPT_COST) },
         quotaBytes,
@@ -92,7 +92,11 @@ export class TestNode implements V3NodePort {
     return this.#requestId;
   }
 
-  async propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: Caller): Promise<V3Responses[K]> {
+  async propose<K extends V3Kind>(
+    kind: K,
+    request: V3Requests[K],
+    caller?: AuthCaller,
+  ): Promise<V3Responses[K]> {
     this.proposed.push({ kind, request, caller });
     await this.#turn();
     this.beforeApply?.(kind);
@@ -100,7 +104,7 @@ export class TestNode implements V3NodePort {
   }
 
   /** Applies a request as if any member had proposed it. @throws RpcError */
-  applyNow<K extends V3Kind>(kind: K, request: V3Requests[K], caller: Caller = NOBODY): V3Responses[K] {
+  applyNow<K extends V3Kind>(kind: K, request: V3Requests[K], caller: AuthCaller = NOBODY): V3Responses[K] {
     this.committed += 1;
     this.applied = this.committed;
     const header = { id: 0n, ...caller };
@@ -166,7 +170,7 @@ export class TestNode implements V3NodePort {
     const { lessor } = this.machine;
     const times = lessor.timeToLive(id, performance.now());
     if (times === undefined) return { ttl: -1, grantedTtl: 0, keys: [] };
-    const keys = withKeys ? (lessor.keysOf(id)?.toSorted() ?? []) : [];
+    const keys = withKeys ? (lessor.listKeys(id)?.toSorted() ?? []) : [];
     return { ...times, keys: keys.map((key) => Buffer.from(key, "latin1")) };
   }
 
@@ -199,7 +203,7 @@ export class TestNode implements V3NodePort {
 
   async snapshot(): Promise<DatabaseCopy> {
     if (this.snapshotChunks !== undefined) return { size: this.snapshotSize, chunks: this.snapshotChunks };
-    return this.backend.takeView().bboltFile();
+    return this.backend.takeView().streamBboltFile();
   }
 
   async defragment(): Promise<void> {

@@ -6,7 +6,7 @@ import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
 import type { V3ApiOptions } from "#node/api/v3/context.ts";
 import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
-import { ask, TestCall } from "./calls.ts";
+import { callUnary, TestCall } from "./calls.ts";
 import {
   AUTH_ENABLE,
   AUTHENTICATE,
@@ -59,25 +59,25 @@ export const ROOT_PASSWORD = "r";
 /** Adds `root`, and `alice`, who may read and write the keys that begin with `a`. Then enables auth. */
 export async function enableAuth(api: V3Api): Promise<void> {
   const options = undefined;
-  await ask(api, USER_ADD, { name: "root", password: ROOT_PASSWORD, options, hashedPassword: "" });
-  await ask(api, USER_ADD, { name: "alice", password: "a", options, hashedPassword: "" });
-  await ask(api, ROLE_ADD, { name: "ofA" });
+  await callUnary(api, USER_ADD, { name: "root", password: ROOT_PASSWORD, options, hashedPassword: "" });
+  await callUnary(api, USER_ADD, { name: "alice", password: "a", options, hashedPassword: "" });
+  await callUnary(api, ROLE_ADD, { name: "ofA" });
   const perm = { permType: 2, key: bytes("a"), rangeEnd: bytes("b") };
-  await ask(api, GRANT_PERMISSION, { name: "ofA", perm });
-  await ask(api, GRANT_ROLE, { user: "alice", role: "ofA" });
-  await ask(api, GRANT_ROLE, { user: "root", role: "root" });
-  await ask(api, AUTH_ENABLE, {});
+  await callUnary(api, GRANT_PERMISSION, { name: "ofA", perm });
+  await callUnary(api, GRANT_ROLE, { user: "alice", role: "ofA" });
+  await callUnary(api, GRANT_ROLE, { user: "root", role: "root" });
+  await callUnary(api, AUTH_ENABLE, {});
 }
 
 /** Authenticates a user. Returns a function that creates calls with that user's token. */
-export async function callOf(api: V3Api, name: string, password: string): Promise<() => TestCall> {
-  const { token } = await ask(api, AUTHENTICATE, { name, password });
+export async function logIn(api: V3Api, name: string, password: string): Promise<() => TestCall> {
+  const { token } = await callUnary(api, AUTHENTICATE, { name, password });
   return () => new TestCall("", { token });
 }
 
 /** Reads the value of a key. */
-export async function valueOf(api: V3Api, key: string, call?: TestCall): Promise<string | undefined> {
-  const { kvs } = await ask(api, RANGE, newRangeRequest({ key: bytes(key) }), call);
+export async function getValue(api: V3Api, key: string, call?: TestCall): Promise<string | undefined> {
+  const { kvs } = await callUnary(api, RANGE, newRangeRequest({ key: bytes(key) }), call);
   const [kv] = kvs;
   return kv !== undefined && "value" in kv ? text(kv.value) : undefined;
 }

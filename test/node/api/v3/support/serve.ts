@@ -49,7 +49,7 @@ export async function serveV3(
     limits: { receiveBytesMax: MAX_REQUEST_BYTES + GRPC_OVERHEAD_BYTES, concurrentStreamsMax: 1000 },
     keepalive: { minTimeMs: 5000, intervalMs: 7_200_000, timeoutMs: 20_000 },
     fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),
-    metrics: api.ofMethod,
+    metrics: api.getMethodMetrics,
     logger,
   });
   const server = createServer((socket) => grpc.serve(socket));

@@ -13,10 +13,10 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { openStream, TestCall, type TestStream, turns } from "../support/calls.ts";
+import { openStream, TestCall, type TestStream, waitTurns } from "../support/calls.ts";
 import { WATCH } from "../support/methods.ts";
 import type { TestNode } from "../support/node.ts";
-import { bytes, callOf, enableAuth, type Opened, openApi, text } from "../support/open.ts";
+import { bytes, enableAuth, logIn, type Opened, openApi, text } from "../support/open.ts";
 
 function create(stream: TestStream, key: string, more: Partial<WatchCreateRequest> = {}): void {
   const createRequest = newWatchCreateRequest({ key: bytes(key), ...more });
@@ -27,7 +27,7 @@ function cancel(stream: TestStream, watchId: number): void {
   stream.send(encodeWatchRequest(newWatchRequest({ cancelRequest: { watchId } })));
 }
 
-function askProgress(stream: TestStream): void {
+function requestProgress(stream: TestStream): void {
   stream.send(encodeWatchRequest(newWatchRequest({ progressRequest: {} })));
 }
 
@@ -36,18 +36,18 @@ function put(node: TestNode, key: string, value = ""): void {
 }
 
 /** Removes the responses that have been written, and formats each as `ID@REVISION flags KEY=VALUE …`. */
-function said(stream: TestStream): readonly string[] {
-  return stream.written.splice(0).map((answer) => line(decodeWatchResponse(answer)));
+function takeResponses(stream: TestStream): readonly string[] {
+  return stream.written.splice(0).map((response) => formatResponse(decodeWatchResponse(response)));
 }
 
-function line(answer: WatchResponse): string {
-  const words = [`${answer.watchId}@${answer.header?.revision ?? "-"}`];
-  if (answer.created) words.push("created");
-  if (answer.canceled) words.push("canceled");
-  if (answer.compactRevision !== 0) words.push(`compact=${answer.compactRevision}`);
-  if (answer.cancelReason !== "") words.push(`(${answer.cancelReason})`);
-  if (answer.fragment) words.push("fragment");
-  for (const { type, kv, prevKv } of answer.events) {
+function formatResponse(response: WatchResponse): string {
+  const words = [`${response.watchId}@${response.header?.revision ?? "-"}`];
+  if (response.created) words.push("created");
+  if (response.canceled) words.push("canceled");
+  if (response.compactRevision !== 0) words.push(`compact=${response.compactRevision}`);
+  if (response.cancelReason !== "") words.push(`(${response.cancelReason})`);
+  if (response.fragment) words.push("fragment");
+  for (const { type, kv, prevKv } of response.events) {
     if (kv === undefined || "encoded" in kv) throw new Error("an event without a key");
     const before = prevKv !== undefined && "value" in prevKv ? ` was ${text(prevKv.value)}` : "";
     words.push(type === 1 ? `-${text(kv.key)}${before}` : `${text(kv.key)}=${text(kv.value)}${before}`);
@@ -55,13 +55,15 @@ function line(answer: WatchResponse): string {
   return words.join(" ");
 }
 
-function opened(options: Parameters<typeof openApi>[0] = {}): Opened & { readonly stream: TestStream } {
+function openWatchStream(
+  options: Parameters<typeof openApi>[0] = {},
+): Opened & { readonly stream: TestStream } {
   const api = openApi(options);
   return { ...api, stream: openStream(api.api, WATCH) };
 }
 
 test("watch IDs count from 0 unless the client chooses one; duplicate IDs and empty ranges are rejected", () => {
-  const { stream } = opened();
+  const { stream } = openWatchStream();
   create(stream, "a");
   create(stream, "a", { watchId: 1 });
   create(stream, "a");
@@ -72,7 +74,7 @@ test("watch IDs count from 0 unless the client chooses one; duplicate IDs and em
   cancel(stream, 9);
   cancel(stream, 1);
   create(stream, "a", { watchId: 1 });
-  expect(said(stream)).toEqual([
+  expect(takeResponses(stream)).toEqual([
     "0@1 created",
     "1@1 created",
     "2@1 created",
@@ -86,71 +88,77 @@ test("watch IDs count from 0 unless the client chooses one; duplicate IDs and em
 });
 
 test("a watch gets new events as they happen, and past events after its created response", () => {
-  const { stream, node } = opened();
+  const { stream, node } = openWatchStream();
   put(node, "a", "1");
   put(node, "a", "2");
   create(stream, "", { rangeEnd: bytes("\0") });
   create(stream, "a", { startRevision: 2, prevKv: true });
-  expect(said(stream)).toEqual(["0@3 created", "1@3 created"]);
+  expect(takeResponses(stream)).toEqual(["0@3 created", "1@3 created"]);
   runToEnd(node.watches.catchUp());
-  expect(said(stream)).toEqual(["1@3 a=1 a=2 was 1"]);
+  expect(takeResponses(stream)).toEqual(["1@3 a=1 a=2 was 1"]);
   put(node, "b", "1");
   put(node, "a", "3");
   node.applyNow("deleteRange", { key: bytes("a"), rangeEnd: bytes(""), prevKv: false });
-  expect(said(stream).toSorted()).toEqual(["0@4 b=1", "0@5 a=3", "0@6 -a", "1@5 a=3 was 2", "1@6 -a was 3"]);
+  expect(takeResponses(stream).toSorted()).toEqual([
+    "0@4 b=1",
+    "0@5 a=3",
+    "0@6 -a",
+    "1@5 a=3 was 2",
+    "1@6 -a was 3",
+  ]);
   create(stream, "a", { startRevision: 2, filters: [0, 7] });
   create(stream, "a", { startRevision: 2, filters: [1] });
   while (runToEnd(node.watches.catchUp()));
-  expect(said(stream)).toEqual(["2@6 created", "3@6 created", "2@6 -a", "3@6 a=1 a=2 a=3"]);
+  expect(takeResponses(stream)).toEqual(["2@6 created", "3@6 created", "2@6 -a", "3@6 a=1 a=2 a=3"]);
 });
 
 test("a watch of a compacted revision reports the compaction, and keeps its ID until canceled", () => {
-  const { stream, node } = opened();
+  const { stream, node } = openWatchStream();
   put(node, "a", "1");
   put(node, "a", "2");
   node.applyNow("compaction", newCompactionRequest({ revision: 3 }));
   create(stream, "a", { startRevision: 2 });
   create(stream, "a", { startRevision: 3 });
   runToEnd(node.watches.catchUp());
-  expect(said(stream)).toEqual(["0@3 created", "1@3 created", "0@0 canceled compact=3", "1@3 a=2"]);
-  askProgress(stream);
-  expect(said(stream)).toEqual([]);
+  expect(takeResponses(stream)).toEqual(["0@3 created", "1@3 created", "0@0 canceled compact=3", "1@3 a=2"]);
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual([]);
   cancel(stream, 0);
-  askProgress(stream);
-  expect(said(stream)).toEqual(["0@3 canceled", "-1@3"]);
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual(["0@3 canceled", "-1@3"]);
 });
 
 test("a progress request is answered only when all watches of the stream have caught up", () => {
-  const { stream, node } = opened();
-  askProgress(stream);
-  expect(said(stream)).toEqual([]);
+  const { stream, node } = openWatchStream();
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual([]);
   put(node, "a", "1");
   create(stream, "a", { startRevision: 1 });
-  askProgress(stream);
-  expect(said(stream)).toEqual(["0@2 created"]);
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual(["0@2 created"]);
   runToEnd(node.watches.catchUp());
-  askProgress(stream);
-  expect(said(stream)).toEqual(["0@2 a=1", "-1@2"]);
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual(["0@2 a=1", "-1@2"]);
 });
 
 test("a watch with a negative start revision is rejected as compacted", () => {
-  const { stream } = opened();
+  const { stream } = openWatchStream();
   create(stream, "a", { startRevision: -1 });
-  expect(said(stream)).toEqual([
+  expect(takeResponses(stream)).toEqual([
     "-1@1 created canceled (etcdserver: mvcc: required revision has been compacted)",
   ]);
 });
 
 test("a watch of a future revision gets no progress response before that revision", () => {
-  const { stream, node } = opened();
+  const { stream, node } = openWatchStream();
   create(stream, "a", { startRevision: 3 });
-  askProgress(stream);
+  requestProgress(stream);
   put(node, "a", "1");
-  askProgress(stream);
-  expect(said(stream)).toEqual(["0@1 created"]);
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual(["0@1 created"]);
   put(node, "a", "2");
-  askProgress(stream);
-  expect(said(stream)).toEqual(["0@3 a=2", "-1@3"]);
+  requestProgress(stream);
+  expect(takeResponses(stream)).toEqual(["0@3 a=2", "-1@3"]);
 });
 
 test("progress notifications are sent only while a watch is idle", () => {
@@ -158,31 +166,31 @@ test("progress notifications are sent only while a watch is idle", () => {
   onTestFinished(() => {
     vi.useRealTimers();
   });
-  const { stream, node } = opened({ watchProgressMs: 1000 });
+  const { stream, node } = openWatchStream({ watchProgressMs: 1000 });
   create(stream, "a", { progressNotify: true });
   create(stream, "a");
   put(node, "b");
   // The interval has up to a tenth of random jitter.
   vi.advanceTimersByTime(1100);
   put(node, "a");
-  expect(said(stream)).toEqual(["0@1 created", "1@1 created", "0@2", "0@3 a=", "1@3 a="]);
+  expect(takeResponses(stream)).toEqual(["0@1 created", "1@1 created", "0@2", "0@3 a=", "1@3 a="]);
   vi.advanceTimersByTime(1100);
-  expect(said(stream)).toEqual([]);
+  expect(takeResponses(stream)).toEqual([]);
   vi.advanceTimersByTime(1100);
-  expect(said(stream)).toEqual(["0@3"]);
+  expect(takeResponses(stream)).toEqual(["0@3"]);
   cancel(stream, 0);
   vi.advanceTimersByTime(5000);
-  expect(said(stream)).toEqual(["0@3 canceled"]);
+  expect(takeResponses(stream)).toEqual(["0@3 canceled"]);
 });
 
 test("large watch responses are fragmented only on request", () => {
   // Responses may exceed the request limit by 512 KiB.
-  const { stream, node } = opened({ maxRequestBytes: 0 });
+  const { stream, node } = openWatchStream({ maxRequestBytes: 0 });
   const value = "x".repeat(200 * 1024);
   const requestPut = (key: string): object => newPutRequest({ key: bytes(key), value: bytes(value) });
   create(stream, "a", { rangeEnd: bytes("b"), fragment: true });
   create(stream, "a", { rangeEnd: bytes("b") });
-  said(stream);
+  takeResponses(stream);
   const success = ["a1", "a2", "a3", "a4", "a5"].map((key) => ({
     requestRange: undefined,
     requestPut: requestPut(key) as ReturnType<typeof newPutRequest>,
@@ -190,55 +198,58 @@ test("large watch responses are fragmented only on request", () => {
     requestTxn: undefined,
   }));
   node.applyNow("txn", { compare: [], success, failure: [] });
-  const keysOf = (answer: string): string => answer.replaceAll(/=x+/g, "");
-  expect(said(stream).map(keysOf)).toEqual([
+  const dropValues = (response: string): string => response.replaceAll(/=x+/g, "");
+  expect(takeResponses(stream).map(dropValues)).toEqual([
     "0@2 fragment a1 a2",
     "0@2 fragment a3 a4",
     "0@2 a5",
     "1@2 a1 a2 a3 a4 a5",
   ]);
   put(node, "a1", "y".repeat(600 * 1024));
-  expect(said(stream).map((answer) => answer.slice(0, 14))).toEqual(["0@3 a1=yyyyyyy", "1@3 a1=yyyyyyy"]);
+  expect(takeResponses(stream).map((response) => response.slice(0, 14))).toEqual([
+    "0@3 a1=yyyyyyy",
+    "1@3 a1=yyyyyyy",
+  ]);
 });
 
 test("a slow watch client gets all events later, and its requests are paused meanwhile", () => {
-  const { stream, node } = opened();
+  const { stream, node } = openWatchStream();
   create(stream, "a");
-  said(stream);
+  takeResponses(stream);
   stream.room = 2;
   for (const value of ["1", "2", "3", "4"]) put(node, "a", value);
   create(stream, "b");
-  expect(said(stream)).toEqual(["0@2 a=1", "0@3 a=2"]);
+  expect(takeResponses(stream)).toEqual(["0@2 a=1", "0@3 a=2"]);
   expect(stream.isPaused).toBe(true);
   runToEnd(node.watches.catchUp());
-  expect(said(stream)).toEqual([]);
+  expect(takeResponses(stream)).toEqual([]);
   stream.drain();
   expect(stream.isPaused).toBe(false);
   runToEnd(node.watches.catchUp());
-  expect(said(stream)).toEqual(["1@5 created", "0@5 a=3 a=4"]);
+  expect(takeResponses(stream)).toEqual(["1@5 created", "0@5 a=3 a=4"]);
 });
 
 test("a watch requires read permission for its whole range", async () => {
-  const { api, node, stream } = opened();
+  const { api, node, stream } = openWatchStream();
   await enableAuth(api);
   create(stream, "a");
   const denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
   const { revision } = node.machine.kv;
-  expect(said(stream)).toEqual([
+  expect(takeResponses(stream)).toEqual([
     `-1@${revision} created canceled (rpc error: code = InvalidArgument desc = etcdserver: user name is empty)`,
   ]);
-  const ofAlice = openStream(api, WATCH, (await callOf(api, "alice", "a"))());
+  const ofAlice = openStream(api, WATCH, (await logIn(api, "alice", "a"))());
   create(ofAlice, "a", { rangeEnd: bytes("b") });
   create(ofAlice, "a", { rangeEnd: bytes("\0") });
   create(ofAlice, "");
-  expect(said(ofAlice)).toEqual([
+  expect(takeResponses(ofAlice)).toEqual([
     `0@${revision} created`,
     `-1@${revision} created canceled (${denied})`,
     `-1@${revision} created canceled (${denied})`,
   ]);
   const ofNobody = openStream(api, WATCH, new TestCall(WATCH, { token: "abc.1" }));
   create(ofNobody, "a");
-  expect(said(ofNobody)).toEqual([
+  expect(takeResponses(ofNobody)).toEqual([
     `-1@${revision} created canceled (rpc error: code = Unauthenticated desc = etcdserver: invalid auth token)`,
   ]);
 });
@@ -250,13 +261,13 @@ test("watch requests are paused until the caller's token has been checked", asyn
   const stream = openStream(api, WATCH, new TestCall(WATCH, { token: `abc.${node.applied + 5}` }));
   create(stream, "a");
   create(stream, "b");
-  expect([said(stream), stream.isPaused]).toEqual([[], true]);
-  await turns();
-  expect(said(stream).map((answer) => answer.split(" ")[0])).toEqual(["-1@1", "-1@1"]);
+  expect([takeResponses(stream), stream.isPaused]).toEqual([[], true]);
+  await waitTurns();
+  expect(takeResponses(stream).map((response) => response.split(" ")[0])).toEqual(["-1@1", "-1@1"]);
 });
 
 test("a watch stream's watches are removed when the stream ends", async () => {
-  const { api, node, stream, registry } = opened();
+  const { api, node, stream, registry } = openWatchStream();
   create(stream, "a");
   create(stream, "b");
   expect(node.watches.watchCount).toBe(2);
@@ -266,7 +277,7 @@ test("a watch stream's watches are removed when the stream ends", async () => {
   stream.call.cancel();
   expect(node.watches.watchCount).toBe(0);
   put(node, "a");
-  expect(said(stream)).toEqual(["0@1 created", "1@1 created"]);
+  expect(takeResponses(stream)).toEqual(["0@1 created", "1@1 created"]);
   const other = openStream(api, WATCH);
   create(other, "a");
   api.close();
@@ -289,15 +300,19 @@ test("a watch stream that requires a leader is closed after a period without one
 });
 
 test("beyond the memory limit only small streams get watches, until others are cancelled or closed", () => {
-  const { api, stream } = opened({ watchBytesMax: 10_000 });
+  const { api, stream } = openWatchStream({ watchBytesMax: 10_000 });
   const other = openStream(api, WATCH);
-  const isRefused = (on: TestStream, keyBytes: number): boolean => {
+  const isRejected = (on: TestStream, keyBytes: number): boolean => {
     create(on, "k".repeat(keyBytes));
-    return said(on).join().includes("too many watches");
+    return takeResponses(on).join().includes("too many watches");
   };
-  expect([isRefused(stream, 8500), isRefused(stream, 1), isRefused(other, 1)]).toEqual([false, true, false]);
+  expect([isRejected(stream, 8500), isRejected(stream, 1), isRejected(other, 1)]).toEqual([
+    false,
+    true,
+    false,
+  ]);
   cancel(stream, 0);
-  expect([isRefused(stream, 7000), isRefused(other, 7000)]).toEqual([false, true]);
+  expect([isRejected(stream, 7000), isRejected(other, 7000)]).toEqual([false, true]);
   stream.call.cancel();
-  expect(isRefused(other, 7000)).toBe(false);
+  expect(isRejected(other, 7000)).toBe(false);
 });

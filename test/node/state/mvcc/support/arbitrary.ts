@@ -1,6 +1,6 @@
 /** Generates requests of all kinds on only a few keys, so that they conflict. */
 import * as fc from "fast-check";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
   newCompare,
@@ -20,7 +20,7 @@ export const LEASES: readonly bigint[] = [1n, -2n, 7n];
 export const key = fc.constantFrom(...KEYS);
 /** No range end, an open one, or another key, which may also sort before the start. */
 export const rangeEnd = fc.oneof(fc.constantFrom("", "\0", "\0"), key);
-const bytes = (text: fc.Arbitrary<string>): fc.Arbitrary<Uint8Array> => text.map(bytesOfLatin1);
+const bytes = (text: fc.Arbitrary<string>): fc.Arbitrary<Uint8Array> => text.map(encodeLatin1);
 const value = bytes(fc.constantFrom("", "x", "y", "\xff"));
 /** A revision in a history of a few dozen, most often 0. */
 const revision = fc.oneof(fc.constant(0), fc.constant(0), fc.integer({ min: -1, max: 40 }));
@@ -85,7 +85,7 @@ const leaf: fc.Arbitrary<RequestOp> = fc.oneof(
   deleteRange.map((requestDeleteRange) => newRequestOp({ requestDeleteRange })),
 );
 
-const txnOf = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> =>
+const txnArbitrary = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> =>
   fc
     .record({
       compare: fc.array(compare, { maxLength: 2 }),
@@ -96,9 +96,9 @@ const txnOf = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> =>
 const withTxn = (op: fc.Arbitrary<RequestOp>): fc.Arbitrary<RequestOp> =>
   fc.oneof(
     { weight: 3, arbitrary: leaf },
-    txnOf(op).map((requestTxn) => newRequestOp({ requestTxn })),
+    txnArbitrary(op).map((requestTxn) => newRequestOp({ requestTxn })),
   );
 
-export const txn = txnOf(withTxn(withTxn(leaf)));
+export const txn = txnArbitrary(withTxn(withTxn(leaf)));
 
-export const readTxn = txnOf(range.map((requestRange) => newRequestOp({ requestRange })));
+export const readTxn = txnArbitrary(range.map((requestRange) => newRequestOp({ requestRange })));

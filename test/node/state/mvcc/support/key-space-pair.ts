@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { bytesOfLatin1, latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { txnPieces } from "#node/api/v3/kv-responses.ts";
+import { encodeTxnInSteps } from "#node/api/v3/kv-responses.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
@@ -21,7 +21,7 @@ import {
   type RangeRequest,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { joined } from "#wire/proto/pieces.ts";
+import { joinPieces } from "#wire/proto/pieces.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
@@ -67,36 +67,36 @@ export const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 /** Returns the bytes of a response as a string, or the error message if the request is rejected. */
-function outcomeOf(run: () => Uint8Array): string {
+function captureOutcome(run: () => Uint8Array): string {
   try {
-    return latin1Of(run());
+    return decodeLatin1(run());
   } catch (error) {
     if (error instanceof RpcError) return error.message;
     throw error;
   }
 }
 
-function unwrapped(outcome: ReturnType<Model["txn"]>): Uint8Array {
+function unwrap(outcome: ReturnType<Model["txn"]>): Uint8Array {
   if ("error" in outcome) throw outcome.error;
   return encodeTxnResponse(outcome.response);
 }
 
 const storedLine = (main: number, sub: number, isTombstone: boolean, value: Uint8Array): string =>
-  `${main}/${sub}${isTombstone ? "t" : ""} ${latin1Of(value)}`;
+  `${main}/${sub}${isTombstone ? "t" : ""} ${decodeLatin1(value)}`;
 
-const bytesOf = (response: CompactionResponse): Uint8Array => encodeCompactionResponse(response);
+const encodeCompaction = (response: CompactionResponse): Uint8Array => encodeCompactionResponse(response);
 
 export class KeySpacePair {
   readonly backend = new MemoryBackend();
   readonly ids: ReadonlySet<bigint> = new Set(arbitrary.LEASES.slice(0, -1));
   readonly model = new Model(this.ids);
   leases = new PlainLeases(this.ids);
-  keySpace = runToEnd(KeySpace.opening(this.backend, this.leases));
+  keySpace = runToEnd(KeySpace.openInSteps(this.backend, this.leases));
 
   do(step: Step): void {
     const { keySpace, model } = this;
     const same = (ours: () => Uint8Array, theirs: () => Uint8Array): void =>
-      assert.deepEqual(outcomeOf(ours), outcomeOf(theirs));
+      assert.deepEqual(captureOutcome(ours), captureOutcome(theirs));
     switch (step.type) {
       case "put":
         same(
@@ -119,8 +119,8 @@ export class KeySpacePair {
         break;
       case "readTxn":
         same(
-          () => runToEnd(joined(runToEnd(txnPieces(runToEnd(keySpace.readTxn(step.request)))))),
-          () => unwrapped(model.txn(step.request, true)),
+          () => runToEnd(joinPieces(runToEnd(encodeTxnInSteps(runToEnd(keySpace.readTxn(step.request)))))),
+          () => unwrap(model.txn(step.request, true)),
         );
         break;
       case "range":
@@ -131,8 +131,8 @@ export class KeySpacePair {
         break;
       case "compact":
         same(
-          () => bytesOf(keySpace.compact(step.revision)),
-          () => bytesOf(model.compact(step.revision)),
+          () => encodeCompaction(keySpace.compact(step.revision)),
+          () => encodeCompaction(model.compact(step.revision)),
         );
         break;
       case "compactSlice":
@@ -140,7 +140,7 @@ export class KeySpacePair {
         break;
       case "restart":
         this.leases = new PlainLeases(this.ids);
-        this.keySpace = runToEnd(KeySpace.opening(this.backend, this.leases));
+        this.keySpace = runToEnd(KeySpace.openInSteps(this.backend, this.leases));
         break;
     }
     this.check();
@@ -154,12 +154,12 @@ export class KeySpacePair {
     assert.deepEqual(keySpace.keyCount, there.length);
     const leased = there
       .filter(({ lease }) => lease !== 0n)
-      .map(({ key, lease }) => [latin1Of(key), lease] as const);
-    assert.deepEqual(this.leases.leaseOf, new Map(leased));
+      .map(({ key, lease }) => [decodeLatin1(key), lease] as const);
+    assert.deepEqual(this.leases.leaseByKey, new Map(leased));
   }
 
   /** Returns the exact stored bytes after the compaction has finished. */
-  storedWhenCompacted(): readonly string[] {
+  listStoredAfterCompaction(): readonly string[] {
     while (this.keySpace.compactSlice());
     assert.deepEqual(this.keySpace.finishedCompactRevision, this.model.compactRevision);
     return [...this.backend.revisions(0)].map(({ main, sub, isTombstone, value }) =>
@@ -167,9 +167,9 @@ export class KeySpacePair {
     );
   }
 
-  modelledWhenCompacted(): readonly string[] {
+  listModelledAfterCompaction(): readonly string[] {
     return this.model.kept(this.model.compactRevision).map(({ main, sub, key, kv }) => {
-      const value = encodeKeyValue(kv ?? newKeyValue({ key: bytesOfLatin1(key) }));
+      const value = encodeKeyValue(kv ?? newKeyValue({ key: encodeLatin1(key) }));
       return storedLine(main, sub, kv === undefined, value);
     });
   }
@@ -185,12 +185,12 @@ export class KeySpacePair {
     // A member without a waiting client reads nothing for the response.
     const seen = (outcome: ReturnType<Model["txn"]>): ReturnType<Model["txn"]> =>
       isServing || "error" in outcome ? outcome : { response: { ...outcome.response, responses: [] } };
-    const ours = outcomeOf(() => {
+    const ours = captureOutcome(() => {
       const outcome = seen(keySpace.txn(request, isServing));
       if ("error" in outcome) throw outcome.error;
-      return runToEnd(joined(runToEnd(txnPieces(outcome.response))));
+      return runToEnd(joinPieces(runToEnd(encodeTxnInSteps(outcome.response))));
     });
-    const theirs = outcomeOf(() => unwrapped(seen(model.txn(request, isServing))));
+    const theirs = captureOutcome(() => unwrap(seen(model.txn(request, isServing))));
     assert.deepEqual(ours, theirs);
   }
 }

@@ -6,13 +6,13 @@ import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { PlainLeases } from "./leases.ts";
 
 /** These keys sort by their number. */
-export const numberedKey = (number: number): string => String(number).padStart(5, "0");
+export const formatNumberedKey = (number: number): string => String(number).padStart(5, "0");
 
-/** Puts the keys from `numberedKey(0)` on, each in a revision of its own. */
-export function filledKeySpace(keys: number, valueBytes = 0): KeySpace {
-  const space = runToEnd(KeySpace.opening(new MemoryBackend(), new PlainLeases(new Set())));
+/** Puts the keys from `formatNumberedKey(0)` on, each in a revision of its own. */
+export function createFilledKeySpace(keys: number, valueBytes = 0): KeySpace {
+  const space = runToEnd(KeySpace.openInSteps(new MemoryBackend(), new PlainLeases(new Set())));
   const value = new Uint8Array(valueBytes);
   for (let number = 0; number < keys; number += 1)
-    space.put(newPutRequest({ key: Buffer.from(numberedKey(number)), value }));
+    space.put(newPutRequest({ key: Buffer.from(formatNumberedKey(number)), value }));
   return space;
 }

@@ -3,7 +3,7 @@ import type { KeyLeases } from "#node/state/mvcc/key-store.ts";
 
 export class PlainLeases implements KeyLeases {
   readonly ids: ReadonlySet<bigint>;
-  readonly leaseOf: Map<string, bigint> = new Map();
+  readonly leaseByKey: Map<string, bigint> = new Map();
 
   constructor(ids: ReadonlySet<bigint>) {
     this.ids = ids;
@@ -15,10 +15,10 @@ export class PlainLeases implements KeyLeases {
 
   attach(lease: bigint, key: string): void {
     if (!this.exists(lease)) throw new Error(`there is no lease ${lease}`);
-    this.leaseOf.set(key, lease);
+    this.leaseByKey.set(key, lease);
   }
 
   detach(key: string): void {
-    this.leaseOf.delete(key);
+    this.leaseByKey.delete(key);
   }
 }

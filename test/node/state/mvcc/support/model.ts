@@ -3,7 +3,7 @@
  * that list for every read.
  */
 
-import { latin1Of } from "#lib/bytes/latin1.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
   type CompactionResponse,
@@ -77,7 +77,7 @@ export class Model {
     this.checkRange(request);
     const visible = this.#visible();
     const revision = request.revision <= 0 ? visible : request.revision;
-    let kvs = this.all(revision, latin1Of(request.key), latin1Of(request.rangeEnd));
+    let kvs = this.all(revision, decodeLatin1(request.key), decodeLatin1(request.rangeEnd));
     const header = newResponseHeader({ revision: visible });
     const count = kvs.length;
     if (request.countOnly) return { header, kvs: [], more: false, count };
@@ -97,7 +97,7 @@ export class Model {
     if (request.maxCreateRevision !== 0)
       kvs = kvs.filter((kv) => kv.createRevision <= request.maxCreateRevision);
     const order = request.sortOrder === 0 && request.sortTarget !== 0 ? 1 : request.sortOrder;
-    if (order === 1 || order === 2) kvs = sorted(kvs, request.sortTarget, order === 1);
+    if (order === 1 || order === 2) kvs = sortKvs(kvs, request.sortTarget, order === 1);
     const more = request.limit > 0 && kvs.length > request.limit;
     if (more) kvs = kvs.slice(0, request.limit);
     if (request.keysOnly) kvs = kvs.map((kv) => ({ ...kv, value: EMPTY }));
@@ -147,9 +147,9 @@ export class Model {
     const gather = (ops: readonly RequestOp[], isOutermost: boolean): void => {
       for (const op of ops)
         if (op.requestTxn === undefined) path.push({ op, isOutermost });
-        else gather(opsOf(op.requestTxn, chosen), false);
+        else gather(getChosenOps(op.requestTxn, chosen), false);
     };
-    gather(opsOf(request, chosen), true);
+    gather(getChosenOps(request, chosen), true);
     for (const { requestPut } of path.map(({ op }) => op)) {
       if (requestPut === undefined) continue;
       this.#checkIgnored(requestPut);
@@ -197,11 +197,12 @@ export class Model {
 
   #checkIgnored(request: PutRequest): void {
     if (!request.ignoreValue && !request.ignoreLease) return;
-    if (this.newest(latin1Of(request.key), this.#visible())?.kv === undefined) throw RPC_ERRORS.keyNotFound;
+    if (this.newest(decodeLatin1(request.key), this.#visible())?.kv === undefined)
+      throw RPC_ERRORS.keyNotFound;
   }
 
   #put(request: PutRequest): PutResponse {
-    const key = latin1Of(request.key);
+    const key = decodeLatin1(request.key);
     const before = this.newest(key, this.#visible())?.kv;
     const main = this.revision + 1;
     this.#change(key, {
@@ -216,8 +217,8 @@ export class Model {
   }
 
   #deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
-    const kvs = this.all(this.#visible(), latin1Of(request.key), latin1Of(request.rangeEnd));
-    for (const { key } of kvs) this.#change(latin1Of(key), undefined);
+    const kvs = this.all(this.#visible(), decodeLatin1(request.key), decodeLatin1(request.rangeEnd));
+    for (const { key } of kvs) this.#change(decodeLatin1(key), undefined);
     const header = newResponseHeader({ revision: this.#visible() });
     return { header, deleted: kvs.length, prevKvs: request.prevKv ? kvs : [] };
   }
@@ -227,19 +228,19 @@ export class Model {
       request,
       request.compare.every((compare) => this.#holds(compare)),
     );
-    for (const { requestTxn } of opsOf(request, chosen))
+    for (const { requestTxn } of getChosenOps(request, chosen))
       if (requestTxn !== undefined) this.#choose(requestTxn, chosen);
   }
 
   #holds(compare: Compare): boolean {
-    const kvs = this.all(this.revision, latin1Of(compare.key), latin1Of(compare.rangeEnd));
+    const kvs = this.all(this.revision, decodeLatin1(compare.key), decodeLatin1(compare.rangeEnd));
     if (kvs.length > 0) return kvs.every((kv) => isMet(compare, kv));
     const missing = { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n };
     return compare.target !== 3 && isMet(compare, missing);
   }
 
   #do(request: TxnRequest, chosen: Map<TxnRequest, boolean>, isSkipping: boolean): ResponseOp[] {
-    return opsOf(request, chosen).map((op) => {
+    return getChosenOps(request, chosen).map((op) => {
       if (op.requestRange !== undefined)
         return isSkipping ? newResponseOp() : newResponseOp({ responseRange: this.range(op.requestRange) });
       if (op.requestPut !== undefined) return newResponseOp({ responsePut: this.#put(op.requestPut) });
@@ -253,16 +254,16 @@ export class Model {
   }
 }
 
-const opsOf = (request: TxnRequest, chosen: Map<TxnRequest, boolean>): readonly RequestOp[] =>
+const getChosenOps = (request: TxnRequest, chosen: Map<TxnRequest, boolean>): readonly RequestOp[] =>
   chosen.get(request) === true ? request.success : request.failure;
 
-function sorted(kvs: readonly KeyValue[], target: number, isAscending: boolean): KeyValue[] {
+function sortKvs(kvs: readonly KeyValue[], target: number, isAscending: boolean): KeyValue[] {
   const fields = [
-    (kv: KeyValue) => latin1Of(kv.key),
+    (kv: KeyValue) => decodeLatin1(kv.key),
     (kv: KeyValue) => kv.version,
     (kv: KeyValue) => kv.createRevision,
     (kv: KeyValue) => kv.modRevision,
-    (kv: KeyValue) => latin1Of(kv.value),
+    (kv: KeyValue) => decodeLatin1(kv.value),
   ];
   const field = fields[target] ?? (() => 0);
   const order = (a: KeyValue, b: KeyValue): number => {
@@ -277,7 +278,7 @@ function isMet(compare: Compare, kv: KeyValue): boolean {
     [kv.version, compare.version ?? 0],
     [kv.createRevision, compare.createRevision ?? 0],
     [kv.modRevision, compare.modRevision ?? 0],
-    [latin1Of(kv.value), latin1Of(compare.value ?? EMPTY)],
+    [decodeLatin1(kv.value), decodeLatin1(compare.value ?? EMPTY)],
     [kv.lease, compare.lease ?? 0n],
   ];
   const [has, wants] = pairs[compare.target] ?? [0, 0];

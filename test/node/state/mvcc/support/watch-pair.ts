@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { bytesOfLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { KeySpace } from "#node/state/mvcc/key-space.ts";
 import { checkTxn } from "#node/state/mvcc/txn-check.ts";
@@ -15,7 +15,7 @@ import { RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";
-import { eventLine, Watcher } from "./watcher.ts";
+import { formatEventLine, Watcher } from "./watcher.ts";
 
 const RECEIVERS = 2;
 
@@ -81,7 +81,7 @@ export const watchSteps: fc.Arbitrary<WatchStep> = fc.oneof(
   },
 );
 
-interface Promised {
+interface TrackedWatch {
   readonly watch: Watch;
   readonly options: WatchOptions;
   /** The revision of the first event that the watch may see. */
@@ -94,28 +94,28 @@ export class WatchPair {
   readonly backend = new MemoryBackend();
   readonly ids: ReadonlySet<bigint> = new Set(arbitrary.LEASES);
   readonly model = new Model(this.ids);
-  keySpace = this.#opened();
+  keySpace = this.#openKeySpace();
   readonly hub = new WatchHub(this.keySpace);
   readonly receivers: readonly Watcher[] = Array.from({ length: RECEIVERS }, () => new Watcher());
-  readonly watches: Promised[] = [];
+  readonly watches: TrackedWatch[] = [];
 
   do(step: WatchStep): void {
     const { keySpace, model, hub } = this;
     switch (step.type) {
       case "put":
-        this.#both(
+        this.#applyToBoth(
           () => keySpace.put(step.request),
           () => model.put(step.request),
         );
         break;
       case "deleteRange":
-        this.#both(
+        this.#applyToBoth(
           () => keySpace.deleteRange(step.request),
           () => model.deleteRange(step.request),
         );
         break;
       case "txn":
-        this.#both(
+        this.#applyToBoth(
           () => {
             checkTxn(step.request, 128);
             keySpace.txn(step.request, false);
@@ -124,7 +124,7 @@ export class WatchPair {
         );
         break;
       case "compact":
-        this.#both(
+        this.#applyToBoth(
           () => keySpace.compact(step.revision),
           () => model.compact(step.revision),
         );
@@ -154,7 +154,7 @@ export class WatchPair {
         keySpace.compactSlice();
         break;
     }
-    for (const promised of this.watches) this.#check(promised);
+    for (const tracked of this.watches) this.#check(tracked);
     const open = this.watches.filter(
       ({ watch, receiver, isCancelled }) => !isCancelled && !receiver.compactedAt.has(watch),
     );
@@ -166,26 +166,26 @@ export class WatchPair {
     this.hub.flush();
     while (runToEnd(this.hub.catchUp()));
     assert.deepEqual(this.hub.unsyncedCount, 0);
-    for (const promised of this.watches) {
-      this.#check(promised);
-      const { watch, receiver, isCancelled } = promised;
+    for (const tracked of this.watches) {
+      this.#check(tracked);
+      const { watch, receiver, isCancelled } = tracked;
       if (!isCancelled && !receiver.compactedAt.has(watch)) assert.deepEqual(watch.isSynced, true);
     }
   }
 
   /** The delivered revisions must be a prefix of the expected ones, and all of them if the watch is synced. */
-  #check(promised: Promised): void {
-    const { watch, receiver, from } = promised;
+  #check(tracked: TrackedWatch): void {
+    const { watch, receiver, from } = tracked;
     const revisions = [...new Set(this.model.history.map(({ main }) => main))].filter((main) => main >= from);
-    const batches = receiver.told.filter((batch) => batch.watch === watch);
+    const batches = receiver.received.filter((batch) => batch.watch === watch);
     const lines = batches.flatMap((batch) => batch.lines);
     let expected = 0;
     const ends = new Set([0]);
     for (const main of revisions) {
-      for (const { line, withoutPrevious } of this.#linesAt(promised, main)) {
-        const told = lines[expected];
-        if (told !== undefined && (told !== withoutPrevious || main > this.model.compactRevision))
-          assert.deepEqual(told, line);
+      for (const { line, withoutPrevious } of this.#linesAt(tracked, main)) {
+        const actualLine = lines[expected];
+        if (actualLine !== undefined && (actualLine !== withoutPrevious || main > this.model.compactRevision))
+          assert.deepEqual(actualLine, line);
         expected += 1;
       }
       ends.add(expected);
@@ -204,7 +204,7 @@ export class WatchPair {
 
   /** A compacted previous value is omitted. */
   #linesAt(
-    { options }: Promised,
+    { options }: TrackedWatch,
     main: number,
   ): readonly { readonly line: string; readonly withoutPrevious: string }[] {
     const { model } = this;
@@ -219,16 +219,19 @@ export class WatchPair {
         const isCreate = kv?.createRevision === main;
         const before = options.prevKv && !isCreate ? model.newest(key, main - 1)?.kv : undefined;
         const type = kv === undefined ? "delete" : "put";
-        const now = kv ?? newKeyValue({ key: bytesOfLatin1(key), modRevision: main });
-        return { line: eventLine(type, now, before), withoutPrevious: eventLine(type, now, undefined) };
+        const now = kv ?? newKeyValue({ key: encodeLatin1(key), modRevision: main });
+        return {
+          line: formatEventLine(type, now, before),
+          withoutPrevious: formatEventLine(type, now, undefined),
+        };
       });
   }
 
   /** Installs a snapshot from a member that has also applied these requests. */
   #install(requests: readonly PutRequest[]): void {
-    this.keySpace = this.#opened();
+    this.keySpace = this.#openKeySpace();
     for (const request of requests)
-      this.#both(
+      this.#applyToBoth(
         () => this.keySpace.put(request),
         () => this.model.put(request),
       );
@@ -244,14 +247,14 @@ export class WatchPair {
   }
 
   #cancel(at: number): void {
-    const promised = this.watches[at];
-    if (promised === undefined || promised.isCancelled) return;
-    this.hub.cancel(promised.watch);
-    promised.isCancelled = true;
-    const before = promised.receiver.linesOf(promised.watch).length;
+    const tracked = this.watches[at];
+    if (tracked === undefined || tracked.isCancelled) return;
+    this.hub.cancel(tracked.watch);
+    tracked.isCancelled = true;
+    const before = tracked.receiver.getLines(tracked.watch).length;
     this.hub.flush();
     runToEnd(this.hub.catchUp());
-    assert.deepEqual(promised.receiver.linesOf(promised.watch).length, before);
+    assert.deepEqual(tracked.receiver.getLines(tracked.watch).length, before);
   }
 
   #resume(receiver: Watcher): void {
@@ -265,12 +268,12 @@ export class WatchPair {
     return found;
   }
 
-  #opened(): KeySpace {
-    return runToEnd(KeySpace.opening(this.backend, new PlainLeases(this.ids)));
+  #openKeySpace(): KeySpace {
+    return runToEnd(KeySpace.openInSteps(this.backend, new PlainLeases(this.ids)));
   }
 
   /** Applies a request to the keyspace and then to the model, unless the keyspace rejects it. */
-  #both(ours: () => unknown, theirs: () => unknown): void {
+  #applyToBoth(ours: () => unknown, theirs: () => unknown): void {
     try {
       ours();
     } catch (error) {

@@ -26,16 +26,17 @@ export class LiveStore {
     const [name = "", ...rest] = args.map(({ key }) => key);
     if (command === "requests") {
       const answers: string[] = [];
-      for (const line of input.split("\n")) answers.push(await this.#ask(line));
+      for (const line of input.split("\n")) answers.push(await this.#request(line));
       return answers.join("\n");
     }
     if (command === "watch") return this.#watch(name, input);
     if (command === "events") return this.#events(name, Number(rest[0]));
     if (command === "expire") {
-      for (const key of rest) while ((await this.#ask(`GET ${key}`)).startsWith("200")) await pause(POLL_MS);
+      for (const key of rest)
+        while ((await this.#request(`GET ${key}`)).startsWith("200")) await pause(POLL_MS);
       return "";
     }
-    if (command === "stats") return withoutReads(await textOf(await this.#get("/v2/stats/store")));
+    if (command === "stats") return withoutReads(await readText(await this.#get("/v2/stats/store")));
     throw new Error(`unknown command ${command}`);
   }
 
@@ -43,7 +44,7 @@ export class LiveStore {
     for (const { request } of this.#watches.values()) request.destroy();
   }
 
-  async #ask(line: string): Promise<string> {
+  async #request(line: string): Promise<string> {
     const [method = "", target = "", form = ""] = line.split(" ");
     const request = httpRequest(`${this.#url}/v2/keys${target}`, {
       method,
@@ -51,14 +52,14 @@ export class LiveStore {
     });
     request.end(form);
     const [response] = (await once(request, "response")) as [IncomingMessage];
-    return `${response.statusCode} ${withoutTimes((await textOf(response)).trimEnd())}`;
+    return `${response.statusCode} ${withoutTimes((await readText(response)).trimEnd())}`;
   }
 
   async #watch(name: string, line: string): Promise<string> {
     const [, target = ""] = line.split(" ");
     const request = get(`${this.#url}/v2/keys${target}`);
     const [response] = (await once(request, "response")) as [IncomingMessage];
-    if (response.statusCode !== 200) return `${response.statusCode} ${(await textOf(response)).trimEnd()}`;
+    if (response.statusCode !== 200) return `${response.statusCode} ${(await readText(response)).trimEnd()}`;
     const lines = createInterface({ input: response })[Symbol.asyncIterator]();
     // The watch may still be open when the test ends and destroys it.
     response.on("error", () => undefined);
@@ -84,7 +85,7 @@ export class LiveStore {
   }
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
+async function readText(response: IncomingMessage): Promise<string> {
   let text = "";
   response.setEncoding("utf8");
   for await (const chunk of response) text += String(chunk);

@@ -13,7 +13,7 @@ interface Entry {
 /** A node in JSON. */
 type View = Readonly<Record<string, unknown>>;
 
-class Refused extends Error {
+class ModelError extends Error {
   readonly reason: V2ErrorName;
   readonly about: string;
   constructor(reason: V2ErrorName, about: string) {
@@ -29,9 +29,9 @@ export interface ModelWatch {
   readonly told: string[];
 }
 
-const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
+const getParentPath = (path: string): string => path.slice(0, path.lastIndexOf("/"));
 /** Returns `/1`, `/1/a` and `/1/a/b` for `/1/a/b`. */
-const prefixesOf = (path: string): string[] => {
+const listPrefixes = (path: string): string[] => {
   const names = path.split("/").slice(1);
   return names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
 };
@@ -46,11 +46,11 @@ export class Model {
   readonly watches: ModelWatch[] = [];
 
   /** Runs an operation on the model and returns the response as JSON. */
-  answer(run: (model: Model) => string): string {
+  respond(run: (model: Model) => string): string {
     try {
       return run(this);
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
+      if (!(error instanceof ModelError)) throw error;
       const { code, message } = V2_ERRORS[error.reason];
       const cause = error.about.replace(/^\/1/, "");
       return JSON.stringify({
@@ -70,29 +70,29 @@ export class Model {
   set(path: string, dir: boolean, value: string, ttl: TtlOptions, now: bigint): string {
     const there = this.entries.get(path);
     const ancestor = this.#fileAbove(path);
-    if (ancestor !== undefined) throw new Refused("notDirectory", ancestor);
+    if (ancestor !== undefined) throw new ModelError("notDirectory", ancestor);
     if (ttl.refresh) this.#lookUp(path);
-    if (path === "/1") throw new Refused("rootReadOnly", "/");
-    if (there !== undefined && there.value === undefined) throw new Refused("notFile", path);
+    if (path === "/1") throw new ModelError("rootReadOnly", "/");
+    if (there !== undefined && there.value === undefined) throw new ModelError("notFile", path);
     const prev = there === undefined ? undefined : this.#view(path, now, false, false);
     this.#make(path, dir, ttl.refresh ? (there?.value ?? "") : value, ttl.expiration);
-    return this.#tell("set", path, this.#view(path, now, false, false), prev, ttl.refresh, []);
+    return this.#notify("set", path, this.#view(path, now, false, false), prev, ttl.refresh, []);
   }
 
   create(path: string, dir: boolean, value: string, unique: boolean, ttl: TtlOptions, now: bigint): string {
     const at = unique ? `${path}/${String(this.index + 1).padStart(20, "0")}` : path;
-    if (at === "/1") throw new Refused("rootReadOnly", "/");
+    if (at === "/1") throw new ModelError("rootReadOnly", "/");
     const ancestor = this.#fileAbove(at);
-    if (ancestor !== undefined) throw new Refused("notDirectory", ancestor);
-    if (this.entries.has(at)) throw new Refused("nodeExist", at);
+    if (ancestor !== undefined) throw new ModelError("notDirectory", ancestor);
+    if (this.entries.has(at)) throw new ModelError("nodeExist", at);
     this.#make(at, dir, value, ttl.expiration);
-    return this.#tell("create", at, this.#view(at, now, false, false), undefined, false, []);
+    return this.#notify("create", at, this.#view(at, now, false, false), undefined, false, []);
   }
 
   update(path: string, value: string, ttl: TtlOptions, now: bigint): string {
-    if (path === "/1") throw new Refused("rootReadOnly", "/");
+    if (path === "/1") throw new ModelError("rootReadOnly", "/");
     const there = this.#lookUp(path);
-    if (there.value === undefined && value !== "") throw new Refused("notFile", path);
+    if (there.value === undefined && value !== "") throw new ModelError("notFile", path);
     const prev = this.#view(path, now, false, false);
     this.index += 1;
     const { expiration } = ttl;
@@ -105,7 +105,7 @@ export class Model {
         expiration,
       });
     const view = { ...this.#view(path, now, false, false), modifiedIndex: this.index };
-    return this.#tell("update", path, view, prev, ttl.refresh, []);
+    return this.#notify("update", path, view, prev, ttl.refresh, []);
   }
 
   swap(
@@ -116,26 +116,26 @@ export class Model {
     ttl: TtlOptions,
     now: bigint,
   ): string {
-    if (path === "/1") throw new Refused("rootReadOnly", "/");
-    const there = this.#compared(path, prevValue, prevIndex);
+    if (path === "/1") throw new ModelError("rootReadOnly", "/");
+    const there = this.#lookUpAndCompare(path, prevValue, prevIndex);
     const prev = this.#view(path, now, false, false);
     this.index += 1;
     const kept = ttl.refresh ? there.value : value;
     this.entries.set(path, { ...there, value: kept, modified: this.index, expiration: ttl.expiration });
-    return this.#tell("compareAndSwap", path, this.#view(path, now, false, false), prev, ttl.refresh, []);
+    return this.#notify("compareAndSwap", path, this.#view(path, now, false, false), prev, ttl.refresh, []);
   }
 
   delete(path: string, dir: boolean, recursive: boolean, now: bigint): string {
-    if (path === "/1") throw new Refused("rootReadOnly", "/");
+    if (path === "/1") throw new ModelError("rootReadOnly", "/");
     const there = this.#lookUp(path);
-    if (there.value === undefined && !dir && !recursive) throw new Refused("notFile", path);
+    if (there.value === undefined && !dir && !recursive) throw new ModelError("notFile", path);
     const isEmpty = ![...this.entries.keys()].some((key) => isBelow(key, path));
-    if (there.value === undefined && !isEmpty && !recursive) throw new Refused("directoryNotEmpty", path);
+    if (there.value === undefined && !isEmpty && !recursive) throw new ModelError("directoryNotEmpty", path);
     return this.#remove("delete", path, now);
   }
 
   compareAndDelete(path: string, prevValue: string, prevIndex: number, now: bigint): string {
-    this.#compared(path, prevValue, prevIndex);
+    this.#lookUpAndCompare(path, prevValue, prevIndex);
     return this.#remove("compareAndDelete", path, now);
   }
 
@@ -153,33 +153,33 @@ export class Model {
   }
 
   #lookUp(path: string): Entry {
-    for (const prefix of prefixesOf(path)) {
+    for (const prefix of listPrefixes(path)) {
       const entry = this.entries.get(prefix);
-      if (entry === undefined) throw new Refused("keyNotFound", prefix);
+      if (entry === undefined) throw new ModelError("keyNotFound", prefix);
       if (prefix === path) return entry;
-      if (entry.value !== undefined) throw new Refused("notDirectory", prefix);
+      if (entry.value !== undefined) throw new ModelError("notDirectory", prefix);
     }
     throw new Error(`${path} has no end`);
   }
 
   #fileAbove(path: string): string | undefined {
-    return prefixesOf(parentOf(path)).find((prefix) => this.entries.get(prefix)?.value !== undefined);
+    return listPrefixes(getParentPath(path)).find((prefix) => this.entries.get(prefix)?.value !== undefined);
   }
 
-  #compared(path: string, prevValue: string, prevIndex: number): Entry {
+  #lookUpAndCompare(path: string, prevValue: string, prevIndex: number): Entry {
     const there = this.#lookUp(path);
-    if (there.value === undefined) throw new Refused("notFile", path);
+    if (there.value === undefined) throw new ModelError("notFile", path);
     const wrong: string[] = [];
     if (prevValue !== "" && prevValue !== there.value) wrong.push(`[${prevValue} != ${there.value}]`);
     if (prevIndex !== 0 && prevIndex !== there.modified) wrong.push(`[${prevIndex} != ${there.modified}]`);
-    if (wrong.length > 0) throw new Refused("compareFailed", wrong.join(" "));
+    if (wrong.length > 0) throw new ModelError("compareFailed", wrong.join(" "));
     return there;
   }
 
   #make(path: string, dir: boolean, value: string, expiration: bigint | undefined): void {
     this.index += 1;
     const made = { created: this.index, modified: this.index };
-    for (const prefix of prefixesOf(parentOf(path))) {
+    for (const prefix of listPrefixes(getParentPath(path))) {
       if (!this.entries.has(prefix))
         this.entries.set(prefix, { value: undefined, ...made, expiration: undefined });
     }
@@ -194,10 +194,10 @@ export class Model {
     for (const key of gone) this.entries.delete(key);
     const dir = value === undefined ? { dir: true } : {};
     const view = { key: path.slice(2), ...dir, modifiedIndex: this.index, createdIndex: created };
-    return this.#tell(action, path, view, prev, false, gone);
+    return this.#notify(action, path, view, prev, false, gone);
   }
 
-  #tell(
+  #notify(
     action: string,
     path: string,
     node: View,
@@ -206,11 +206,11 @@ export class Model {
     gone: readonly string[],
   ): string {
     const event = this.#event(action, node, prev);
-    for (const { path: watched, recursive, told } of isRefresh ? [] : this.watches) {
+    for (const { path: watched, recursive, told: events } of isRefresh ? [] : this.watches) {
       // A watch whose own node is deleted gets the event twice: once for the removal, and once for the change.
-      if (gone.includes(watched)) told.push(event);
-      if (watched === path) told.push(event);
-      else if (recursive && isBelow(path, watched) && !isHiddenBelow(path, watched)) told.push(event);
+      if (gone.includes(watched)) events.push(event);
+      if (watched === path) events.push(event);
+      else if (recursive && isBelow(path, watched) && !isHiddenBelow(path, watched)) events.push(event);
     }
     return event;
   }
@@ -239,7 +239,7 @@ export class Model {
 
   #children(path: string, now: bigint, recursive: boolean): View[] {
     return [...this.entries.keys()]
-      .filter((key) => parentOf(key) === path && !isHiddenBelow(key, path))
+      .filter((key) => getParentPath(key) === path && !isHiddenBelow(key, path))
       .toSorted()
       .map((key) => this.#view(key, now, recursive, recursive));
   }

@@ -9,7 +9,7 @@
  */
 
 import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
-import { Cluster } from "#node/membership/cluster.ts";
+import { RaftCluster } from "#node/membership/raft-cluster.ts";
 import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
 import { applyRequest } from "#node/state/v2store/apply.ts";
 import { isCreated } from "#node/state/v2store/event.ts";
@@ -45,9 +45,9 @@ export function request(fields: Partial<Request>): Request {
 }
 
 /** Creates the store as a new single-member cluster has it when it serves its first client, at index 3. */
-export function freshStore(): TreeStore {
+export function createFreshStore(): TreeStore {
   const store = new TreeStore();
-  const cluster = new Cluster(1n, store);
+  const cluster = new RaftCluster(1n, store);
   const member = {
     id: 7n,
     peerUrls: ["http://a:1"],
@@ -87,15 +87,15 @@ function parseLine(line: string, now: bigint): Request {
 }
 
 function start(): Execute {
-  const store = freshStore();
+  const store = createFreshStore();
   const watches = new Map<string, string[]>();
   let now = START;
 
-  const answer = (line: string): string => {
-    const asked = parseLine(line, now);
-    const { path, recursive, sorted } = asked;
+  const respond = (line: string): string => {
+    const parsed = parseLine(line, now);
+    const { path, recursive, sorted } = parsed;
     const result =
-      asked.method === "GET" ? store.get(path, recursive, sorted, now) : applyRequest(store, asked, now);
+      parsed.method === "GET" ? store.get(path, recursive, sorted, now) : applyRequest(store, parsed, now);
     if (result === undefined) throw new Error(`${line} has no answer`);
     if (result instanceof V2Error) return `${V2_ERRORS[result.name].status} ${renderError(result)}`;
     return `${isCreated(result) ? 201 : 200} ${withoutTimes(renderEvent(result))}`;
@@ -103,7 +103,7 @@ function start(): Execute {
 
   return ({ command, args, input }) => {
     const [name = "", ...rest] = args.map(({ key }) => key);
-    if (command === "requests") return input.split("\n").map(answer).join("\n");
+    if (command === "requests") return input.split("\n").map(respond).join("\n");
     if (command === "watch") {
       const events: string[] = [];
       watches.set(name, events);
@@ -123,7 +123,7 @@ function start(): Execute {
       }
       return rest.filter((key) => !(store.get(`/1${key}`, false, false, now) instanceof V2Error)).join("\n");
     }
-    if (command === "stats") return withoutReads(store.stats());
+    if (command === "stats") return withoutReads(store.renderStats());
     throw new Error(`unknown command ${command}`);
   };
 }

@@ -10,7 +10,7 @@ import type { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";
 
 /** The counters of one method. */
-export interface Counted {
+export interface MethodCounts {
   started: number;
   received: number;
   sent: number;
@@ -22,7 +22,7 @@ export interface ServedGateway {
   readonly port: number;
   readonly url: string;
   /** The counters, by method path. */
-  readonly counted: ReadonlyMap<string, Counted>;
+  readonly counted: ReadonlyMap<string, MethodCounts>;
 }
 
 /**
@@ -34,9 +34,9 @@ export async function serveGateway(
   methods: Methods = new Map(),
 ): Promise<ServedGateway> {
   const { api, node } = openApi();
-  const counted = new Map<string, Counted>();
+  const counted = new Map<string, MethodCounts>();
   const metrics = (path: string, _type: RpcType) => {
-    const counts: Counted = counted.get(path) ?? { started: 0, received: 0, sent: 0, handled: [] };
+    const counts: MethodCounts = counted.get(path) ?? { started: 0, received: 0, sent: 0, handled: [] };
     counted.set(path, counts);
     return {
       started: () => void (counts.started += 1),

@@ -1,0 +1,30 @@
+/** Suggests a correction for a misspelt name. Pure. */
+
+/** Returns the advice `did you mean --max-size?` if a known name is at most two edits away. */
+export function suggestName(prefix: string, name: string, known: Iterable<string>): string | undefined {
+  let best = "";
+  // A name of one or two letters may differ by only one edit, because two edits would turn it into any other such name.
+  let bestDistance = Math.min(3, Math.max(2, name.length));
+  for (const candidate of known) {
+    const distance = computeEditDistance(name, candidate);
+    if (distance < bestDistance) {
+      best = candidate;
+      bestDistance = distance;
+    }
+  }
+  return best === "" ? undefined : `did you mean ${prefix}${best}?`;
+}
+
+/** Levenshtein distance of two short names. */
+function computeEditDistance(a: string, b: string): number {
+  let previous = Array.from({ length: b.length + 1 }, (_value, index) => index);
+  for (let i = 1; i <= a.length; i++) {
+    const row = [i];
+    for (let j = 1; j <= b.length; j++) {
+      const substitute = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      row.push(Math.min((previous[j] ?? 0) + 1, (row[j - 1] ?? 0) + 1, substitute));
+    }
+    previous = row;
+  }
+  return previous[b.length] ?? 0;
+}

@@ -1,0 +1,69 @@
+/** The key browser's interface to either API. Keys are in the text form of `key-text.ts`. */
+
+export interface FolderEntry {
+  readonly type: "folder";
+  readonly key: string;
+  /** The number of keys at any depth, if the API can count them cheaply. */
+  readonly count: number | undefined;
+}
+
+export interface KeyEntry {
+  readonly type: "key";
+  readonly key: string;
+  readonly preview: string;
+  /** The size of the whole value, without the key. */
+  readonly bytes: number;
+  /** The key's lease or TTL with the remaining time, if it has one. */
+  readonly expiry: string | undefined;
+}
+
+export interface FolderListing {
+  readonly entries: readonly (FolderEntry | KeyEntry)[];
+  /** The number of keys under the prefix, at any depth and on all pages, if the API can count them cheaply. */
+  readonly count: number | undefined;
+  /** The start of the next page, if there is one. */
+  readonly next: string | undefined;
+}
+
+export interface KeyView {
+  readonly key: string;
+  readonly value: Uint8Array;
+  /** The revision that `change` uses to detect concurrent changes. */
+  readonly revision: number;
+  /** Metadata to show next to the value. */
+  readonly facts: readonly (readonly [name: string, value: string])[];
+}
+
+/** Every method may throw KeyAccessError. */
+export interface KeyAccess {
+  /**
+   * Lists one page of a folder.
+   * @param folder A key prefix, or "" for all keys.
+   * @param from The previous page's `next`, or "".
+   */
+  listFolder(folder: string, from: string): Promise<FolderListing>;
+  find(key: string): Promise<KeyView | undefined>;
+  /**
+   * Writes a key, or deletes it if `value` is undefined.
+   * @param revision The key's expected revision, or 0 if the key must not exist.
+   * @returns False if another client changed the key first.
+   */
+  change(key: string, revision: number, value: string | undefined): Promise<boolean>;
+}
+
+/** The maximum number of entries on a page. */
+export const PAGE_ENTRIES_MAX = 50;
+
+/** A key with more characters is truncated in listings, and cannot be opened or changed in the browser. */
+export const KEY_LENGTH_MAX = 4096;
+
+export class KeyAccessError extends Error {
+  /** `signIn` means that credentials are missing or expired, and `denied` that the user lacks permission. */
+  readonly reason: "signIn" | "denied" | "failed";
+
+  constructor(reason: KeyAccessError["reason"], message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = "KeyAccessError";
+    this.reason = reason;
+  }
+}

@@ -1,0 +1,46 @@
+/** Checks which cluster a new connection leads to, before it carries a password or a write. */
+import {
+  Maintenance,
+  newWatchCreateRequest,
+  newWatchRequest,
+  type ResponseHeader,
+  Watch,
+} from "../proto/gen/rpc.ts";
+import { formatId } from "../proto/member-id.ts";
+import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+import type { ClientMethod, GrpcClientStream } from "./grpc-client-stream.ts";
+
+/** Opens a call on one connection, without an authentication token. */
+export type OpenCall = <Q, R>(method: ClientMethod<Q, R>) => GrpcClientStream<Q, R>;
+
+export class WrongClusterError extends RpcError {
+  constructor(seen: bigint, expected: bigint) {
+    super(Code.unavailable, `it belongs to cluster ${formatId(seen)}, not to ${formatId(expected)}`);
+  }
+}
+
+/**
+ * Checks that the server belongs to the expected cluster. This works without a leader and without a login.
+ * @throws WrongClusterError, RpcError
+ */
+export async function checkClusterId(open: OpenCall, clusterId: bigint): Promise<void> {
+  const seen = (await readHeader(open))?.clusterId ?? 0n;
+  if (seen !== clusterId) throw new WrongClusterError(seen, clusterId);
+}
+
+/**
+ * Gets a response header from the server. It tries a watch first, because recent etcd releases deny `Status` to an
+ * anonymous client, whereas even a denied watch has a header. A learner serves no watches, so it is asked for its
+ * status.
+ */
+async function readHeader(open: OpenCall): Promise<ResponseHeader | undefined> {
+  try {
+    const watch = open(Watch.Watch);
+    watch.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
+    for await (const { header } of watch) return header;
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.learnerUnsupported.message) throw error;
+    return (await open(Maintenance.Status).exchange(Maintenance.Status.encodeRequest({}))).header;
+  }
+}

@@ -1,0 +1,38 @@
+import type { PeerCertificate } from "node:tls";
+import { expect, test } from "vitest";
+import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import { withDiscoveryDomain } from "#node/with-discovery-domain.ts";
+
+/** Fakes a certificate for these names, with only the field that the check reads. */
+const fakeCertificate = (...names: string[]): PeerCertificate =>
+  ({ subjectaltname: names.join(" ") }) as PeerCertificate;
+const checkServerIdentity = (host: string, { subjectaltname = "" }: PeerCertificate): Error | undefined =>
+  subjectaltname.split(" ").includes(host) ? undefined : new Error(`not for ${host}`);
+
+function check(host: string, certificate: PeerCertificate, ...argv: string[]): string | undefined {
+  const command = readNodeConfig(argv, {}, createLogger("fatal"), () => undefined);
+  if (command.type !== "run") throw new Error(command.type);
+  const options = withDiscoveryDomain(
+    () => ({ rejectUnauthorized: true, checkServerIdentity }),
+    command.config,
+  )();
+  expect(options.rejectUnauthorized).toBe(true);
+  return options.checkServerIdentity?.(host, certificate)?.message;
+}
+
+const SRV = "--discovery-srv=d.test";
+
+test("with --discovery-srv, a peer's certificate may name its host or the discovery domain", () => {
+  expect(check("a.d.test", fakeCertificate("a.d.test"), SRV)).toBeUndefined();
+  expect(check("a.d.test", fakeCertificate("d.test"), SRV)).toBeUndefined();
+  expect(check("a.d.test", fakeCertificate("b.d.test"), SRV)).toBe("not for a.d.test");
+});
+
+test.each([
+  ["without --discovery-srv", []],
+  ["with --peer-trusted-ca-file", [SRV, "--peer-trusted-ca-file=ca"]],
+])("%s, a peer's certificate must name its host", (_when, argv) => {
+  expect(check("a.d.test", fakeCertificate("a.d.test"), ...argv)).toBeUndefined();
+  expect(check("a.d.test", fakeCertificate("d.test"), ...argv)).toBe("not for a.d.test");
+});

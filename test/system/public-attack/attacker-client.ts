@@ -1,0 +1,69 @@
+/** The attacker's requests and connections. They never throw, and count their outcomes. */
+import { Agent, request } from "node:https";
+import { connect, isIPv6, type Socket } from "node:net";
+import { connect as connectTls, createSecureContext } from "node:tls";
+import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
+import { FORM } from "../attacks/traffic.ts";
+import { HOST, SERVICE_IPV6 } from "./addresses.ts";
+
+/** The cheapest key exchange, so that the attacker leaves the CPU to the service. */
+const TLS = { secureContext: createSecureContext({ ecdhCurve: "X25519" }), rejectUnauthorized: false };
+const agent = new Agent({ ...TLS, keepAlive: true, maxSockets: 2, maxFreeSockets: 2 });
+
+export function getServiceAddress(from: string): string {
+  return isIPv6(from) ? SERVICE_IPV6 : CLIENT_ADDRESS;
+}
+
+export class AttackerClient {
+  /** The number of each status and error code. */
+  readonly outcomes = new Map<string, number>();
+
+  count(outcome: string | number): void {
+    this.outcomes.set(String(outcome), (this.outcomes.get(String(outcome)) ?? 0) + 1);
+  }
+
+  /**
+   * Sends a request. Returns the start of the body, or undefined unless the status is 2xx.
+   * @param route Such as `GET /about`.
+   */
+  send(from: string, route: string, body = "", headers = {}): Promise<string | undefined> {
+    const [method, path] = route.split(" ");
+    const where = { agent, host: getServiceAddress(from), localAddress: from, method, path };
+    return new Promise((resolve) => {
+      const sent = request({ ...where, headers: { Host: HOST, ...FORM, ...headers } }, (response) => {
+        const { statusCode = 0 } = response;
+        let start = "";
+        this.count(statusCode);
+        response.once("data", (chunk: Buffer) => (start = chunk.toString("latin1", 0, 200)));
+        response.on("close", () => resolve(statusCode < 300 ? start : undefined));
+      });
+      sent.on("error", (error: NodeJS.ErrnoException) => {
+        this.count(error.code ?? "error");
+        resolve(undefined);
+      });
+      sent.end(body);
+    });
+  }
+
+  /** Opens a connection to a plain port, or to port 443 with a protocol for TLS. Resolves when it has closed. */
+  hold(from: string, to: number | "h2" | "http/1.1", use: (socket: Socket) => void): Promise<void> {
+    const isPlain = typeof to === "number";
+    const raw = connect({ host: getServiceAddress(from), port: isPlain ? to : 443, localAddress: from });
+    return new Promise((resolve) => {
+      const start = (socket: Socket): void => {
+        this.count("connected");
+        use(socket.resume());
+      };
+      const onError = (error: NodeJS.ErrnoException): void => {
+        this.count(error.code ?? "error");
+        raw.destroy();
+      };
+      raw.on("error", onError).on("close", () => resolve());
+      raw.on("connect", () => {
+        if (isPlain) return start(raw);
+        const secure = connectTls({ ...TLS, socket: raw, ALPNProtocols: [to] }, () => start(secure));
+        secure.on("error", onError);
+      });
+    });
+  }
+}
