@@ -13,8 +13,8 @@ const member = (n: number): Member => ({
 test("a member list is not trusted if only half of the responding members have it", async () => {
   const lists: Record<string, Member[]> = { url1: [member(1)], url2: [member(2)] };
   const probe = {
-    members: (url: string) => Promise.resolve({ clusterId: 1n, members: lists[url] }),
-    traffic: () => Promise.resolve(new Map()),
+    readMembers: (url: string) => Promise.resolve({ clusterId: 1n, members: lists[url] }),
+    readTraffic: () => Promise.resolve(new Map()),
   };
   const search = { clusterId: 1n, peerUrls: Object.keys(lists), probe } as unknown as MemberSearch;
   await expect(verifyMember(search)).rejects.toThrow("url1 and url2 disagree");

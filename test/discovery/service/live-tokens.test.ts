@@ -15,7 +15,7 @@ function open(cluster: TokenCluster, pages = Number.POSITIVE_INFINITY) {
     const read = Number(cursor) + 1;
     return Promise.resolve({ clusters: [cluster], next: read < pages ? String(read) : undefined });
   });
-  const registry = { page, cursorAfter: () => "after" } as unknown as Registry;
+  const registry = { readPage: page, getCursorAfter: () => "after" } as unknown as Registry;
   const clock = createTokenClock(
     { systemNow: () => NOW + 1000, monotonicNow: () => 0, savedTime: undefined },
     silentLogger,

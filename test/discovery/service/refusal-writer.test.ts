@@ -13,8 +13,8 @@ function open() {
     for (const state of decide(stored.get(token), 9).states ?? []) stored.set(token, state as TokenCluster);
     return Promise.resolve();
   });
-  const bill = { pay: vi.fn<() => void>(), close: vi.fn<() => void>() };
-  const storage = { billFor: () => bill } as unknown as StorageLimit;
+  const reservation = { charge: vi.fn<() => void>(), close: vi.fn<() => void>() };
+  const storage = { createReservation: () => reservation } as unknown as StorageLimit;
   const writer = new RefusalWriter({ update } as unknown as Registry, storage, () => performance.now());
   const add = (token: string, name: string): Promise<void> => {
     const cluster = stored.get(token) ?? { ...newCluster(3), token: token as Token };
@@ -27,7 +27,7 @@ function open() {
     update.mockClear();
   };
   const names = (token: string) => stored.get(token)?.refusals?.map(({ name }) => name);
-  return { writer, stored, update, bill, add, useBudget, names };
+  return { writer, stored, update, reservation, add, useBudget, names };
 }
 
 test("beyond the budget, a token's refusals wait and then share one write", async () => {
@@ -61,8 +61,8 @@ test("a waiting refusal neither revives a deleted token nor appears in a new tok
 });
 
 test("a refusal is dropped without an error if its sender has no space left or the store fails", async () => {
-  const { add, names, bill, update } = open();
-  bill.pay.mockImplementationOnce(() => {
+  const { add, names, reservation, update } = open();
+  reservation.charge.mockImplementationOnce(() => {
     throw new Error("share used");
   });
   await add("token", "a");
@@ -70,5 +70,5 @@ test("a refusal is dropped without an error if its sender has no space left or t
   await add("token", "b");
   await add("token", "c");
   expect(names("token")).toEqual(["c"]);
-  expect(bill.close).toHaveBeenCalledTimes(3);
+  expect(reservation.close).toHaveBeenCalledTimes(3);
 });

@@ -19,7 +19,7 @@ test("a keep-alive forwarded to a frozen leader is retried as soon as the leader
     memberId: 3n,
     requestTimeoutMs: FOREVER_MS,
     isUp: true,
-    get sameLeader() {
+    get leaderChangeSignal() {
       return leaderChange.signal;
     },
   };
