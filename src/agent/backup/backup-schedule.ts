@@ -1,6 +1,7 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 
 import { hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { BackupRequest } from "../ports/agent-api.ts";
 import { getGraceMs } from "../rules/backups/backup-status.ts";
@@ -170,9 +171,8 @@ export class BackupSchedule {
       onFailure(error);
       // Old backups that cannot be removed must not delay the next one.
       const dueInMs = this.#dueAt - clock.date();
-      const retryMs = RETRY_MS * 2 ** this.#failures;
       this.#failures += 1;
-      return Math.min(dueInMs > 0 ? dueInMs : intervalMs, retryMs);
+      return computeBackoffMs(this.#failures, { minMs: RETRY_MS, maxMs: dueInMs > 0 ? dueInMs : intervalMs });
     }
   }
 

@@ -1,6 +1,8 @@
 /** Issues a machine's certificates at its start, and again when its addresses or its token's domain change. */
+
 import { isDeepStrictEqual } from "node:util";
 import { isExpectedError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentSettings, AgentTokenSettings } from "../member/agent-settings.ts";
@@ -15,10 +17,10 @@ import { tryQueryService } from "./try-query-service.ts";
 
 const ROUND_MS = 5000;
 /**
- * The pause between two queries for the token's domain. It doubles from `min` while the service fails, and is `max`
+ * The pause between two queries for the token's domain. It doubles from `minMs` while the service fails, and is `maxMs`
  * after a success.
  */
-const DOMAIN_MS = { min: 5000, max: 600_000 };
+const DOMAIN_BACKOFF = { minMs: 5000, maxMs: 600_000 };
 /**
  * A token keeps its earlier domains, because applications may still use them. Beyond this number, the oldest is
  * dropped.
@@ -34,7 +36,7 @@ export class CertificateKeeper {
   #issued: CertificateHosts | undefined;
   #isFailing = false;
   #domainDueMs = 0;
-  #domainRetryMs = DOMAIN_MS.min;
+  #domainQueries = 0;
 
   /** @param record This start's name and address, with the last start's token and domains. */
   constructor(settings: AgentSettings, folder: string, record: DefaultsRecord, context: StartContext) {
@@ -83,8 +85,9 @@ export class CertificateKeeper {
     const { token } = this.#settings;
     const tokens = [token, toPreviousSettings(token)].filter((each) => each !== undefined);
     const answers = await Promise.all(tokens.map((each) => this.#queryDomains(each)));
-    this.#domainDueMs = performance.now() + (answers.includes(false) ? this.#domainRetryMs : DOMAIN_MS.max);
-    this.#domainRetryMs = Math.min(2 * this.#domainRetryMs, DOMAIN_MS.max);
+    this.#domainQueries += 1;
+    const retryMs = computeBackoffMs(this.#domainQueries, DOMAIN_BACKOFF);
+    this.#domainDueMs = performance.now() + (answers.includes(false) ? retryMs : DOMAIN_BACKOFF.maxMs);
   }
 
   /** Adds a token's current domains to the record. Returns whether the service has responded. */

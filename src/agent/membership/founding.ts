@@ -13,6 +13,7 @@ import type { Registrant } from "#client/registration/rules.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { checkFounderProtection } from "#wire/signed/check-protection.ts";
 import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
@@ -321,8 +322,7 @@ export class Founding {
   #getPauseMs(): number {
     const { clock, token } = this.#ports;
     const askedMs = Math.min(token.retryAfterMs ?? 0, RETRY.askedMaxMs);
-    if (this.#failures > 0)
-      return Math.max(askedMs, Math.min(RETRY.maxMs, RETRY.minMs * 2 ** (this.#failures - 1)));
+    if (this.#failures > 0) return Math.max(askedMs, computeBackoffMs(this.#failures, RETRY));
     return Math.min(POLL.maxMs, Math.max(POLL.minMs, (clock.now() - this.#change.atMs) / POLL.quietPerPause));
   }
 }

@@ -1,4 +1,5 @@
 /** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
+
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import {
   buildInitialCluster,
@@ -13,6 +14,7 @@ import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { computeMemberId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
@@ -21,7 +23,7 @@ import { PeerProbe } from "../member/peer-probe.ts";
 import { createWaitLog } from "../support/wait-log.ts";
 import type { MemberStart } from "./join-cluster.ts";
 
-const RETRY_MS = { min: 1000, max: 30_000 };
+const BACKOFF = { minMs: 1000, maxMs: 30_000 };
 
 type Situation = { readonly reason: string } & (
   | { readonly type: "register"; readonly isRegistered: boolean }
@@ -62,7 +64,7 @@ export class OpenJoiner {
   async prepare(): Promise<MemberStart> {
     const { logger, signal } = this.#options;
     const wait = createWaitLog(logger, () => performance.now());
-    for (let pauseMs = RETRY_MS.min; ; pauseMs = Math.min(RETRY_MS.max, 2 * pauseMs)) {
+    for (let attempt = 1; ; attempt++) {
       const situation = await this.#readSituation().catch((error: unknown) => {
         if (!(error instanceof EnvironmentError)) throw error;
         wait(error.message);
@@ -71,7 +73,7 @@ export class OpenJoiner {
       if (situation?.type === "full") removeRegistrationMark(this.#markDir);
       if (situation?.type === "register") return this.#register(situation.isRegistered);
       if (situation !== undefined) return situation;
-      await pause(pauseMs, signal);
+      await pause(computeBackoffMs(attempt, BACKOFF), signal);
     }
   }
 

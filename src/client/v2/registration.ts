@@ -7,6 +7,7 @@
 
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import {
   buildInitialCluster,
@@ -60,8 +61,7 @@ export interface RegistrationRequest extends Registrant {
 }
 
 /** The backoff doubles up to the limit, and a successful response resets it. */
-const PAUSE_FIRST_MS = 1000;
-const PAUSE_LAST_MS = 30_000;
+const BACKOFF = { minMs: 1000, maxMs: 30_000 };
 /** A poll that ends sooner without an event is followed by a pause, because some services never hold polls open. */
 const QUIET_SHORTEST_MS = 1000;
 
@@ -141,8 +141,8 @@ export class V2Registration {
   #tryAgain(reason: string, random: number): RegistrationStep {
     if (this.#pending.type === "register") this.#mayHaveRegistered = true;
     this.#pending = { type: "read" };
-    const ms = Math.min(PAUSE_LAST_MS, PAUSE_FIRST_MS * 2 ** this.#pauses);
     this.#pauses += 1;
+    const ms = computeBackoffMs(this.#pauses, BACKOFF);
     return { type: "pause", ms: Math.round(ms * (0.5 + random / 2)), reason };
   }
 

@@ -6,6 +6,7 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
@@ -45,7 +46,7 @@ export interface TokenV3Tools {
 }
 
 /** The backoff doubles from 2 s to 256 s, and a successful call resets it. */
-const BACKOFF_EXPONENT_MAX = 8;
+const BACKOFF = { minMs: 2000, maxMs: 256_000 };
 const SIZE_MAX = 2 ** 31 - 1;
 /** A discovery service uses these codes for a rejected registration or an unknown token, so a retry cannot help. */
 const FINAL: readonly number[] = [
@@ -218,8 +219,8 @@ class V3Registration {
     if (!(error instanceof RpcError)) throw error;
     if (FINAL.includes(error.code) && !ETCD_TEXT.test(error.message))
       throw new RefusedError("refused_by_service", `discovery: ${error.message}`, { cause: error });
-    this.#failures = Math.min(this.#failures + 1, BACKOFF_EXPONENT_MAX);
-    const ms = 1000 * 2 ** this.#failures;
+    this.#failures += 1;
+    const ms = computeBackoffMs(this.#failures, BACKOFF);
     retry(during, error.message, ms);
     await sleep(ms);
   }

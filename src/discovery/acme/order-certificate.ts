@@ -1,7 +1,9 @@
 /** One ACME order with the HTTP-01 challenge (RFC 8555 §7.4, §8.3). */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import acme from "acme-client";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { chooseProxy } from "#wire/client/choose-proxy.ts";
 import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
@@ -28,8 +30,8 @@ export interface CertificateOrder {
 
 const BINDING_REQUIRED = "urn:ietf:params:acme:error:externalAccountRequired";
 const REQUEST_MS = 30_000;
-/** The pause between two polls starts at `first` and doubles up to `max`. */
-const POLL_MS = { first: 250, max: 8000 };
+/** The pause between two polls starts short, because a CA usually needs only a moment. */
+const POLL_BACKOFF = { minMs: 250, maxMs: 8000 };
 
 /**
  * Orders a certificate and returns its chain in PEM, without validating it.
@@ -42,8 +44,8 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
   let order = await client.createOrder({ identifiers: [{ type: "dns", value: host }] });
   // The library's own polling cannot be aborted, and would delay a shutdown.
   const pollWhileStatus = async (status: string): Promise<void> => {
-    for (let ms = POLL_MS.first; order.status === status; ms = Math.min(2 * ms, POLL_MS.max)) {
-      await sleep(ms, undefined, { signal });
+    for (let poll = 1; order.status === status; poll++) {
+      await sleep(computeBackoffMs(poll, POLL_BACKOFF), undefined, { signal });
       order = await client.getOrder(order);
     }
   };

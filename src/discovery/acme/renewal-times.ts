@@ -1,4 +1,5 @@
 /** Decides when to renew a certificate and when to retry. All times are in ms. Pure. */
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 
 /** A certificate's notBefore and notAfter, since 1970. */
 export interface Validity {
@@ -24,5 +25,6 @@ export function computeRenewalTime(validity: Validity | undefined): number {
  */
 export function computeRetryDelay(failures: number, validity: Validity | undefined): number {
   const share = validity === undefined ? Infinity : (validity.toMs - validity.fromMs) / RETRIES_PER_LIFETIME;
-  return Math.max(RETRY_MS_MIN, Math.min(FIRST_RETRY_MS * 2 ** (failures - 1), RETRY_MS_MAX, share));
+  const backoff = { minMs: FIRST_RETRY_MS, maxMs: Math.min(RETRY_MS_MAX, share) };
+  return Math.max(RETRY_MS_MIN, computeBackoffMs(failures, backoff));
 }

@@ -5,11 +5,13 @@
  * dns2 writes and reads the messages. We use our own socket, because dns2's client can set neither the opcode nor the
  * source address.
  */
+
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { Packet } from "dns2";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { OPCODE } from "./protocol.ts";
@@ -103,7 +105,7 @@ export class Notifier {
     // No callback is needed, because a failed send is retried like a lost datagram.
     this.#socket.send(this.#options.write(zone, state.id), this.#target.port, this.#target.host);
     const { retryMs, retryMaxMs } = this.#times;
-    this.#schedule(zone, state, Math.min(retryMs * 2 ** (state.attempts - 1), retryMaxMs));
+    this.#schedule(zone, state, computeBackoffMs(state.attempts, { minMs: retryMs, maxMs: retryMaxMs }));
     if (state.attempts === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
       this.#hasWarned = true;
       this.#options.logger.warn("a secondary does not answer NOTIFY", { secondary: this.#name, zone });

@@ -9,6 +9,7 @@ import type { Socket } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { must } from "#lib/assert.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { OpenCall } from "./check-cluster-id.ts";
 import { chooseProxyLikeGo } from "./choose-proxy.ts";
@@ -42,8 +43,7 @@ export interface GrpcChannelOptions {
 
 type Metadata = Readonly<Record<string, string | undefined>>;
 
-const BACKOFF_MS_MIN = 100;
-const BACKOFF_MS_MAX = 1000;
+const BACKOFF = { minMs: 100, maxMs: 1000 };
 /** gRPC's limit for one attempt. It includes the wait for the server's SETTINGS frame. */
 const CONNECT_TIMEOUT_MS = 20_000;
 /** Shorter keepalive intervals are raised to grpc-go's minimum. */
@@ -66,7 +66,7 @@ export class GrpcChannel {
   #session: ClientHttp2Session | undefined;
   #attempt: AbortController | undefined;
   #backoff: NodeJS.Timeout | undefined;
-  #backoffMs = BACKOFF_MS_MIN;
+  #reconnects = 0;
   #keepaliveMs: number;
   #streamCount = 0;
   #hasConnected = false;
@@ -138,7 +138,7 @@ export class GrpcChannel {
     const timer = new IoTimeout(CONNECT_TIMEOUT_MS, () => attempt.abort());
     try {
       await this.#handshake(await this.#dial(attempt.signal), attempt);
-      this.#backoffMs = BACKOFF_MS_MIN;
+      this.#reconnects = 0;
     } catch (error) {
       if (this.#attempt !== attempt) return;
       // A host with several addresses fails with one error for each.
@@ -156,11 +156,12 @@ export class GrpcChannel {
 
   #backOff(failure: string): void {
     this.failure = failure;
+    this.#reconnects += 1;
+    const delayMs = computeBackoffMs(this.#reconnects, BACKOFF);
     this.#backoff = setTimeout(() => {
       this.failure = undefined;
       this.#onChange();
-    }, this.#backoffMs);
-    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
+    }, delayMs);
   }
 
   #dial(signal: AbortSignal): Promise<Socket> {

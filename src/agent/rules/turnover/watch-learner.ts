@@ -2,6 +2,7 @@
  * Tracks whether the voters reach a learner, and whether it makes progress (docs/internals/replacement.md, "Learners").
  * Pure.
  */
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { MemberStatus } from "../machine-status.ts";
 
 /** One voter's report on whether it reaches the learner's peer port. */
@@ -38,10 +39,10 @@ const STALL_MS_MIN = 30_000;
 /** A longer gap restarts the watch, because a machine that was paused has not seen what happened meanwhile. */
 const GAP_MAX_MS = 30_000;
 /**
- * The back-off after a failed learner. `min` lets another waiting machine finish its checks, and it doubles with each
+ * The back-off after a failed learner. `minMs` lets another waiting machine finish its checks, and it doubles with each
  * further failure.
  */
-const BACKOFF_MS = { min: 15_000, max: 600_000 };
+const BACKOFF = { minMs: 15_000, maxMs: 600_000 };
 
 /** Updates the watch with new evidence. @param previous Undefined at first, and after a survey that failed. */
 export function watchLearner(
@@ -75,7 +76,7 @@ export function getStallLimitMs(replaceAfterMs: number): number {
 
 /** Returns how long a machine leaves a vacancy to the others, after this many of its learners were not promoted. */
 export function getVacancyBackoffMs(failures: number): number {
-  return failures === 0 ? 0 : Math.min(BACKOFF_MS.min * 2 ** (failures - 1), BACKOFF_MS.max);
+  return computeBackoffMs(failures, BACKOFF);
 }
 
 /**
