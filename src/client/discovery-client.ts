@@ -6,6 +6,7 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import { getSettingName } from "#lib/flags/setting-name.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { matchesSchema, type Schema } from "#lib/schema.ts";
 import { sortCopy } from "#lib/sort-copy.ts";
 import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
@@ -40,12 +41,12 @@ import type {
 } from "./client-types.ts";
 import { excerpt } from "./http/excerpt.ts";
 import {
-  isPurgeResult,
-  isStorageUse,
-  isTokenDetails,
-  isTokenList,
-  isTokenStatus,
-} from "./http/response-shapes.ts";
+  PURGE_RESULT,
+  STORAGE_USE,
+  TOKEN_DETAILS,
+  TOKEN_LIST,
+  TOKEN_STATUS,
+} from "./http/response-schemas.ts";
 import {
   type ServiceQuery,
   type ServiceRequest,
@@ -251,7 +252,7 @@ export class DiscoveryClient {
       { ...this.#service, signal },
       { method: "GET", path: "admin/storage", query: { limit }, redirect: "manual" },
     );
-    return this.#parseAdminResponse(response, isStorageUse);
+    return this.#parseAdminResponse(response, STORAGE_USE);
   }
 
   /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
@@ -271,7 +272,7 @@ export class DiscoveryClient {
           { ...this.#service, signal },
           { method: "POST", path: "admin/storage/purge", query, redirect: "manual" },
         );
-        const step = this.#parseAdminResponse(response, isPurgeResult);
+        const step = this.#parseAdminResponse(response, PURGE_RESULT);
         addPurgeCounts(counts, step.networks);
         cursor = this.#advance(cursor, step.next);
       } while (cursor !== undefined);
@@ -353,7 +354,7 @@ export class DiscoveryClient {
         { ...this.#service, signal },
         { method: "GET", path: "admin/tokens", query, redirect: "manual" },
       );
-      const page = this.#parseAdminResponse(response, isTokenList);
+      const page = this.#parseAdminResponse(response, TOKEN_LIST);
       cursor = this.#advance(cursor, page.next);
       tokens.push(...page.tokens);
     } while (cursor !== undefined && tokens.length < count);
@@ -368,7 +369,7 @@ export class DiscoveryClient {
     );
     return this.#parseAdminResponse(
       response,
-      isTokenDetails,
+      TOKEN_DETAILS,
       response.status === 404 ? "token_unknown" : undefined,
     );
   }
@@ -393,10 +394,10 @@ export class DiscoveryClient {
     });
   }
 
-  #parseAdminResponse<T>(response: HttpResponse, isValid: (json: unknown) => json is T, code?: ErrorCode): T {
+  #parseAdminResponse<T>(response: HttpResponse, schema: Schema<T>, code?: ErrorCode): T {
     const { status, headers, body } = response;
     const result = parseJsonObject(body);
-    if (status === 200 && isValid(result)) return result;
+    if (status === 200 && matchesSchema(schema, result)) return result;
     if (status >= 300 && status < 400)
       throw new RefusedError(
         "not_a_service",
@@ -431,7 +432,7 @@ const getServerSettingName = (): string => getSettingName("--server", "the serve
 
 async function fetchTokenStatus(service: TokenService): Promise<TokenStatus> {
   const status = await requestStatus(service);
-  if (isTokenStatus(status)) return status;
+  if (matchesSchema(TOKEN_STATUS, status)) return status;
   throw createNoStatusError(service.url);
 }
 

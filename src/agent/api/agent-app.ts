@@ -1,4 +1,5 @@
 /** The routes of the agent's port and of its local socket. */
+
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { HttpBindings } from "@hono/node-server";
@@ -11,6 +12,7 @@ import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib
 import { parseJsonObject } from "#lib/json-object.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import type { Schema } from "#lib/schema.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentApi } from "../ports/agent-api.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
@@ -21,7 +23,6 @@ import {
   GREETING,
   INSPECTION_QUERY,
   RECOVERY_ORDER,
-  type Schema,
 } from "./schemas.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 

@@ -1,12 +1,14 @@
 /** An agent's record of its port, for its next start and for the commands that run on its machine. */
+
 import { lstatSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import * as v from "valibot";
 import { writeFileDurably } from "#lib/files/write-file.ts";
+import type { Schema } from "#lib/schema.ts";
 import { getAgentFolder } from "../member/agent-folder.ts";
 import type { MemberCredentials } from "../member/cluster-access.ts";
 import type { PeerFiles } from "./port-tls.ts";
-import { PORT, type Schema } from "./schemas.ts";
+import { PORT } from "./schemas.ts";
 
 export interface PortRecord {
   readonly token: string;

@@ -2,9 +2,11 @@
  * The shapes of everything that crosses the agent's port, and of the agent's state file. Unknown fields are dropped, so
  * that a newer agent can add some. The limits lie far above what a real cluster reaches. Pure.
  */
+
 import * as v from "valibot";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
+import { defineInteger, defineObject, type Schema } from "#lib/schema.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "#wire/signed/protection.ts";
@@ -55,27 +57,8 @@ const GENERATION_MAX = 9000;
 /** The range of a Date (ECMA-262 §21.4.1.1). */
 const TIME_MS_MAX = 8.64e15;
 
-export type Schema<T> = v.GenericSchema<unknown, T>;
-
-type Fields<T> = {
-  readonly [K in keyof T]-?: Schema<T[K]> &
-    (undefined extends T[K] ? { readonly type: "optional" } : unknown);
-};
-
-/**
- * Like `v.object`, but it fails to compile if the schema lacks an optional field of `T`, which parsing would silently
- * drop.
- */
-function defineObject<T>(fields: Fields<T>): Schema<T> {
-  return v.object(fields as v.ObjectEntries) as Schema<unknown> as Schema<T>;
-}
-
 function defineList<T>(item: Schema<T>, lengthMax = LIST_LENGTH_MAX): Schema<readonly T[]> {
   return v.pipe(v.array(item), v.maxLength(lengthMax));
-}
-
-function defineInteger(min: number, max: number): Schema<number> {
-  return v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
 }
 
 function definePattern(pattern: RegExp): v.GenericSchema<string> {

@@ -1,25 +1,20 @@
 /** Checks the options of the public functions, whose callers may not use TypeScript. */
+
 import { inspect } from "node:util";
+import * as v from "valibot";
 import { UsageError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
+import { defineInteger, type Schema } from "#lib/schema.ts";
 import { suggestName } from "#lib/suggest-name.ts";
 
-/** A description of the valid values, and a test for them. */
-type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];
+const ARGUMENT = v.pipe(v.string(), v.excludes("\0"));
 
-const isText = (value: unknown): boolean =>
-  typeof value === "string" && value !== "" && !value.includes("\0");
-
-export const integerRule = (min: number, max: number): Rule => [
-  `an integer from ${min} to ${max}`,
-  (value) => typeof value === "number" && Number.isInteger(value) && value >= min && value <= max,
-];
-export const BOOLEAN: Rule = ["true or false", (value) => typeof value === "boolean"];
-export const PATH: Rule = ["a path", isText];
-export const FLAGS: Rule = [
-  'an array of strings, such as ["--log-level=debug"]',
-  (value) => Array.isArray(value) && value.every((word) => word === "" || isText(word)),
-];
+// Each rule's message describes the valid values, and follows "must be" in the error.
+export const integerRule = (min: number, max: number): Schema<number> =>
+  v.message(defineInteger(min, max), `an integer from ${min} to ${max}`);
+export const BOOLEAN = v.boolean("true or false");
+export const PATH = v.message(v.pipe(ARGUMENT, v.nonEmpty()), "a path");
+export const FLAGS = v.message(v.array(ARGUMENT), 'an array of strings, such as ["--log-level=debug"]');
 /** The upper bound is the longest delay that Node's timers accept. */
 export const MILLISECONDS = integerRule(1, 2 ** 31 - 1);
 
@@ -27,10 +22,10 @@ export const MILLISECONDS = integerRule(1, 2 ** 31 - 1);
 export function checkOptions<T extends object>(
   caller: string,
   options: T,
-  rules: Readonly<Record<keyof T, Rule>>,
+  rules: Readonly<Record<keyof T, Schema<unknown>>>,
 ): ReadonlySet<string> {
   if (!isJsonObject(options)) throw new UsageError(`${caller} takes an object, but got ${inspect(options)}`);
-  const known = new Map<string, Rule>(Object.entries(rules));
+  const known = new Map<string, Schema<unknown>>(Object.entries(rules));
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   for (const [name, value] of given) {
     const rule = known.get(name);
@@ -38,8 +33,9 @@ export function checkOptions<T extends object>(
       const advice = suggestName("", name, known.keys()) ?? `it takes ${[...known.keys()].join(", ")}`;
       throw new UsageError(`${caller} has no option ${name}`, { advice });
     }
-    if (!rule[1](value))
-      throw new UsageError(`${caller}: ${name} must be ${rule[0]}, but is ${inspect(value)}`);
+    const [issue] = v.safeParse(rule, value).issues ?? [];
+    if (issue !== undefined)
+      throw new UsageError(`${caller}: ${name} must be ${issue.message}, but is ${inspect(value)}`);
   }
   return new Set(given.map(([name]) => name));
 }

@@ -2,8 +2,10 @@
  * Checks the shape of a message. Unknown fields are dropped, so that the machines and the service can be upgraded
  * independently. Pure.
  */
+import * as v from "valibot";
 import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
+import { defineInteger, defineObject, type Schema } from "#lib/schema.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
   ANNOUNCEMENT_KINDS,
@@ -27,107 +29,121 @@ const TEXT_LENGTH_MAX = 300;
 const TIME_MAX = 8.64e15;
 const QUOTED_LENGTH_MAX = 80;
 
-/** @param field The value's path for the error, such as `health.time`. */
-type Parser<T> = (value: unknown, field: string) => T;
-type Parsers<T> = { readonly [K in keyof Required<T>]: Parser<T[K]> };
+const ID = defineText(/^[0-9a-f]{1,16}$/, "1 to 16 lower-case hex digits");
+const PRINTABLE = defineText(/^\P{C}*$/u, `at most ${TEXT_LENGTH_MAX} printable characters`);
+const URL_TEXT = defineText(/^https?:\/\/[^\p{C}\s,/?#@]+:\d{1,5}$/u, "a URL such as http://10.0.1.10:2380");
+const TIME = defineNumber(0, TIME_MAX);
+const PORT = defineNumber(1, 65_535);
+const NONCE = defineText(/^[0-9a-f]{32}$/, "32 lower-case hex digits");
+const BOOLEAN = v.boolean("true or false");
 
-const id = text(/^[0-9a-f]{1,16}$/, "1 to 16 lower-case hex digits");
-const printable = text(/^\P{C}*$/u, `at most ${TEXT_LENGTH_MAX} printable characters`);
-const url = text(/^https?:\/\/[^\p{C}\s,/?#@]+:\d{1,5}$/u, "a URL such as http://10.0.1.10:2380");
-const time = integer(0, TIME_MAX);
-const port = integer(1, 65_535);
-const nonce = text(/^[0-9a-f]{32}$/, "32 lower-case hex digits");
-
-const LEVELS = { peer: oneOf(PROTECTION_LEVELS), client: oneOf(PROTECTION_LEVELS) };
-const protection = object<Protection>({
+const LEVELS = { peer: defineChoice(PROTECTION_LEVELS), client: defineChoice(PROTECTION_LEVELS) };
+const PROTECTION = defineObject<Protection>({
   ...LEVELS,
-  remote: optional(object(LEVELS)),
-  allowsLess: optional(oneOf([true, false])),
+  remote: v.optional(v.object(LEVELS)),
+  allowsLess: v.optional(BOOLEAN),
 });
 
-const member = object<ReportedMember>({
-  id,
-  name: printable,
-  peerUrls: list(url, 1, URLS_MAX),
-  clientUrls: list(url, 0, URLS_MAX),
-  isLearner: oneOf([true, false]),
-  agentPort: optional(port),
+const MEMBER = defineObject<ReportedMember>({
+  id: ID,
+  name: PRINTABLE,
+  peerUrls: defineList(URL_TEXT, 1, URLS_MAX),
+  clientUrls: defineList(URL_TEXT, 0, URLS_MAX),
+  isLearner: BOOLEAN,
+  agentPort: v.optional(PORT),
 });
 
-const memberHealth = object<MemberHealth>({
-  id,
-  state: oneOf(MEMBER_STATES),
-  isAgentSilent: optional(oneOf([true, false])),
-  protection: optional(protection),
-  version: optional(text(/^[\w.+-]{1,32}$/, "a version such as 3.5.16")),
-  dbBytes: optional(integer(0)),
-  certificate: optional(object({ from: time, until: time })),
+const MEMBERS = v.pipe(
+  defineList(MEMBER, 1, MEMBERS_MAX),
+  v.check(
+    (members) => new Set(members.map(({ id }) => id)).size === members.length,
+    "a different id for each member",
+  ),
+  v.check((members) => members.some(({ isLearner }) => !isLearner), "at least one voting member"),
+);
+
+const MEMBER_HEALTH = defineObject<MemberHealth>({
+  id: ID,
+  state: defineChoice(MEMBER_STATES),
+  isAgentSilent: v.optional(BOOLEAN),
+  protection: v.optional(PROTECTION),
+  version: v.optional(defineText(/^[\w.+-]{1,32}$/, "a version such as 3.5.16")),
+  dbBytes: v.optional(defineNumber(0)),
+  certificate: v.optional(v.object({ from: TIME, until: TIME })),
 });
 
-const health = object<Health>({
-  time,
-  by: id,
-  hasQuorum: oneOf([true, false]),
-  leader: optional(id),
-  members: list(memberHealth, 0, MEMBERS_MAX),
-  alarms: list(object({ member: id, type: text(/^[A-Z]{1,16}$/, "a word such as NOSPACE") }), 0, MEMBERS_MAX),
-  healingFault: optional(printable),
-  backupFault: optional(printable),
+const HEALTH = defineObject<Health>({
+  time: TIME,
+  by: ID,
+  hasQuorum: BOOLEAN,
+  leader: v.optional(ID),
+  members: defineList(MEMBER_HEALTH, 0, MEMBERS_MAX),
+  alarms: defineList(
+    v.object({ member: ID, type: defineText(/^[A-Z]{1,16}$/, "a word such as NOSPACE") }),
+    0,
+    MEMBERS_MAX,
+  ),
+  healingFault: v.optional(PRINTABLE),
+  backupFault: v.optional(PRINTABLE),
 });
 
 const SIGNED = {
-  token: text(SIGNED_TOKEN, "48 lower-case hex digits"),
-  time,
-  to: optional(object({ origin: printable, challenge: printable })),
+  token: defineText(SIGNED_TOKEN, "48 lower-case hex digits"),
+  time: TIME,
+  to: v.optional(v.object({ origin: PRINTABLE, challenge: PRINTABLE })),
 };
 const SETTINGS = {
   ...SIGNED,
-  size: integer(1),
-  label: optional(printable),
-  domain: optional(printable),
-  clientPort: optional(port),
-  srvName: optional(printable),
+  size: defineNumber(1),
+  label: v.optional(PRINTABLE),
+  domain: v.optional(PRINTABLE),
+  clientPort: v.optional(PORT),
+  srvName: v.optional(PRINTABLE),
 };
 
-const FIELDS: { readonly [P in Purpose]: Parsers<Omit<MessageByPurpose<P>, "purpose">> } = {
-  descriptor: { ...SETTINGS, foundUntil: time },
-  registration: {
+type Fields<P extends Purpose> = Omit<MessageByPurpose<P>, "purpose">;
+
+const FIELDS = {
+  descriptor: defineObject<Fields<"descriptor">>({ ...SETTINGS, foundUntil: TIME }),
+  registration: defineObject<Fields<"registration">>({
     ...SIGNED,
-    name: text(/^[^\p{C}=,]+$/u, 'a name without "=" or ","'),
-    peerUrls: list(url, 1, URLS_MAX),
-    agentPort: optional(port),
-    protection: optional(protection),
-    nonce,
-    replaces: optional(list(nonce, 0, REPLACED_MAX)),
-  },
-  report: {
+    name: defineText(/^[^\p{C}=,]+$/u, 'a name without "=" or ","'),
+    peerUrls: defineList(URL_TEXT, 1, URLS_MAX),
+    agentPort: v.optional(PORT),
+    protection: v.optional(PROTECTION),
+    nonce: NONCE,
+    replaces: v.optional(defineList(NONCE, 0, REPLACED_MAX)),
+  }),
+  report: defineObject<Fields<"report">>({
     ...SETTINGS,
-    clusterId: id,
-    generation: integer(1),
-    sequence: integer(1),
-    resizedAt: optional(time),
-    replaces: optional(list(id, 0, REPLACED_MAX)),
-    succeeds: optional(id),
-    members: parseReportedMembers,
-    health: optional(health),
-    lastBackup: optional(time),
-  },
-  deletion: SIGNED,
-  announcement: {
+    clusterId: ID,
+    generation: defineNumber(1),
+    sequence: defineNumber(1),
+    resizedAt: v.optional(TIME),
+    replaces: v.optional(defineList(ID, 0, REPLACED_MAX)),
+    succeeds: v.optional(ID),
+    members: MEMBERS,
+    health: v.optional(HEALTH),
+    lastBackup: v.optional(TIME),
+  }),
+  deletion: defineObject<Fields<"deletion">>(SIGNED),
+  announcement: defineObject<Fields<"announcement">>({
     ...SIGNED,
-    name: printable,
-    peerUrls: list(url, 1, URLS_MAX),
-    agentPort: optional(port),
-    kind: oneOf(ANNOUNCEMENT_KINDS),
-    reason: printable,
-  },
-};
+    name: PRINTABLE,
+    peerUrls: defineList(URL_TEXT, 1, URLS_MAX),
+    agentPort: v.optional(PORT),
+    kind: defineChoice(ANNOUNCEMENT_KINDS),
+    reason: PRINTABLE,
+  }),
+} satisfies Record<Purpose, unknown>;
+
+const PURPOSE = v.object({ purpose: defineChoice(Object.keys(FIELDS) as Purpose[]) });
 
 /** Parses the JSON of a signed message. It does not check the signature. @throws RefusedError value_malformed */
 export function parseMessage(message: string): SignedMessage {
   const json = parseJsonObject(message) ?? throwMalformed("text", message, "a JSON object");
-  const purpose = oneOf(Object.keys(FIELDS) as Purpose[])(json["purpose"], "purpose");
-  return { purpose, ...object<object>(FIELDS[purpose])(json, "") } as SignedMessage;
+  const { purpose } = parseFields(PURPOSE, json);
+  return { purpose, ...parseFields<object>(FIELDS[purpose], json) } as SignedMessage;
 }
 
 /** Makes any text acceptable as a reason in a report or an announcement. */
@@ -135,55 +151,33 @@ export function toReportedText(reason: string): string {
   return truncate(reason.replaceAll(/\p{C}+/gu, " "), TEXT_LENGTH_MAX - 1).toWellFormed();
 }
 
-function parseReportedMembers(value: unknown, field: string): ReportedMember[] {
-  const members = list(member, 1, MEMBERS_MAX)(value, field);
-  const duplicate = members.find((each, at) => members.findIndex((other) => other.id === each.id) < at);
-  if (duplicate !== undefined) throwMalformed(`${field}.id`, duplicate.id, "a different one for each member");
-  if (members.every(({ isLearner }) => isLearner))
-    throwMalformed(field, members, "at least one voting member");
-  return members;
+/** Stops at the first invalid field, so that a large and wholly invalid message costs no more than a valid one. */
+function parseFields<T>(schema: Schema<T>, json: unknown): T {
+  // Each schema's message is the text that follows "expected". Only the objects have no message of their own.
+  const result = v.safeParse(schema, json, { abortEarly: true, message: "an object" });
+  if (result.success) return result.output;
+  const [issue] = result.issues;
+  const field = v.getDotPath(issue) ?? "text";
+  const value = issue.path?.at(-1)?.value;
+  if (value === undefined) throw new RefusedError("value_malformed", `the message's ${field} is missing`);
+  return throwMalformed(field, value, issue.message);
 }
 
-/** Leaves out the optional fields that are absent. */
-function object<T>(fields: Parsers<T>): Parser<T> {
-  return (value, field) => {
-    const json = isJsonObject(value) ? value : throwMalformed(field, value, "an object");
-    const entries = Object.entries<Parser<unknown>>(fields).map(([name, parse]) => [
-      name,
-      parse(json[name], field === "" ? name : `${field}.${name}`),
-    ]);
-    return Object.fromEntries(entries.filter(([, parsed]) => parsed !== undefined)) as T;
-  };
+function defineChoice<T extends string>(allowed: readonly T[]): Schema<T> {
+  return v.picklist(allowed, allowed.join(" or "));
 }
 
-function optional<T>(parse: Parser<T>): Parser<T | undefined> {
-  return (value, field) => (value === undefined ? undefined : parse(value, field));
+function defineText(form: RegExp, expected: string): Schema<string> {
+  return v.message(v.pipe(v.string(), v.maxLength(TEXT_LENGTH_MAX), v.regex(form)), expected);
 }
 
-function oneOf<T>(allowed: readonly T[]): Parser<T> {
-  return (value, field) =>
-    allowed.find((each) => each === value) ?? throwMalformed(field, value, allowed.join(" or "));
+function defineNumber(min: number, max = Number.MAX_SAFE_INTEGER): Schema<number> {
+  return v.message(defineInteger(min, max), `a whole number from ${min} to ${max}`);
 }
 
-function text(form: RegExp, expected: string): Parser<string> {
-  return (value, field) => {
-    const isValid = typeof value === "string" && value.length <= TEXT_LENGTH_MAX && form.test(value);
-    return isValid ? value : throwMalformed(field, value, expected);
-  };
-}
-
-function integer(least: number, most = Number.MAX_SAFE_INTEGER): Parser<number> {
-  return (value, field) => {
-    const isValid = typeof value === "number" && Number.isInteger(value) && value >= least && value <= most;
-    return isValid ? value : throwMalformed(field, value, `a whole number from ${least} to ${most}`);
-  };
-}
-
-function list<T>(parse: Parser<T>, least: number, most: number): Parser<T[]> {
-  return (value, field) =>
-    Array.isArray(value) && value.length >= least && value.length <= most
-      ? value.map((item) => parse(item, field))
-      : throwMalformed(field, value, `a list of ${least} to ${most}`);
+function defineList<T>(item: Schema<T>, min: number, max: number): Schema<T[]> {
+  const expected = `a list of ${min} to ${max}`;
+  return v.pipe(v.array(item, expected), v.minLength(min, expected), v.maxLength(max, expected));
 }
 
 function throwMalformed(field: string, value: unknown, expected: string): never {
@@ -200,5 +194,5 @@ function throwMalformed(field: string, value: unknown, expected: string): never 
 function describe(value: unknown): string {
   if (Array.isArray(value)) return `a list of ${value.length}`;
   if (isJsonObject(value)) return "an object";
-  return value === undefined ? "missing" : truncate(JSON.stringify(value), QUOTED_LENGTH_MAX);
+  return truncate(JSON.stringify(value), QUOTED_LENGTH_MAX);
 }

@@ -1,4 +1,5 @@
 /** One value of each message at the agent's port, with every optional field. */
+
 import * as schemas from "#agent/api/schemas.ts";
 import type { InspectionQuery } from "#agent/ports/agent-api.ts";
 import type { AgentState, Greeting } from "#agent/rules/agent-state.ts";
@@ -6,6 +7,7 @@ import type { Attempt } from "#agent/rules/attempt.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
 import type { RecoveryOrder } from "#agent/rules/recovery-request.ts";
+import type { Schema } from "#lib/schema.ts";
 
 const id = "a".repeat(32);
 const instance = "0123456789abcdef";
@@ -119,7 +121,7 @@ export const STATUS: MachineStatus = {
   time: 7,
 };
 
-export const SAMPLES: readonly { name: string; schema: schemas.Schema<unknown>; value: object }[] = [
+export const SAMPLES: readonly { name: string; schema: Schema<unknown>; value: object }[] = [
   { name: "status", schema: schemas.MACHINE_STATUS, value: STATUS },
   { name: "state", schema: schemas.AGENT_STATE, value: STATE },
   { name: "greeting", schema: schemas.GREETING, value: GREETING },

@@ -80,3 +80,13 @@ test.for(["a\r\nb", "x".repeat(1000), "😀".repeat(200), "a\ud800b"])(
 test("a reason keeps its words apart when it loses its line breaks", () => {
   expect(toReportedText("disk\r\nfull")).toBe("disk full");
 });
+
+test.for<[object, string]>([
+  [{ purpose: "deletion" }, "time is missing"],
+  [{ ...announcement(1, 1), to: null }, "to is null: expected an object"],
+  [withPeerUrls([]), "peerUrls is a list of 0: expected a list of 1 to 16"],
+  [withPeerUrls(["a"]), 'peerUrls.0 is "a": expected a URL such as http://10.0.1.10:2380'],
+  [descriptor(1, { clientPort: 0 }), "clientPort is 0: expected a whole number from 1 to 65535"],
+])("a rejection gives the field, its value and what was expected (%#)", ([message, text]) => {
+  expect(() => parse(message)).toThrow(`the message's ${text}`);
+});

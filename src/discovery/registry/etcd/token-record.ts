@@ -3,11 +3,12 @@
  * A new optional field therefore needs no new format, and front ends can be upgraded one at a time.
  */
 
+import * as v from "valibot";
 import type { Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { isText, listWith, objectWith, oneOf, optionalField, type ShapeCheck } from "#lib/json-shape.ts";
+import { matchesSchema, type Schema } from "#lib/schema.ts";
 import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
 /** Raise this only for a change that older front ends would misread. They then reject the value. */
@@ -29,108 +30,117 @@ export interface TokenRecord {
   readonly state: TokenCluster | Tombstone;
 }
 
-const isTime: ShapeCheck = (value) => typeof value === "number" && !Number.isNaN(new Date(value).getTime());
+const TEXT = v.string();
+const INTEGER = v.pipe(v.number(), v.safeInteger());
+const TIME = v.pipe(
+  v.number(),
+  v.check((ms) => !Number.isNaN(new Date(ms).getTime())),
+);
 
-const member = objectWith({
-  id: isText,
-  protocol: oneOf("v2", "v3"),
-  value: isText,
-  name: isText,
-  peerUrls: listWith(isText),
-  createdIndex: Number.isSafeInteger,
-  registeredAt: isTime,
-  from: isText,
-  discoveryUrl: optionalField(isText),
-  answered: oneOf(true, false),
-  connection: optionalField(isText),
+const MEMBER = v.object({
+  id: TEXT,
+  protocol: v.picklist(["v2", "v3"]),
+  value: TEXT,
+  name: TEXT,
+  peerUrls: v.array(TEXT),
+  createdIndex: INTEGER,
+  registeredAt: TIME,
+  from: TEXT,
+  discoveryUrl: v.optional(TEXT),
+  answered: v.boolean(),
+  connection: v.optional(TEXT),
 });
 
-function envelope(purpose: Purpose): ShapeCheck {
-  const isEnvelope = objectWith({ key: isText, message: isText, signature: isText });
-  return (value) => {
-    try {
-      return isEnvelope(value) && readAnyMessage(value as Envelope).purpose === purpose;
-    } catch {
-      return false;
-    }
-  };
+function hasPurpose(envelope: Envelope, purpose: Purpose): boolean {
+  try {
+    return readAnyMessage(envelope).purpose === purpose;
+  } catch {
+    return false;
+  }
 }
 
-const signed = objectWith({
-  descriptor: optionalField(envelope("descriptor")),
-  registrations: listWith(envelope("registration")),
-  report: optionalField(envelope("report")),
-  announcements: optionalField(listWith(envelope("announcement"))),
-  reportedAt: optionalField(isTime),
-  reportedFrom: optionalField(isText),
-  announcingUntil: optionalField(isTime),
-  busyUntil: optionalField(isTime),
+function defineEnvelope(purpose: Purpose): Schema<Envelope> {
+  return v.pipe(
+    v.object({ key: TEXT, message: TEXT, signature: TEXT }),
+    v.check((envelope) => hasPurpose(envelope, purpose)),
+  );
+}
+
+const SIGNED = v.object({
+  descriptor: v.optional(defineEnvelope("descriptor")),
+  registrations: v.array(defineEnvelope("registration")),
+  report: v.optional(defineEnvelope("report")),
+  announcements: v.optional(v.array(defineEnvelope("announcement"))),
+  reportedAt: v.optional(TIME),
+  reportedFrom: v.optional(TEXT),
+  announcingUntil: v.optional(TIME),
+  busyUntil: v.optional(TIME),
 });
 
-const cluster = objectWith({
+const CLUSTER = v.object({
   // Signed tokens have their own kind so that an older front end rejects them. If they were `custom`, it would let
   // anybody change them.
-  kind: oneOf("minted", "signed", "custom"),
-  size: Number.isSafeInteger,
-  createdIndex: Number.isSafeInteger,
-  createdAt: isTime,
-  expiresAt: optionalField(isTime),
-  domain: optionalField(isText),
-  clientPort: optionalField(Number.isSafeInteger),
-  srvName: optionalField(isText),
-  label: optionalField(isText),
-  createdBy: optionalField(isText),
-  createdFrom: optionalField(isText),
-  ownerKeyHash: optionalField((value) => typeof value === "string" && /^[0-9a-f]{64}$/.test(value)),
-  idempotencyHash: optionalField(isText),
-  parametersHash: optionalField(isText),
-  refusals: optionalField(
-    listWith(
-      objectWith({
-        time: isTime,
-        name: isText,
-        address: isText,
-        reason: isText,
-        advice: optionalField(isText),
-        code: optionalField(isText),
+  kind: v.picklist(["minted", "signed", "custom"]),
+  size: INTEGER,
+  createdIndex: INTEGER,
+  createdAt: TIME,
+  expiresAt: v.optional(TIME),
+  domain: v.optional(TEXT),
+  clientPort: v.optional(INTEGER),
+  srvName: v.optional(TEXT),
+  label: v.optional(TEXT),
+  createdBy: v.optional(TEXT),
+  createdFrom: v.optional(TEXT),
+  ownerKeyHash: v.optional(v.pipe(TEXT, v.regex(/^[0-9a-f]{64}$/))),
+  idempotencyHash: v.optional(TEXT),
+  parametersHash: v.optional(TEXT),
+  refusals: v.optional(
+    v.array(
+      v.object({
+        time: TIME,
+        name: TEXT,
+        address: TEXT,
+        reason: TEXT,
+        advice: v.optional(TEXT),
+        code: v.optional(TEXT),
       }),
     ),
   ),
-  members: listWith(member),
-  removed: listWith(
-    objectWith({
-      id: isText,
-      createdIndex: Number.isSafeInteger,
-      removedIndex: Number.isSafeInteger,
-      from: optionalField(isText),
+  members: v.array(MEMBER),
+  removed: v.array(
+    v.object({
+      id: TEXT,
+      createdIndex: INTEGER,
+      removedIndex: INTEGER,
+      from: v.optional(TEXT),
     }),
   ),
-  sealedIndex: optionalField(Number.isSafeInteger),
-  signed: optionalField(signed),
+  sealedIndex: v.optional(INTEGER),
+  signed: v.optional(SIGNED),
 });
 
-const tombstone = objectWith({
-  reason: oneOf("expired", "deleted"),
-  at: isTime,
-  forgetAt: isTime,
-  isEvicted: optionalField(oneOf(true)),
-  createdBy: optionalField(isText),
-  createdFrom: optionalField(isText),
-  idempotencyHash: optionalField(isText),
-  members: oneOf(undefined),
+const TOMBSTONE = v.object({
+  reason: v.picklist(["expired", "deleted"]),
+  at: TIME,
+  forgetAt: TIME,
+  isEvicted: v.optional(v.literal(true)),
+  createdBy: v.optional(TEXT),
+  createdFrom: v.optional(TEXT),
+  idempotencyHash: v.optional(TEXT),
+  members: v.optional(v.never()),
 });
 
-const isRecord = objectWith({
-  format: oneOf(FORMAT),
-  index: Number.isSafeInteger,
-  writes: listWith(isText),
-  state: (state) => cluster(state) || tombstone(state),
-}) as (value: unknown) => value is TokenRecord;
+const RECORD = v.object({
+  format: v.literal(FORMAT),
+  index: INTEGER,
+  writes: v.array(TEXT),
+  state: v.union([CLUSTER, TOMBSTONE]),
+}) as Schema<unknown> as Schema<TokenRecord>;
 
 /** Parses a token's value. Returns undefined if the value is damaged or has another format. */
 export function parseRecord(token: Token, value: string): TokenRecord | undefined {
   const record = parseJsonObject(value);
-  if (!isRecord(record) || record.state.token !== token) return undefined;
+  if (!matchesSchema(RECORD, record) || record.state.token !== token) return undefined;
   const { isHashed, state } = record;
   const isOld = isHashed !== true && isCluster(state) && state.kind === "minted";
   return isOld ? { ...record, state: { ...state, isTokenLabel: true } } : record;

@@ -3,9 +3,10 @@
  * offer neither.
  */
 
-import { isTokenStatus } from "#client/http/response-shapes.ts";
+import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
 import { send, type TokenService } from "#client/http/token-service.ts";
 import { requestStatus } from "#client/http/token-status.ts";
+import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
@@ -30,7 +31,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
         return undefined;
       }),
     ]);
-    const status = isTokenStatus(parsed) ? parsed : undefined;
+    const status = matchesSchema(TOKEN_STATUS, parsed) ? parsed : undefined;
     const members = status?.members ?? [];
     const founders = members
       .filter(({ role }) => role === "member")
