@@ -158,7 +158,7 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "the registry of {{ $labels.instance }} is nearly full and will refuse new tokens: delete tokens, or add space"
+          summary: "the registry of {{ $labels.instance }} is nearly full and will reject new tokens: delete tokens, or add space"
 
       - alert: DiscoveryCannotRenew
         expr: quorate_certificate_failures > 0

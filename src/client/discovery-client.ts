@@ -402,7 +402,9 @@ export class DiscoveryClient {
       throw new RefusedError(
         "not_a_service",
         `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}`,
-        { advice: `a key is never sent on, so set ${getServerSettingName()} to the service's own URL` },
+        {
+          advice: `redirects are not followed with an admin key, so set ${getServerSettingName()} to the service's own URL`,
+        },
       );
     if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
       throw toServiceError(response, undefined, code);

@@ -25,6 +25,6 @@ export function logPublicNotices(host: string, options: ServeOptions, logger: Lo
   const note =
     zone &&
     `If ${domain} has websites, first set --dns-zone to a zone in another domain.\n` +
-      `Strangers choose where the names in ${zone} point, and could read and set the cookies of ${domain} in browsers that HSTS does not cover.`;
+      `Anybody can choose where the names in ${zone} point, and so could read and set the cookies of ${domain} in browsers that HSTS does not cover.`;
   logger.info(MSG.delegateDns, { records: listServedZones(options).flatMap(formatDelegationRecords), note });
 }

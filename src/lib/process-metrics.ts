@@ -28,7 +28,7 @@ export function registerProcessMetrics(registry: Registry): void {
     );
     metrics.computedCounter(
       "refused_total",
-      "Requests refused because too much of their client's work was waiting.",
+      "Requests rejected because too much of their client's work was waiting.",
       () => schedulerStats.refused,
     );
     metrics.computedCounter(

@@ -195,7 +195,7 @@ export class Raft {
     // applied.
     this.pendingConfIndex = this.log.lastIndex();
     const appended = appendAsLeader(this, [proposal(NO_BYTES)]);
-    assert(appended, () => `the first entry of term ${this.term} was refused`);
+    assert(appended, () => `the first entry of term ${this.term} was rejected`);
     this.logger.info(() => `${hex(this.id)} became leader at term ${this.term}`);
   }
 

@@ -186,7 +186,7 @@ test("join neither follows a report to another cluster nor sends it the password
   await misled.program.waitForOutput(
     new RegExp(`belongs to cluster ${clusterId}, not to the token's cluster`),
   );
-  await withPassword.program.waitForOutput(/has no TLS for the password/);
+  await withPassword.program.waitForOutput(/does not use TLS, so the password cannot be sent/);
   await withPeerTls.program.waitForOutput(/has no TLS, unlike this machine's peer URL/);
   const metrics = await (await fetch(`${other.clientUrl}/metrics`)).text();
   expect(metrics).toMatch(/^grpc_server_started_total\{grpc_method="Authenticate".* 0$/m);

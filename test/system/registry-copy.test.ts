@@ -58,7 +58,7 @@ test("a registry copy carries labels, key names, owner keys, idempotency keys an
     await service.curl("-XPUT", "-d", `value=${value}`, `${service.url}${pathname}/a`);
   const list = () => service.curl("-u", `:${key}`, `${service.url}/admin/tokens`);
   const before = await list();
-  expect(before).toMatch(/blue.*team-a.*refused b/);
+  expect(before).toMatch(/blue.*team-a.*rejected b/);
   const inEtcd = ["--store=etcd", `--store-endpoints=${store}`, "--store-prefix=/access/"];
   for (const [from, to, flags] of [
     ["registry", store, inEtcd],

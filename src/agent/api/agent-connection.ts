@@ -46,7 +46,7 @@ export const PING: AgentRequest = { path: "/v1/ping", timeoutMs: ANSWER_TIMEOUT_
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;
 const OTHER_TOKEN: ConnectionFailure = {
   type: "stranger",
-  text: "the agent of another join URL answers",
+  text: "the agent uses another join URL",
   isOtherToken: true,
 };
 const LOCAL_TARGET: DialTarget = {

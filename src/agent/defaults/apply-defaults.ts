@@ -58,7 +58,7 @@ function assertNoOpenProxy({ derivedTls, listenClientUrls, listenClientHttpUrls 
   const plain = [...listenClientUrls, ...listenClientHttpUrls].find(({ scheme }) => scheme === "http");
   if (derivedTls.client && plain !== undefined)
     throw new UsageError(
-      `as a proxy, this machine would lend its certificate to everybody who reaches ${plain.text}`,
+      `as a proxy, this machine would let anybody who reaches ${plain.text} use the cluster without a certificate`,
       {
         advice: "remove that URL, or use --discovery-fallback wait instead of a proxy",
       },

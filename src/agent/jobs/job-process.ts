@@ -15,9 +15,13 @@ import { JOBS, type Jobs } from "./job-table.ts";
 
 async function run({ protocol, name, input, agentPid, memoryMib }: JobRequest): Promise<JobResponse> {
   if (protocol !== JOB_PROTOCOL)
-    throw new EnvironmentError("job_failed", "the installed quorate cannot work for the running agent", {
-      advice: RESTART_ADVICE,
-    });
+    throw new EnvironmentError(
+      "job_failed",
+      "the installed version of quorate is not compatible with the running agent",
+      {
+        advice: RESTART_ADVICE,
+      },
+    );
   const workerData: JobLimits = { agentPid, memoryMib };
   startThread(import.meta.url, "watchdog-thread", { workerData, name: "watchdog" }).unref();
   const exported: Record<string, unknown> = await JOBS[name as keyof Jobs]();

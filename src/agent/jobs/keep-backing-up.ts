@@ -81,7 +81,7 @@ class MemberBackups implements BackupPort {
       if (generation === undefined)
         throw new EnvironmentError(
           "cluster_unavailable",
-          "this member has no report in which the token follows its cluster",
+          "this member has not yet seen a report of its cluster at the discovery service",
         );
       const member = await this.#connect();
       return await withConnection(member, this.#signal, async () => {

@@ -23,9 +23,13 @@ export function createOwnConnector(
     const url = urls[attempts % urls.length];
     attempts += 1;
     if (url === undefined)
-      throw new RefusedError("join_denied", "no client URL of this member has TLS for the password", {
-        advice: "add an https URL to --advertise-client-urls",
-      });
+      throw new RefusedError(
+        "join_denied",
+        "cannot send the password, because none of this member's client URLs uses TLS",
+        {
+          advice: "add an https URL to --advertise-client-urls",
+        },
+      );
     // The connection checks the identity, because an advertised URL may lead to another member, or even to another
     // cluster.
     const connection = new MemberConnection(url, { ...access, identity });

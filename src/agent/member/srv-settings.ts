@@ -25,7 +25,7 @@ export async function resolveSrvSettings(
     await resolveWithSystem(host).catch((cause: unknown) => {
       throw new RefusedError(
         "srv_lookup",
-        `etcd cannot resolve ${host}, and cannot use addresses because ${config.peerTls.certFile} is not valid for this member's`,
+        `etcd cannot resolve ${host}, and cannot use IP addresses instead, because ${config.peerTls.certFile} is not valid for this member's IP address`,
         {
           advice:
             "add each member's IP address to its peer certificate, or forward the zone in this machine's resolver",

@@ -163,7 +163,7 @@ export class LeaderCluster implements ShrinkingCluster {
    */
   async #connectAndVerify({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
     const identity = { clusterId: this.#clusterId, memberId };
-    let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS for the password" : ""}`;
+    let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS, which is needed to send the password" : ""}`;
     let cause: unknown;
     for (const url of this.#isClosed ? [] : clientUrls.filter(this.#access.allowsClient)) {
       const connection = new MemberConnection(url, { ...this.#access, identity });

@@ -93,7 +93,7 @@ async function checkNewUrls({ probe, clusterId }: MemberSearch, urls: readonly s
   const reasons = answers.map((answer) => ("text" in answer ? answer.text : "another cluster answers there"));
   throw new EnvironmentError(
     "member_moved",
-    `${urls.join(",")} does not lead to this member: ${reasons.join("; ")}`,
+    `this member is not reachable at ${urls.join(",")}: ${reasons.join("; ")}`,
     {
       advice: "check --initial-advertise-peer-urls, --listen-peer-urls and the names in the peer certificate",
     },

@@ -51,7 +51,10 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
   for (const { id: memberId, clientUrls } of await listCandidates(agreeing, search)) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
-        failures.push({ cause: "unreachable", text: `${url} has no TLS for the password` });
+        failures.push({
+          cause: "unreachable",
+          text: `${url} does not use TLS, so the password cannot be sent`,
+        });
         continue;
       }
       const connection = new MemberConnection(url, { ...access, identity: { clusterId, memberId } });
@@ -152,7 +155,7 @@ async function listCandidates(members: readonly Member[], search: MemberSearch):
     // Followers hear only from the leader, so they cannot vouch for each other.
     if (isOver && ![...now.values()].some(({ isLeader }) => isLeader))
       fail(
-        `the leader's /metrics are unavailable to vouch for ${voters.map(formatMemberLabel).join(" or ")}`,
+        `the leader's /metrics are unavailable, so this machine cannot verify ${voters.map(formatMemberLabel).join(" or ")}`,
         "open the agent's port between the machines, or the client port if the leader has no agent",
       );
     if (isOver) fail(`no other member hears from ${voters.map(formatMemberLabel).join(" or ")}`);

@@ -124,9 +124,13 @@ export class AttemptDriver {
     // If the order's generation is higher than this machine's own plan needs, the operator's command got a response
     // that this machine does not get.
     if (confirmPlan(this.#order, before).generation < generation)
-      throw new RefusedError("not_recovered", "the plan rests on an answer that no machine repeats", {
-        advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
-      });
+      throw new RefusedError(
+        "not_recovered",
+        "the plan is based on a response that the chosen machine cannot confirm",
+        {
+          advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
+        },
+      );
     this.#checkProtection(before);
     if (source.backup !== undefined) await this.#fetchBackup(source.backup, signal);
 
@@ -235,7 +239,7 @@ export class AttemptDriver {
       if (!hasCode(cause, "backup_damaged")) throw cause;
       this.#local.markBackupDamaged(name);
       throw new RefusedError("backup_damaged", toProblem(cause).problem, {
-        advice: `${AGAIN}, and it leaves that backup out`,
+        advice: `${AGAIN} to skip that backup`,
         cause,
       });
     }

@@ -88,7 +88,7 @@ function chooseNewest(options: SourceOptions): SourceChoice {
   const rivals = others.flatMap((other) => findRival(other.cluster, cluster, machines) ?? []);
   if (rivals.length > 0)
     return describeConflict(
-      "two clusters have taken writes since they parted, and only one can be kept",
+      "two clusters have accepted writes since they split, and only one can be kept",
       [best, ...rivals],
       machines,
     );

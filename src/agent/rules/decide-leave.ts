@@ -94,8 +94,8 @@ function holdForCopies(
     );
   if (wantedSize === "unknown")
     return hold(
-      "the token's size is unknown and a place may be open",
-      "run the command where it reaches the discovery service",
+      "the token's size is unknown, so a member may already be missing",
+      "run the command on a machine that can reach the discovery service",
     );
   const size = Math.max(wantedSize, seen.record?.voters ?? 0);
   if (voters.length >= size) return undefined;

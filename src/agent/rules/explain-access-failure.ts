@@ -42,7 +42,7 @@ const EXPLANATIONS = [
   {
     cause: "wrong-address",
     code: "wrong_address",
-    problem: "the members' client URLs do not lead to them",
+    problem: "the members are not reachable at their client URLs",
     advice: ADVERTISE_ADVICE,
   },
 ] as const;

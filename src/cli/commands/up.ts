@@ -322,7 +322,7 @@ async function runForCommand(run: Run, command: string): Promise<number> {
   });
   // Print the failure, because the mail from a cron job shows only the output and not the exit code.
   if (code && run.drill !== undefined)
-    printNote(`the backup has opened, but the command of --exec exited with ${code}`);
+    printNote(`the backup was restored, but the --exec command exited with ${code}`);
   return code ?? signalToExitCode(await run.signalled);
 }
 

@@ -99,5 +99,5 @@ export function toServiceError(
 
 function describeResponse({ status, headers, body }: HttpResponse): string {
   const later = headers["retry-after"] === undefined ? "" : ` (Retry-After: ${headers["retry-after"]})`;
-  return `the service refused with ${status}${excerpt(body, EXCERPT_LENGTH_MAX)}${later}`;
+  return `the service rejected the request with status ${status}${excerpt(body, EXCERPT_LENGTH_MAX)}${later}`;
 }

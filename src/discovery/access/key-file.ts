@@ -110,7 +110,7 @@ export function parseKeys(path: string, content: string): readonly NamedKey[] {
         advice: "create one with `head -c 24 /dev/urandom | base64`",
       });
     if (keys.has(key))
-      throw invalid("an earlier line has the same key", { advice: "give each name its own" });
+      throw invalid("an earlier line has the same key", { advice: "give each name its own key" });
     if (keys.size === KEYS_MAX)
       throw invalid(`there are more than ${KEYS_MAX} keys`, { advice: "remove the unused ones" });
     const isStrong = key.length >= STRONG_LENGTH_MIN && !isGuessable(key);

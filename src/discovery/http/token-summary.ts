@@ -58,7 +58,7 @@ export function findTokenProblem(cluster: TokenCluster, now: number): TokenProbl
     const isNamed = code === "name_taken";
     return {
       kind: "fault",
-      text: `refused ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`,
+      text: `rejected ${name === "" || isNamed ? "" : `${name} from `}${address}: ${reason}`,
       advice,
     };
   }

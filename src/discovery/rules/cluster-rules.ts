@@ -435,7 +435,7 @@ export function rejectMissingToken(tombstone: Tombstone | undefined): never {
   if (tombstone.isEvicted === true)
     throw new TokenGoneError(
       "token_expired",
-      `this token was evicted at ${when}, because the service was short of room and the token's network held the most`,
+      `this token was evicted at ${when}, because the service was running out of storage and the network that created the token was among its largest users`,
     );
   throw tombstone.reason === "expired"
     ? new TokenGoneError("token_expired", `this token expired at ${when}`)

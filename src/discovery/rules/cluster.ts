@@ -125,7 +125,7 @@ export interface TokenCluster {
   /** The hashes of the `Idempotency-Key` that created the token, and of that request's parameters (idempotency.ts). */
   readonly idempotencyHash?: string | undefined;
   readonly parametersHash?: string | undefined;
-  /** The last refused registrations, oldest first. */
+  /** The last rejected registrations, oldest first. */
   readonly refusals?: readonly RefusedRegistration[] | undefined;
   /** Sorted by `createdIndex`. A member's position is its rank. */
   readonly members: readonly TokenMember[];

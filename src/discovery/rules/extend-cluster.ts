@@ -18,7 +18,7 @@ export function extendCluster(
   if (cluster.expiresAt === undefined)
     rejectRequest(
       "bad_extension",
-      `this token ${cluster.domain === undefined ? "follows a running cluster" : `owns the domain ${cluster.domain}`} and never expires, so it needs no extension`,
+      `this token ${cluster.domain === undefined ? "belongs to a running cluster" : `owns the domain ${cluster.domain}`} and never expires, so it needs no extension`,
     );
   const expiresAt = cluster.expiresAt + Math.round(byMs);
   if (expiresAt - now > LIFETIME_MS_MAX)

@@ -43,7 +43,7 @@ export function parseMemberValue(value: string): MemberValue {
     const duplicate = seen.get(canonical);
     if (duplicate !== undefined)
       return rejectMalformed(
-        `the member's value has the same peer URL twice, ${duplicate} and ${pair.url}: etcd refuses a cluster with duplicate URLs`,
+        `the member's value has the same peer URL twice, ${duplicate} and ${pair.url}: etcd rejects a cluster with duplicate URLs`,
       );
     seen.set(canonical, pair.url);
     peerUrls.push(url);

@@ -1,4 +1,4 @@
-/** The rules for the refused registrations that a token keeps. Pure. */
+/** The rules for the rejected registrations that a token keeps. Pure. */
 import { formatProblem, type RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
@@ -10,7 +10,7 @@ import {
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 import type { RegisterRequest } from "./requests.ts";
 
-/** The number of refusals that a token keeps. A further refusal replaces the oldest. */
+/** The number of refusals that a token keeps. Another refusal replaces the oldest. */
 const PER_TOKEN_MAX = 10;
 /** Longer reasons are cut and lose their advice, because a reason can quote the request. */
 const REASON_LENGTH_MAX = 1000;

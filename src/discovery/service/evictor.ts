@@ -148,7 +148,7 @@ export class Evictor {
     const tombstones = this.evicted.tombstones - before.tombstones;
     if (tokens + tombstones === 0) return;
     this.#logger.warn(
-      "the registry is short of room, so the heaviest networks lost tokens; see `quorate token networks`",
+      "the registry is running out of storage, so tokens were evicted from the networks that use the most; see `quorate token networks`",
       { tokens, tombstones },
     );
   }

@@ -87,13 +87,13 @@ export class ServiceMetrics {
     );
     this.#metrics.computedCounter(
       "quorate_storage_refusals_total",
-      "Changes refused because a network's share or the whole registry was full",
+      "Changes rejected because a network's share or the whole registry was full",
       () => Object.entries(discovery.storage.refused),
       ["of"],
     );
     this.#metrics.computedCounter(
       "quorate_storage_evictions_total",
-      "Tokens and tombstones of the heaviest networks that were deleted to make room",
+      "Tokens and tombstones that were evicted from the networks that use the most storage",
       () => Object.entries(discovery.evictor.evicted),
       ["of"],
     );

@@ -1,5 +1,5 @@
 /**
- * Stores refused registrations in their tokens. Anybody with a token can cause refusals, and etcd rewrites the whole
+ * Stores rejected registrations in their tokens. Anybody with a token can cause refusals, and etcd rewrites the whole
  * token for each one, so the writes have a budget in bytes per second. When it is used up, tokens wait in a queue, and
  * the waiting refusals of one token share a write.
  */

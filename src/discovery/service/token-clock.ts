@@ -12,7 +12,11 @@ export function createTokenClock(
 ): ExpiryClock {
   const onJump = (differenceMs: number, isDowntime: boolean): void => {
     const fields = { "difference-ms": differenceMs, "wait-ms": JUMP_SETTLES_MS };
-    if (isDowntime) logger.info("the downtime counts towards token expiry only after an hour", fields);
+    if (isDowntime)
+      logger.info(
+        "tokens that expired during the downtime are kept for another hour, in case the clock is wrong",
+        fields,
+      );
     else
       logger.warn(
         "the system clock jumped; token expiry ignores the jump until the new time proves stable",

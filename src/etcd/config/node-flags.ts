@@ -159,7 +159,7 @@ const GROUPS = {
     ),
     "enable-v2": boolean("serve the v2 API"),
     "v2-deprecation": goChoice(
-      "v2 deprecation stage; except at not-yet and write-only-skip-check, the node refuses to start with v2 user keys in its snapshot",
+      "v2 deprecation stage; except at not-yet and write-only-skip-check, the node does not start with v2 user keys in its snapshot",
       ["not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone"],
       "not-yet",
       (given) => `invalid value ${JSON.stringify(given)}`,

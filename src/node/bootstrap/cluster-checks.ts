@@ -32,8 +32,8 @@ export function getOwnPeerUrls({ members }: InitialCluster, name: string): reado
     `couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration`,
     {
       advice:
-        "it has " +
-        `${members.size === 0 ? "no names" : [...members.keys()].join(", ")} (--name, --initial-cluster)`,
+        "--name must be one of the names in --initial-cluster, which has " +
+        (members.size === 0 ? "none" : [...members.keys()].join(", ")),
     },
   );
 }

@@ -74,7 +74,7 @@ export function v2UnsupportedError({ peers, forClients }: MemberVersions): ApiEr
   const newer = [forClients, ...peers.values()].find((version) => isVersionAtLeast(version, "3.6"));
   return new ApiError(
     "endsMembers",
-    `a member acts as etcd ${newer}, which has no v2 writes or quorum reads; use the v3 API, or downgrade the` +
+    `a member is running as etcd ${newer}, which does not support v2 writes or quorum reads; use the v3 API, or downgrade the` +
       " cluster to 3.5",
   );
 }

@@ -191,7 +191,7 @@ export class Applier {
     const ticket = this.#takeTicket(change.id, entry);
     if (outcome.type === "rejected") {
       const message = CHANGE_REJECTIONS[outcome.reason];
-      settings.logger.warn(() => `refused to change member ${hex(change.nodeId)}: ${message}`);
+      settings.logger.warn(() => `rejected a change to member ${hex(change.nodeId)}: ${message}`);
       const reason = outcome.reason === "malformed" ? "raft" : outcome.reason;
       if (ticket !== undefined) effects.respond(ticket, { type: "failed", reason, message });
       return;
@@ -215,7 +215,7 @@ export class Applier {
       this.#v3.mirror(storeConfState, state.confState);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
-      settings.logger.error(() => `refused to change member ${hex(change.nodeId)}: ${error.message}`);
+      settings.logger.error(() => `rejected a change to member ${hex(change.nodeId)}: ${error.message}`);
       return { type: "rejected", reason: "malformed" };
     }
     return cluster.applyChecked(change, now);

@@ -27,7 +27,7 @@ const HINTS: Partial<Record<keyof typeof RPC_ERRORS, string>> = {
   invalidAuthToken: WRONG_USER,
   permissionDenied: "run 'user get NAME --detail' as root to see the user's permissions",
   userNotFound:
-    "either the user that you named or your own does not exist; with --cert or ETCDCTL_CERT, yours is the certificate's name",
+    "either the user that you named or your own does not exist; with --cert or ETCDCTL_CERT, your user name is the certificate's common name",
   authNotEnabled: "run 'user add root', then 'auth enable'",
   rootUserNotExist: "run 'user add root' first",
   noSpace:

@@ -130,7 +130,7 @@ async function openTunnel(
     const [{ statusCode, statusMessage }, socket, head] = connected as [IncomingMessage, Socket, Buffer];
     if (statusCode !== 200) {
       socket.destroy();
-      throw new Error(`the proxy refused to connect to ${path}: ${statusCode} ${statusMessage}`);
+      throw new Error(`the proxy rejected the connection to ${path}: ${statusCode} ${statusMessage}`);
     }
     // The server's first bytes may have arrived together with the proxy's response.
     if (head.length > 0) socket.unshift(head);

@@ -60,7 +60,7 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
 function warnIfRootMissing(path: string, pem: Buffer, logger: Logger): void {
   const missing = findMissingIssuer(parsePemCertificates(path, pem));
   if (missing === undefined) return;
-  logger.warn("clients will be refused: append the missing issuer's certificate to the trusted CA file", {
+  logger.warn("clients will be rejected: append the missing issuer's certificate to the trusted CA file", {
     "trusted-ca-file": path,
     missing,
   });

@@ -13,7 +13,7 @@ export function notFoundPage(root: string): PageContent {
 }
 
 export function errorPage(status: number, message: string, root: string): PageContent {
-  const title = status >= 500 ? "Request failed" : "Request refused";
+  const title = status >= 500 ? "Request failed" : "Request rejected";
   return { title, main: html`${verdict("bad", title, formatMessageHtml(message))}<p>${homeLink(root)}</p>` };
 }
 

@@ -82,7 +82,7 @@ test("a CA without a certificate is rejected, because it would lock the agent ou
 
 test("a proxy does not lend its certificate to a plain listener", () => {
   const line = "--discovery-fallback=proxy --listen-client-urls=http://0.0.0.0:1,https://0.0.0.0:2";
-  expect(() => apply(line)).toThrow("would lend its certificate");
+  expect(() => apply(line)).toThrow("use the cluster without a certificate");
 });
 
 test.skipIf(!HAS_OPENSSL)(

@@ -82,7 +82,7 @@ describe("the chosen machine", () => {
     ["m2 has better data", [FIRST, makeSurvivor(2, { index: 101 })]],
     ["m3 has better data", [FIRST, makeSurvivor(2, DAMAGED), makeSurvivor(3, { index: 101 })], REACH],
     [
-      "two clusters have taken writes since they parted, and only one can be kept",
+      "two clusters have accepted writes since they split, and only one can be kept",
       [...TWO, makeSurvivor(3, { clusterId: "c9" })],
       REACH,
     ],

@@ -23,7 +23,7 @@ const formatRowWithProblem = (problem: string): string => {
 };
 
 test("the token list shows the cause of a rejection without its remedy, and cuts a long cause", () => {
-  const cause = 'refused 10.0.1.11: the name "infra1" is taken by http://10.0.1.10:2380';
+  const cause = 'rejected 10.0.1.11: the name "infra1" is taken by http://10.0.1.10:2380';
   expect(formatRowWithProblem(cause).endsWith(cause)).toBe(true);
   expect(formatRowWithProblem("x".repeat(1000))).toMatch(/ x{100}…$/);
 });

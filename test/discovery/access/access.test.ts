@@ -202,7 +202,7 @@ test("the admin list filters tokens and shows their problems, and the metrics co
   const { path } = await create("label=stuck");
   for (const n of [1, 2]) await register(path, "a", n);
   const stuck = [
-    { label: "stuck", problem: expect.stringMatching(/^refused 10.0.0.2: the name "a" is taken by /) },
+    { label: "stuck", problem: expect.stringMatching(/^rejected 10.0.0.2: the name "a" is taken by /) },
   ];
   for (const query of [
     "label=stuck",

@@ -22,7 +22,7 @@ import {
 } from "../support/make.ts";
 import { V3TestClient } from "../v3/client.ts";
 
-test("the status lists refused registrations of both protocols", async () => {
+test("the status lists rejected registrations of both protocols", async () => {
   const { app, url, createToken, put, clock } = await openServer();
   const path = await createToken();
   await put(`${path}/a1`, "a=http://10.0.0.1:2380");

@@ -28,9 +28,9 @@ test.each(["a", "a=foo", "a=http://h", "a=http://h:1/x"])(
 test("--initial-cluster must contain the member's own name", () => {
   expect(getOwnPeerUrls(cluster("a=http://h:1"), "a")).toEqual(["http://h:1"]);
   expect(() => getOwnPeerUrls(cluster("a=http://h:1"), "b")).toThrow(
-    `couldn't find local name "b" in the initial cluster configuration; it has a (--name, --initial-cluster)`,
+    `couldn't find local name "b" in the initial cluster configuration; --name must be one of the names in --initial-cluster, which has a`,
   );
-  expect(() => getOwnPeerUrls(cluster(""), "b")).toThrow("it has no names");
+  expect(() => getOwnPeerUrls(cluster(""), "b")).toThrow("which has none");
 });
 
 test("--initial-cluster must not contain a URL twice", () => {

@@ -146,11 +146,11 @@ describe("the advice leads to a healthy cluster", () => {
   );
 
   test(
-    "if the plan's generation rests on an answer that no machine repeats",
+    "if the plan's generation is based on a response that the chosen machine cannot confirm",
     scenario(async ({ moveAll, fail, succeed }) => {
       await moveAll();
       const { message } = await fail({ beforeYes: (plan) => Object.assign(plan, { generation: 9 }) });
-      expect(message).toContain("no machine repeats; run the command again");
+      expect(message).toContain("chosen machine cannot confirm; run the command again");
       expect(await succeed()).toContain("(generation 2)");
     }),
   );

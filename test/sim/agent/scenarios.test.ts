@@ -435,7 +435,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
   );
 
   test(
-    "if two clusters have taken writes since they parted",
+    "if two clusters have accepted writes since they split",
     scenario(async ({ world, operator, m1, wait, moveAll, fail, succeed, becomeHealthy }) => {
       const heal = world.network.partition(m1, operator);
       await wait(3);
@@ -443,7 +443,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
       heal();
       await becomeHealthy();
       await moveAll();
-      expect((await fail()).message).toMatch(/since they parted.*--from m\d\/aside-0/);
+      expect((await fail()).message).toMatch(/since they split.*--from m\d\/aside-0/);
       await succeed({ from: "m2/aside-0" });
     }),
   );
@@ -568,7 +568,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
       async ({ world, wait, fail, succeed }) => {
         await wait(60);
         must(world.bucket[1], () => "there is no second backup").isDamaged = true;
-        expect((await fail({ time: "latest" })).message).toContain("it leaves that backup out");
+        expect((await fail({ time: "latest" })).message).toContain("to skip that backup");
         await succeed({ time: "latest" });
       },
       { backupIntervalMs: 60_000 },

@@ -89,7 +89,8 @@ describe("quorate new fails with one line", () => {
     expect(outcome).toMatchObject({
       code: 1,
       stdout: "",
-      stderr: "quorate: the service refused with 400: size is 99; this service allows 1 to 9\n",
+      stderr:
+        "quorate: the service rejected the request with status 400: size is 99; this service allows 1 to 9\n",
     });
   });
 
@@ -97,7 +98,9 @@ describe("quorate new fails with one line", () => {
     const outcome = await runAgainst((_request, response) =>
       response.writeHead(429, { "Retry-After": "7" }).end("too many"),
     );
-    expect(outcome.stderr).toBe("quorate: the service refused with 429: too many (Retry-After: 7)\n");
+    expect(outcome.stderr).toBe(
+      "quorate: the service rejected the request with status 429: too many (Retry-After: 7)\n",
+    );
   });
 
   test.each([

@@ -68,7 +68,7 @@ describe.for([
     const node = await lab.start(place, failIfBootstrapped, ["--experimental-downgrade-check-time=50ms"]);
     await node.ready;
     await expectRecordedState(node);
-    await expect(write(node, "key", "value")).rejects.toThrow(`acts as etcd ${version}`);
+    await expect(write(node, "key", "value")).rejects.toThrow(`is running as etcd ${version}`);
 
     await node.port.removeMember(learnerId);
     const { downgrades } = node.v3;

@@ -149,7 +149,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, instance: a }
             exp_annotations:
-              summary: "the registry of a is nearly full and will refuse new tokens: delete tokens, or add space"
+              summary: "the registry of a is nearly full and will reject new tokens: delete tokens, or add space"
 
   - name: one service keeps failing to renew its certificate, and another recovers
     interval: 1m

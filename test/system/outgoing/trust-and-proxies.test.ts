@@ -32,7 +32,7 @@ test("a bucket and a discovery service are trusted and proxied by the same varia
     [{ HTTPS_PROXY: secureProxy.url, ...trusted }],
     [
       { HTTPS_PROXY: proxy.replace("p%40ss", "wrong"), ...trusted },
-      /the proxy refused to connect to \S+: 407/,
+      /the proxy rejected the connection to \S+: 407/,
     ],
     [{ HTTPS_PROXY: "socks5://127.0.0.1:1" }, /HTTPS_PROXY is not the URL of an HTTP proxy/],
   ];

@@ -56,7 +56,7 @@ test("a new machine recovers from the newest intact backup, although the service
   expectExit(
     await cluster.operate("recover", "--yes"),
     1,
-    /no data was changed.*run the command again, and it leaves that backup out/s,
+    /no data was changed.*run the command again to skip that backup/s,
   );
   expectExit(await cluster.operate("recover", "--yes"), 0, /b will start .* from the backup of .*Done/s);
   expect(await cluster.get(b, "key")).toBe("kept");

@@ -83,7 +83,7 @@ test("a newcomer does not replace a follower or leader that it alone cannot reac
   // Without the leader, the second machine cannot verify any member, and so never opens the member API.
   const [exit] = await Promise.all([
     first.start().waitForExit(),
-    second.start().waitForOutput(/the leader's \/metrics are unavailable to vouch/),
+    second.start().waitForOutput(/the leader's \/metrics are unavailable, so this machine cannot verify/),
   ]);
   await second.destroy();
   expect(exit).toEqual(FULL);

@@ -48,7 +48,7 @@ test("dial tunnels through a proxy with CONNECT, and sends the proxy's credentia
   expect(String(greeting)).toBe("hello");
   expect(asked).toEqual(["10.0.0.1:2379", `Basic ${btoa("user:p@ss")}`]);
   await expect(dial(parseGrpcTarget("[fd00::1]:1", false), { proxy: url })).rejects.toThrow(
-    "the proxy refused to connect to [fd00::1]:1: 403",
+    "the proxy rejected the connection to [fd00::1]:1: 403",
   );
 });
 

@@ -63,7 +63,7 @@ describe("HttpClient with a proxy", () => {
     expect(await fetchBody("https://discovery.internal/t", route)).toBe("value=x");
     expect(asked).toEqual(["discovery.internal:443"]);
     await expect(fetchBody("https://elsewhere.internal:1/t", route)).rejects.toThrow(
-      "the proxy refused to connect to elsewhere.internal:1: 403 Forbidden",
+      "the proxy rejected the connection to elsewhere.internal:1: 403 Forbidden",
     );
   });
 });

@@ -92,7 +92,7 @@ export class AwsHttpHandler {
       );
       const incoming = await sendBody(outgoing, body);
       const { statusCode = 0, statusMessage } = incoming;
-      if (statusCode === 407) throw new Error(`the proxy refused the request: 407 ${statusMessage}`);
+      if (statusCode === 407) throw new Error(`the proxy rejected the request: 407 ${statusMessage}`);
       const head = { statusCode, headers: incoming.headers as Record<string, string> };
       if (downloadBytesMax !== undefined && statusCode < 300) {
         outgoing.setTimeout(0);

@@ -143,7 +143,7 @@ function checkQuorum(view: ClusterStatusView): StatusFinding | undefined {
   if (rejected.length > 0)
     return createFinding(
       "quorum-unknown",
-      `invalid or rejected certificates (${rejected.map(({ name }) => name).join(", ")}) hide whether the cluster has a quorum`,
+      `cannot tell whether the cluster has a quorum, because of invalid or rejected certificates (${rejected.map(({ name }) => name).join(", ")})`,
       "correct the certificates first, because the members may still be taking writes",
     );
   const voters = members.filter(({ isLearner }) => !isLearner);

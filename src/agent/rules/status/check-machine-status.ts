@@ -75,7 +75,7 @@ function checkStart({ name, activity: { type, reason = "" } }: AnsweringMachine)
   return createFinding(
     "start-failed",
     problem,
-    "correct what the log names; the agent keeps trying to start the member",
+    "fix the error in the log; the agent keeps trying to start the member",
   );
 }
 

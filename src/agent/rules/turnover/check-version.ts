@@ -31,14 +31,14 @@ export function checkVersion(program: ProgramVersion | undefined, cluster: Clust
   if (cluster.isDowngrading)
     throw new EnvironmentError(
       "unavailable",
-      "the cluster is being downgraded, and etcd lets no member join until then",
+      "the cluster is being downgraded, and etcd does not let members join until that has finished",
       {
         advice: "finish the downgrade, or run `etcdctl downgrade cancel`",
       },
     );
   const servers = cluster.voters.flatMap(({ server }) => parseMinor(server) ?? []);
   if (servers.length === 0)
-    throw new EnvironmentError("unavailable", "no member tells its version at its peer URL");
+    throw new EnvironmentError("unavailable", "no member reports its version at its peer URL");
   // Use the oldest voter's version if it is above the cluster version. The cluster version may be as low as 3.0 while a
   // member is silent, and rises as soon as all members respond, for example after a dead member's removal.
   const minor = Math.max(

@@ -70,7 +70,7 @@ export function formatTokenDetails(token: TokenDetails): string {
     ]),
   ];
   const refusals = [
-    ["REFUSED", "FROM", "TIME", "REASON"],
+    ["REJECTED", "FROM", "TIME", "REASON"],
     ...token.refusals.map(({ name, address, time, reason }) => [name, address, time, reason]),
   ];
   return [facts, members, conditions, refusals]

@@ -22,7 +22,7 @@ ${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${conta
 <dt>Lifetime</dt>
 <dd>A token expires ${lifetime} after its creation. A signed token ${signed}.${dnsAllowedDomains.length > 0 ? " A token with its own domain does not expire." : ""}</dd>
 <dt>Stored</dt>
-<dd>Each token with its settings, its members&rsquo; names and URLs, its last refused registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
+<dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
 <dt>Visible to</dt>
 <dd>The operator, and anybody who has the discovery URL.${listenDns.length > 0 ? " Anybody who knows a token\u2019s DNS name can look up its members\u2019 addresses." : ""}</dd>
 <dt>After expiry</dt>

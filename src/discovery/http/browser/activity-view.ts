@@ -23,7 +23,7 @@ const LISTED_OUTAGES_MAX = 5;
 const NAMES = {
   created: "Tokens created",
   completed: "Clusters completed",
-  refused: "Refusals",
+  refused: "Rejected requests",
   queries: "DNS queries",
 };
 export const PERIOD_NAMES: Readonly<Record<Period, string>> = { day: "24 hours", month: "30 days" };

@@ -227,7 +227,7 @@ function renderRefusals({ cluster, now }: ClusterPageData, isComplete: boolean):
   const items = open.slice(0, REFUSALS_MAX).map((refusal) => renderRefusal(refusal, now, TEXT_LENGTH_MAX));
   return banner(
     isComplete ? "warning" : "bad",
-    `${plural(open.length, "registration")} refused`,
+    `${plural(open.length, "registration")} rejected`,
     html`<ul>${items}</ul>${renderMoreLink(open.length - items.length)}`,
   );
 }
@@ -236,7 +236,7 @@ function renderRefusalHistory({ cluster, now }: ClusterPageData): Markup | "" {
   const items = cluster.refusals
     ?.toReversed()
     .map((refusal) => renderRefusal(refusal, now, PAST_REASON_LENGTH_MAX));
-  return fold("refusals", "Recent refusals", items && html`<ul>${items}</ul>`);
+  return fold("refusals", "Recently rejected registrations", items && html`<ul>${items}</ul>`);
 }
 
 function renderRefusal(
@@ -303,7 +303,7 @@ function renderTroubleshooting({ cluster, base, discoveryUrl, root }: ClusterPag
   const command = cluster.signed
     ? `${formatJoinVariable(base)} ${doctor}`
     : `${doctor} ${quoteForShell(discoveryUrl)}`;
-  return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists refused registrations.</p>
+  return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists rejected registrations.</p>
 ${copyable(`curl ${quoteForShell(`${stripQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
 ${copyable(command, "Copy the doctor command")}

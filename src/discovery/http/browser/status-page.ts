@@ -32,7 +32,7 @@ function renderVerdict(discovery: Discovery, failure: string | undefined): Marku
     return verdict(
       "warning",
       "The service is full",
-      "It refuses new tokens for now. Members can still register with existing tokens.",
+      "It is rejecting new tokens for now. Members can still register with existing tokens.",
     );
   return verdict("good", "All systems operational", "You can create tokens, and members can register.");
 }

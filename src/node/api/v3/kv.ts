@@ -279,7 +279,7 @@ export class Kv {
       if (done === undefined || !(error instanceof RpcError)) throw error;
       throw new RpcError(
         Code.unknown,
-        `etcdserver: the request was applied, but its response is lost (${error.message})`,
+        `etcdserver: the request was applied, but its response could not be sent (${error.message})`,
       );
     } finally {
       hold.release();

@@ -56,7 +56,7 @@ function getStep({ step }: JoinRecord, member: Member | undefined): keyof typeof
 function describeUnknownLearner(member: Member): Finding {
   return unchecked(
     "join_unknown",
-    `${formatMemberLabel(member)} is a learner; if it joins by itself, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
+    `${formatMemberLabel(member)} is a learner; if \`quorate join\` added it, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
     `run \`etcdctl --user root get ${JOIN_RECORD_KEY}\`, which doctor could not read; if the key is missing, promote the learner yourself`,
   );
 }

@@ -25,7 +25,7 @@ export interface ListedMember extends Pick<Member, "name" | "peerUrls"> {
 
 export const ADOPT_AGAIN = 'run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints CLIENT_URL`';
 const ADOPT =
-  "an open token and its DNS records keep the founders; for a token that follows the cluster, run `quorate adopt --endpoints CLIENT_URL`";
+  "an open token and its DNS records always list the founding members; to get a token that tracks membership changes, run `quorate adopt --endpoints CLIENT_URL`";
 
 /** Reports how the token differs from the running cluster. @param answering The peer URLs that respond. */
 export function* assessListing(
@@ -109,6 +109,6 @@ function* assessVoters(members: readonly Member[], size: number): Generator<Find
     yield warning(
       "token_learner",
       `${formatMemberLabel(learner)} is a learner, and no other machine joins while it runs`,
-      `wait if it joins by itself; if you added it, run \`etcdctl member promote ${formatId(learner.id)}\` or remove it`,
+      `if \`quorate join\` added it, wait for its promotion; if you added it, run \`etcdctl member promote ${formatId(learner.id)}\` or remove it`,
     );
 }

@@ -136,7 +136,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
   if (fullness !== undefined)
     yield warning(
       "service_full",
-      `the service refuses new tokens${excerpt(fullness)}`,
+      `the service rejects new tokens${excerpt(fullness)}`,
       "delete tokens, or raise --storage-limit",
     );
   if (grpcFailure !== undefined)
@@ -180,6 +180,6 @@ function* assessExposure(facts: OutsideFacts): Generator<Finding> {
     yield warning(
       "service_plain_http",
       `http://${host} serves the API without TLS, which exposes tokens`,
-      "let the load balancer refuse or redirect requests on port 80",
+      "let the load balancer reject or redirect requests on port 80",
     );
 }

@@ -35,7 +35,7 @@ export function* assessTokenService(
   if (fullness !== undefined)
     yield warning(
       "service_full",
-      `the discovery service refuses new tokens and proxies: ${fullness}`,
+      `the discovery service rejects new tokens and proxies: ${fullness}`,
       "this token's voting members can still register; tell the service's operator",
     );
   if (state === "unknown")
@@ -51,7 +51,7 @@ export function* assessTokenService(
   for (const { time, name, address, reason: why } of [...latest.values()].toReversed()) {
     yield (isWaiting ? error : warning)(
       "registration_refused",
-      `the service refused ${name || "a member"} from ${address} at ${time}: ${why}`,
+      `the service rejected ${name || "a member"} from ${address} at ${time}: ${why}`,
       "correct that member's settings and restart it; `quorate doctor -- etcd …` on its machine checks them",
     );
   }

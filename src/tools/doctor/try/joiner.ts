@@ -56,7 +56,7 @@ export async function tryJoiner(
 }
 
 function toFinding(name: string, { type, lines: [decision] }: Explanation): Finding {
-  const what = `${name} has no data, and its decision is: ${decision}`;
+  const what = `${name} has no data; if it started now, it would decide: ${decision}`;
   if (type === "full")
     return error(
       "token_full",

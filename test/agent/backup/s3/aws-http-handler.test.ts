@@ -180,6 +180,6 @@ test("a proxy that rejects the password is named, and the password is not", asyn
   const { url } = await startRecordingProxy();
   stubAwsVariables({ AWS_ENDPOINT_URL: "http://s3.test", HTTP_PROXY: url.replace("p%40ss", "100%") });
   await expect(list(await openDestination("s3://bucket"))).rejects.toThrow(
-    /^the request to http:\/\/s3.test through the proxy 127.0.0.1:\d+ failed: the proxy refused the request: 407/,
+    /^the request to http:\/\/s3.test through the proxy 127.0.0.1:\d+ failed: the proxy rejected the request: 407/,
   );
 });

@@ -23,7 +23,7 @@ test.for([
   ["3.5.16", "3.0.0", "3.5.16", "passes"],
   ["3.5.16", "not_decided", "3.5.16", "passes"],
   ["3.5.16", "3.5.0", "3.6.1 3.6.1", "too old for the cluster, which runs version 3.6"],
-  ["3.5.16", "3.5.0", "", "no member tells its version"],
+  ["3.5.16", "3.5.0", "", "no member reports its version"],
 ] as const)(
   "etcd %s in a cluster of version %s with the members %s: %s",
   ([own, cluster, servers, result]) => {

@@ -34,7 +34,7 @@ test.for(["day", "month"] as const)("the overview of a %s shows all six figures 
     "Tokens created: 1",
     "Clusters completed: 1",
     "Time to complete: 45 s",
-    "Refusals: 0",
+    "Rejected requests: 0",
     "DNS queries: 0",
     expect.stringMatching(/^Storage: [\d.]+ (?:Ki)?B$/),
   ]);
