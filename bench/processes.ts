@@ -101,11 +101,18 @@ export class Processes {
     const exited = once(child, "exit");
     this.#live.set(pid, { child, exited });
     const deadline = Date.now() + READY_TIMEOUT_MS;
-    while (!(await ready().catch(() => false))) {
+    let lastFailure = "it was not ready";
+    const noteFailure = (error: unknown): false => {
+      lastFailure = String(error);
+      return false;
+    };
+    while (!(await ready().catch(noteFailure))) {
       const dead = child.exitCode !== null || child.signalCode !== null;
       if (dead || Date.now() > deadline) {
         await this.#stop(pid);
-        const what = dead ? `ended (${child.signalCode ?? child.exitCode})` : "did not answer";
+        const what = dead
+          ? `ended (${child.signalCode ?? child.exitCode})`
+          : `did not start within ${READY_TIMEOUT_MS / 1000} s (${lastFailure})`;
         throw new EnvironmentError("benchmark_failed", `${program} ${what}:\n${output.trim()}`);
       }
       await delay(READY_POLL_MS);

@@ -81,15 +81,25 @@ export async function repeatBootstraps({
  */
 export async function bootstrap(frontEnds: readonly URL[], turn: number): Promise<void> {
   const stuck = Promise.withResolvers<never>();
+  const progress = { step: "the response to /new" };
   const giveUp = (): void =>
     stuck.reject(
-      new EnvironmentError("benchmark_failed", `a bootstrap did not finish in ${BOOTSTRAP_MS_MAX / 1000} s`),
+      new EnvironmentError(
+        "benchmark_failed",
+        `a bootstrap did not finish in ${BOOTSTRAP_MS_MAX / 1000} s: still waiting for ${progress.step}`,
+      ),
     );
   const timer = setTimeout(giveUp, BOOTSTRAP_MS_MAX);
-  await Promise.race([sendRequests(frontEnds, turn), stuck.promise]).finally(() => clearTimeout(timer));
+  await Promise.race([sendRequests(frontEnds, turn, progress), stuck.promise]).finally(() =>
+    clearTimeout(timer),
+  );
 }
 
-async function sendRequests(frontEnds: readonly URL[], turn: number): Promise<void> {
+async function sendRequests(
+  frontEnds: readonly URL[],
+  turn: number,
+  progress: { step: string },
+): Promise<void> {
   const connectTo = (at: number): Http1Connection =>
     new Http1Connection(must(frontEnds[(turn + at) % frontEnds.length], () => "there are no front ends"));
   const creator = connectTo(0);
@@ -98,7 +108,9 @@ async function sendRequests(frontEnds: readonly URL[], turn: number): Promise<vo
 
   const startMember = async (at: number): Promise<void> => {
     const member = new Member(connectTo(at), discoveryUrl);
+    progress.step = `the registration of member ${at + 1} at ${discoveryUrl}`;
     await member.register(at);
+    progress.step = `the member list of ${discoveryUrl}`;
     await member.readCluster();
     await Promise.all([member.waitForOthers(), at + 1 < MEMBERS ? startMember(at + 1) : undefined]);
   };

@@ -53,7 +53,8 @@ export class EventDelays {
   /** Waits until all watches exist and `count` events have arrived. @throws EnvironmentError */
   async waitForEvents(count: number): Promise<void> {
     for (let waited = 0; this.#uncreated > 0 || this.delays.length < count; waited += POLL_MS) {
-      if (waited > PATIENCE_MS) this.#failure ??= `only ${this.delays.length} of ${count} events arrived`;
+      if (waited > PATIENCE_MS)
+        this.#failure ??= `only ${this.delays.length} of ${count} events arrived within ${PATIENCE_MS / 1000} s, and ${this.#uncreated} watches are still missing`;
       if (this.#failure !== undefined) throw new EnvironmentError("benchmark_failed", this.#failure);
       await delay(POLL_MS);
     }

@@ -135,9 +135,12 @@ async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMe
   const peak = new PeakMemory(learner);
   const deadline = performance.now() + CATCH_UP_MS_MAX;
   const caughtUp = new AbortController();
+  let lastSeen: number | string = 0;
   const waitForRevision = async (): Promise<void> => {
-    while ((await fetchRevision(learner).catch(() => 0)) < wanted && performance.now() < deadline)
-      await delay(SAMPLE_MS);
+    for (; performance.now() < deadline; await delay(SAMPLE_MS)) {
+      lastSeen = await fetchRevision(learner).catch(String);
+      if (typeof lastSeen === "number" && lastSeen >= wanted) break;
+    }
     caughtUp.abort();
   };
   await Promise.all([waitForRevision(), keepWriting(leader, caughtUp.signal)]);
@@ -148,7 +151,7 @@ async function addMember(run: Run, kind: NodeKind, leader: Node): Promise<PeakMe
   if (performance.now() < deadline) return peak;
   throw new EnvironmentError(
     "benchmark_failed",
-    `a new member of ${kind.name} did not catch up in ten minutes`,
+    `a new member of ${kind.name} did not reach revision ${wanted} in ten minutes; last seen: ${lastSeen}`,
   );
 }
 

@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/process-identity.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { type Member, READY, startMember, waitUntilHealthy } from "../support/lab/etcd.ts";
-import { eventually } from "../support/lab/eventually.ts";
+import { eventually, observe } from "../support/lab/eventually.ts";
 import { type Lab, openLab } from "../support/lab/lab.ts";
 import { Quorate } from "../support/lab/quorate.ts";
 import { shareAcrossTests } from "../support/lab/shared.ts";
@@ -101,7 +101,7 @@ test("a node sees no secret, reports readiness for its agent, and stops cleanly 
   await program.waitForOutput(/successfully notified/);
   await eventually(
     "the agent pings",
-    async () => (await readFile(calls, "utf8")).includes("WATCHDOG") || undefined,
+    async () => observe(await readFile(calls, "utf8")).includes("WATCHDOG") || undefined,
   );
 
   process.kill(child, "SIGINT");

@@ -19,7 +19,7 @@ import {
   startSingleMember,
   waitUntilReady,
 } from "../support/lab/etcd.ts";
-import { eventually, retryUntilAccepted } from "../support/lab/eventually.ts";
+import { eventually, observe, retryUntilAccepted } from "../support/lab/eventually.ts";
 import { openLab } from "../support/lab/lab.ts";
 import { namespaces } from "../support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "../support/lab/quorate.ts";
@@ -39,7 +39,10 @@ function wrapInJoin(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBi
 
 async function waitForReport(joinUrl: string): Promise<void> {
   const read = async (): Promise<string> => (await fetch(`${withoutSecret(joinUrl)}?signed`)).text();
-  await eventually("the cluster has reported", async () => (await read()).includes('"report":') || undefined);
+  await eventually(
+    "the cluster has reported",
+    async () => observe(await read()).includes('"report":') || undefined,
+  );
 }
 
 test.for(["open", "signed"])(
@@ -66,7 +69,7 @@ test.for(["open", "signed"])(
     await proxy.program.waitForOutput(/ready to proxy/);
     await eventually(
       "the proxy forwards",
-      async () => (await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
+      async () => observe(await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,
     );
 
     await Promise.all([a, b, proxy].map(({ program }) => program.stop("SIGKILL")));

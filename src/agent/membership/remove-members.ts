@@ -61,11 +61,11 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
         reason?.code === "no_leader"
           ? "start the stopped members, or see `quorate docs cluster/lost-quorum`"
           : (reason?.advice ?? "it is safe to repeat the command");
-      throw new EnvironmentError(
-        "timeout",
-        `not finished after ${formatDuration(timeoutMs)}: ${reason?.problem ?? "the members do not answer"}`,
-        { advice },
-      );
+      const urls = removal.cluster.members.flatMap(({ clientUrls }) => clientUrls);
+      const problem = reason?.problem ?? `still waiting for the members at ${urls.join(", ")}`;
+      throw new EnvironmentError("timeout", `not finished after ${formatDuration(timeoutMs)}: ${problem}`, {
+        advice,
+      });
     } finally {
       const read = (): ReturnType<typeof readCluster> => readCluster(cluster.link.connection);
       if (hasRemoved && !removal.skipsReport)

@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import { findMachines, type MachineHints, readHints } from "../recovery/find-machines.ts";
-import type { Contact } from "../rules/contact.ts";
+import { type Contact, listAgentAddresses } from "../rules/contact.ts";
 import { type ClusterMembers, hasLeader, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
 import type { AgentAccess } from "./agent-access.ts";
@@ -30,6 +31,8 @@ export interface ClusterSearch {
   /** How long to wait for founders that have not formed their cluster yet. */
   readonly waitMs: number;
   readonly note: (text: string) => void;
+  /** Called before each step with whom it asks, so that the caller can explain its own timeout. */
+  readonly onAsk?: (whom: string) => void;
   /** If the report fails this check, the agents are asked for a newer member list. */
   readonly isCurrent?: (reported: LocatedCluster) => Promise<boolean>;
   /** The advice on how to run the command without the discovery service. */
@@ -42,16 +45,20 @@ export interface ClusterSearch {
  * @throws RefusedError incomplete; EnvironmentError unavailable, agent_unreachable; the signal's reason.
  */
 export async function locateCluster(search: ClusterSearch): Promise<LocatedCluster> {
-  const { token, agents, signal, isCurrent } = search;
+  const { token, agents, signal, isCurrent, onAsk } = search;
   const deadline = performance.now() + search.waitMs;
+  onAsk?.("this machine's agent");
   const nearby = describeMachine(chooseCluster(await queryLocalAgent(search)));
   if (nearby !== undefined) return nearby;
   for (let round = 0; ; round++) {
+    onAsk?.("the discovery service");
     const hints: MachineHints = token === undefined ? { contacts: [] } : await readHints(token);
     const { report } = hints;
     const contacts = [...hints.contacts, ...(search.contacts ?? [])];
     const reported = report && describeReport(report);
     if (reported !== undefined && (isCurrent === undefined || (await isCurrent(reported)))) return reported;
+    const addresses = new Set([...agents.addresses, ...contacts.flatMap(listAgentAddresses)]);
+    onAsk?.(`the agents at ${[...addresses].join(", ")}`);
     const survey = await findMachines({ ...agents, contacts, date: Date.now, signal });
     const found = describeMachine(chooseCluster(survey.machines, report)) ?? reported;
     if (found !== undefined) return found;
@@ -95,7 +102,7 @@ async function queryLocalAgent({ agents, signal }: ClusterSearch): Promise<reado
 }
 
 function explainAbsence(
-  { token, bypass = "set --machine to a member's address" }: ClusterSearch,
+  { token, waitMs, bypass = "set --machine to a member's address" }: ClusterSearch,
   { error, contacts }: MachineHints,
   { machines, failures }: MachineSurvey,
 ): Error {
@@ -107,16 +114,22 @@ function explainAbsence(
       cause: error,
     });
   }
-  if (token !== undefined)
-    return new RefusedError("incomplete", "the token's cluster has not reported yet", {
+  const reasons = [...failures].map(([address, { text }]) => `${address}: ${text}`);
+  if (token !== undefined) {
+    const waited = waitMs === 0 ? "" : ` (waited ${formatDuration(waitMs)})`;
+    const states = machines.map(({ name, activity }) => `${name}: ${activity.reason ?? activity.type}`);
+    const problem = [`the token's cluster has not reported yet${waited}`, ...states, ...reasons].join("; ");
+    return new RefusedError("incomplete", problem, {
       advice:
         contacts.length === 0
           ? "start its founders first"
           : "run `quorate status` to see what its founders are waiting for",
     });
-  const reasons = [...failures].map(([address, { text }]) => `${address}: ${text}`).join("; ");
+  }
   const problem =
-    machines.length === 0 ? `no agent answers: ${reasons}` : "the machines do not agree on a running cluster";
+    machines.length === 0
+      ? `no agent answers: ${reasons.join("; ")}`
+      : "the machines do not agree on a running cluster";
   return new EnvironmentError("agent_unreachable", problem, {
     advice: "run `quorate status` with the same --machine",
   });

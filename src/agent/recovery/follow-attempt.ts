@@ -117,7 +117,7 @@ export async function followGrowth(
     if (stalledMs < STALL_MS) continue;
     throw new EnvironmentError(
       "timeout",
-      `the new cluster has ${voters.length} of ${size} members, and these are missing: ${reasons.join(", ")}`,
+      `no machine has joined for ${STALL_MS / 1000} s; the new cluster has ${voters.length} of ${size} members, and these are missing: ${reasons.join(", ")}`,
       {
         advice: "they keep trying without this command, so watch them with `quorate status`",
       },
@@ -150,7 +150,7 @@ async function pollStatus(
       if (clock.now() >= untilMs)
         throw new EnvironmentError(
           "timeout",
-          `${name} has stopped answering, and may still be working: ${cause.problem}`,
+          `${name} has stopped answering (no response for ${SILENCE_MS / 1000} s), and may still be working: ${cause.problem}`,
           {
             advice: `start \`quorate join\` there, and run this command again; if that machine is lost, add --gone ${name}`,
             cause,

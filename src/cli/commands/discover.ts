@@ -97,6 +97,7 @@ export const discover = defineCommand({
     const tls = getDiscoveryTlsFiles(values);
     const line = new ProgressLine(process.stderr, () => performance.now());
     let registration: keyof typeof AFTER_TIMEOUT = "none";
+    let lastSeen = "the discovery service has not responded";
     const stop = new AbortController();
     let exitCode = 1;
     void waitForStopSignal(() => {}).then((signal) => {
@@ -105,7 +106,7 @@ export const discover = defineCommand({
       return stop.abort(new RefusedError("interrupted", "interrupted", { advice }));
     });
     const onTimeout = (): void => {
-      const problem = `the cluster was not complete within ${formatDuration(values.timeout)}`;
+      const problem = `the cluster was not complete within ${formatDuration(values.timeout)}: ${lastSeen}`;
       stop.abort(new EnvironmentError("timeout", problem, { advice: AFTER_TIMEOUT[registration] }));
     };
     if (values.timeout > 0) setTimeout(onTimeout, values.timeout).unref();
@@ -118,9 +119,13 @@ export const discover = defineCommand({
           },
           progress: (progress) => {
             if (progress.names.includes(request.name)) registration = "listed";
-            line.show(describeProgress(progress));
+            lastSeen = describeProgress(progress);
+            line.show(lastSeen);
           },
-          retry: (reason, ms) => line.note(`${reason}; trying again in ${(ms / 1000).toFixed(1)}s`),
+          retry: (reason, ms) => {
+            lastSeen = reason;
+            line.note(`${reason}; trying again in ${(ms / 1000).toFixed(1)}s`);
+          },
         },
         stop.signal,
       );

@@ -63,7 +63,8 @@ export const leave = defineCommand({
   async run(values, _args, { given }) {
     // An empty --name may come from an unset variable in a script, so it must not default to this machine's member.
     if (given.has("name") && values.name === "") throw new UsageError("--name is empty");
-    const signal = createDeadline(values.timeout);
+    let awaited = "the agents";
+    const signal = createDeadline(values.timeout, () => awaited);
     // The agent exits once its member has left, and the command may be repeated after that.
     const agents = await openAgents({ ...values, allowsStoppedAgent: true }, signal, OPEN_TOKEN);
     const { token, local, usesService } = agents;
@@ -77,6 +78,9 @@ export const leave = defineCommand({
       signal,
       waitMs: 0,
       note: printNote,
+      onAsk: (whom: string) => {
+        awaited = whom;
+      },
     };
     const cluster = await locateCluster(search);
     const removal = await openRemoval({ token, cluster, signal, skipsReport: !usesService }, values, local);

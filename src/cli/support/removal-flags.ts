@@ -19,13 +19,15 @@ export const defineRemovalFlags = (timeout: string) => ({
 });
 
 /**
- * Returns a signal that aborts after `timeoutMs`. Its reason blames the discovery service, because only requests to the
- * service fail with it. `removeMembers` explains the timeouts of its own steps.
+ * Returns a signal that aborts after `timeoutMs`. `removeMembers` explains the timeouts of its own steps.
+ * @param getAwaited Returns whose response the command is waiting for at that moment.
  */
-export function createDeadline(timeoutMs: number): AbortSignal {
+export function createDeadline(timeoutMs: number, getAwaited: () => string): AbortSignal {
   const deadline = new AbortController();
-  const problem = `not finished after ${formatDuration(timeoutMs)}: the discovery service does not answer`;
-  const advice = "it is safe to repeat the command";
-  setTimeout(() => deadline.abort(new EnvironmentError("timeout", problem, { advice })), timeoutMs).unref();
+  const abort = (): void => {
+    const problem = `not finished after ${formatDuration(timeoutMs)}: still waiting for ${getAwaited()}`;
+    deadline.abort(new EnvironmentError("timeout", problem, { advice: "it is safe to repeat the command" }));
+  };
+  setTimeout(abort, timeoutMs).unref();
   return deadline.signal;
 }

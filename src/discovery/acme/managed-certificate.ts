@@ -148,10 +148,16 @@ export class ManagedCertificate implements ServerTls {
     });
     const timeout = AbortSignal.timeout(ORDER_MS);
     let retryAfterMs = 0;
+    let awaited = "its first response";
     try {
       this.#store(buildFailedState("the service stopped during the attempt"));
-      this.#issued = await this.#obtain(AbortSignal.any([this.#stop.signal, timeout]), (timeMs) => {
-        retryAfterMs = Math.min(timeMs, Date.now() + RETRY_AFTER_MS_MAX) || 0;
+      this.#issued = await this.#obtain(AbortSignal.any([this.#stop.signal, timeout]), {
+        onRetryAfter(timeMs) {
+          retryAfterMs = Math.min(timeMs, Date.now() + RETRY_AFTER_MS_MAX) || 0;
+        },
+        onWait(what) {
+          awaited = what;
+        },
       });
       // Pause even after a success, in case the new certificate is already due for renewal.
       this.#retry = { failures: 0, notBeforeMs: Date.now() + computeRetryDelay(1, this.#issued), error: "" };
@@ -163,7 +169,7 @@ export class ManagedCertificate implements ServerTls {
     } catch (error) {
       if (this.#stop.signal.aborted) return;
       const reason = timeout.aborted
-        ? `the CA did not finish in ${ORDER_MS / 1000} s`
+        ? `the CA did not finish in ${ORDER_MS / 1000} s: still waiting for ${awaited}`
         : getErrorMessage(error);
       this.#retry = buildFailedState(reason, retryAfterMs);
       this.#logFailure();
@@ -176,7 +182,10 @@ export class ManagedCertificate implements ServerTls {
     }
   }
 
-  async #obtain(signal: AbortSignal, onRetryAfter: (timeMs: number) => void): Promise<IssuedCertificate> {
+  async #obtain(
+    signal: AbortSignal,
+    events: Pick<CertificateOrder, "onRetryAfter" | "onWait">,
+  ): Promise<IssuedCertificate> {
     const { host, directory } = this.#options;
     const key = generatePrivateKey();
     const chain = await orderCertificate({
@@ -190,7 +199,7 @@ export class ManagedCertificate implements ServerTls {
           "acme-directory": directory,
           terms: truncate(toPrintable(terms), ERROR_CHARS_MAX),
         }),
-      onRetryAfter,
+      ...events,
       signal,
     });
     const issued = parseCertificate("the CA's certificate", Buffer.from(key + chain), host);

@@ -25,6 +25,8 @@ export interface CertificateOrder {
   readonly onTerms: (url: string) => void;
   /** Called for a Retry-After header in an error response, with its time in ms since the epoch. */
   readonly onRetryAfter: (timeMs: number) => void;
+  /** Called before each step with what the order waits for, so that a timeout can say how far it got. */
+  readonly onWait: (what: string) => void;
   readonly signal: AbortSignal;
 }
 
@@ -38,9 +40,11 @@ const POLL_BACKOFF = { minMs: 250, maxMs: 8000 };
  * @throws Error whose message may quote the CA.
  */
 export async function orderCertificate(request: CertificateOrder): Promise<string> {
-  const { host, signal } = request;
+  const { host, onWait, signal } = request;
   useOwnTransport(request);
+  onWait("the account");
   const client = await openAccount(request);
+  onWait("a new order and its challenges");
   let order = await client.createOrder({ identifiers: [{ type: "dns", value: host }] });
   // The library's own polling cannot be aborted, and would delay a shutdown.
   const pollWhileStatus = async (status: string): Promise<void> => {
@@ -57,6 +61,7 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
     request.challenges.set(challenge.token, await client.getChallengeKeyAuthorization(challenge));
     if (challenge.status === "pending") await client.completeChallenge(challenge);
   }
+  onWait(`the validation of ${host} on port 80 (the order is ${order.status})`);
   await pollWhileStatus("pending");
   if (order.status !== "ready") {
     const challenges = (await client.getAuthorizations(order)).flatMap((each) => each.challenges);
@@ -68,6 +73,7 @@ export async function orderCertificate(request: CertificateOrder): Promise<strin
   }
 
   const [, signingRequest] = await acme.crypto.createCsr({ altNames: [host] }, request.key);
+  onWait(`the certificate (${host} has been validated)`);
   order = await client.finalizeOrder(order, signingRequest);
   await pollWhileStatus("processing");
   if (order.status !== "valid")

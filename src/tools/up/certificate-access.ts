@@ -13,6 +13,7 @@ import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { HIDDEN_VARIABLES } from "./inherited-variables.ts";
 import { formatClientUrl, type Plan } from "./plan.ts";
+import type { Observe } from "./probe.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 2000;
@@ -65,8 +66,8 @@ export class CertificateAccess {
     };
   }
 
-  readonly probeMember = async (url: string): Promise<ProcessState | undefined> => {
-    const status = await this.#call(url, Maintenance.Status, {});
+  readonly probeMember = async (url: string, observe?: Observe): Promise<ProcessState | undefined> => {
+    const status = await this.#call(url, Maintenance.Status, {}, observe);
     if (status === undefined) return undefined;
     if (status.isLearner) return { type: "learner" };
     return {
@@ -80,8 +81,8 @@ export class CertificateAccess {
   };
 
   /** Succeeds only on a voter that has a quorum, because a learner rejects this read. */
-  readonly probeRead = async (url: string): Promise<true | undefined> =>
-    (await this.#call(url, KV.Range, newRangeRequest({ key: Uint8Array.of(0) }))) && true;
+  readonly probeRead = async (url: string, observe?: Observe): Promise<true | undefined> =>
+    (await this.#call(url, KV.Range, newRangeRequest({ key: Uint8Array.of(0) }), observe)) && true;
 
   /** Returns the number of voters that a member lists, or undefined unless it is itself a voter with a quorum. */
   async countVoters(url: string): Promise<number | undefined> {
@@ -94,12 +95,18 @@ export class CertificateAccess {
    * Makes a call, and returns undefined if it fails. It uses gRPC, because etcd's JSON gateway does not take the user
    * from a certificate.
    */
-  async #call<Q, R>(url: string, method: ClientMethod<Q, R>, request: Q): Promise<R | undefined> {
+  async #call<Q, R>(
+    url: string,
+    method: ClientMethod<Q, R>,
+    request: Q,
+    observe?: Observe,
+  ): Promise<R | undefined> {
     const client = new GrpcClient({ endpoints: [url], isSecure: true, tls: this.#tls, attemptsMax: 1 });
     try {
       return await client.call(method, request, { timeoutMs: TIMEOUT_MS });
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
+      observe?.(`${url}: ${error.message}`);
       await pause(FAILURE_PAUSE_MS);
       return undefined;
     } finally {

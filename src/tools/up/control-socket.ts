@@ -77,22 +77,29 @@ export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> 
 
 /**
  * Sends an action to a running cluster, and returns a description of the result.
- * @throws RefusedError refused_order; EnvironmentError not_running.
+ * @throws RefusedError refused_order; EnvironmentError not_running, timeout.
  */
 export async function sendControlRequest(path: string, action: ControlAction, name: string): Promise<string> {
   let response: IncomingMessage;
   let body: string;
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   try {
     // A `unix://` URL cannot express every path.
     const sent = request({
       socketPath: path,
       method: "POST",
       path: `/${action}/${encodeURIComponent(name)}`,
-      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+      signal,
     });
     [response] = (await once(sent.end(), "response")) as [IncomingMessage];
     body = await text(response);
   } catch (cause) {
+    if (signal.aborted)
+      throw new EnvironmentError(
+        "timeout",
+        `the \`quorate up\` in ${dirname(path)} did not ${action} ${name} within ${REQUEST_TIMEOUT_MS / 1000} s`,
+        { advice: "check its terminal, because it may be suspended", cause },
+      );
     throw new EnvironmentError("not_running", `no \`quorate up\` is running in ${dirname(path)}`, {
       advice: "set --data-dir to the directory of the running cluster",
       cause,

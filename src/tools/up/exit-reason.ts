@@ -1,4 +1,4 @@
-/** Extracts up to three lines from a process's log that explain why it exited. Pure. */
+/** Extracts the lines from a process's log that explain why it exited, or what it is waiting for. Pure. */
 import { parseJsonObject } from "#lib/json-object.ts";
 
 const LINES = 3;
@@ -19,6 +19,20 @@ export function extractExitReason(log: string): readonly string[] {
   const crash = lines.findLast((line) => CRASH.test(line));
   const severe = crash === undefined ? lines.flatMap(extractSevereMessage).slice(-LINES) : [crash];
   return severe.map((line) => line.slice(0, COLUMNS));
+}
+
+/**
+ * Says how a running process's log ends. It also quotes the last warning, because the line that explains a delay is
+ * often followed by routine ones.
+ */
+export function describeLogEnd(log: string): string {
+  const last = log.split("\n").findLast((line) => line.trim() !== "");
+  if (last === undefined) return "has logged nothing";
+  const { msg = last, error, reason = error } = parseJsonObject(last) ?? {};
+  const text = (typeof reason === "string" ? `${String(msg)}: ${reason}` : String(msg)).slice(0, COLUMNS);
+  const warning = extractExitReason(log).at(-1);
+  const earlier = warning === undefined || text.startsWith(warning) ? "" : ` (last warning: ${warning})`;
+  return `last logged: ${text}${earlier}`;
 }
 
 function extractSevereMessage(line: string): readonly string[] {

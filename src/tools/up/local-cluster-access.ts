@@ -1,7 +1,7 @@
 /** How `LocalCluster` gets its token and reaches its members, which differs between open and signed tokens. */
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { buildTokenOptions, formatServiceUrl, type Plan } from "./plan.ts";
-import { probeMember, probeRead } from "./probe.ts";
+import { type Observe, probeMember, probeRead } from "./probe.ts";
 import type { ProcessState } from "./process-state.ts";
 
 export interface LocalClusterAccess {
@@ -10,9 +10,9 @@ export interface LocalClusterAccess {
    */
   readonly openToken: (plan: Plan) => Promise<string>;
   /** Returns the member's state, or undefined if it does not respond. */
-  readonly probeMember: (url: string) => Promise<ProcessState | undefined>;
+  readonly probeMember: (url: string, observe?: Observe) => Promise<ProcessState | undefined>;
   /** Returns true if the member has a quorum and has caught up, and otherwise undefined. */
-  readonly probeRead: (url: string) => Promise<true | undefined>;
+  readonly probeRead: (url: string, observe?: Observe) => Promise<true | undefined>;
 }
 
 export const OPEN_ACCESS: LocalClusterAccess = {

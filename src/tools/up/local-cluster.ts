@@ -27,8 +27,9 @@ import {
 } from "./plan.ts";
 import { PortClaims } from "./ports.ts";
 import { openPrivateNetwork } from "./private-network.ts";
-import { canConnect, probeProxy, probeService, probeToken } from "./probe.ts";
+import { canConnect, type Observe, probeProxy, probeService, probeToken } from "./probe.ts";
 import { findLeader, type ProcessState, type ProcessStatus } from "./process-state.ts";
+import { describeRole } from "./table.ts";
 
 type ProcessAction = "kill" | "pause" | "resume" | "start";
 
@@ -149,8 +150,8 @@ export class LocalCluster {
 
     const extras = getExtraMembers(plan).map(async (member) => {
       try {
-        await this.supervisor.waitUntilServing(this.#startMember(member), () =>
-          probeProxy(formatClientUrl(member)),
+        await this.supervisor.waitUntilServing(this.#startMember(member), (observe) =>
+          probeProxy(formatClientUrl(member), observe),
         );
         const why = plan.bootstrap === "dns" ? "is not in the SRV records" : "found the cluster full";
         if (isNew) note?.(`${member.name} ${why} and became a proxy`);
@@ -172,17 +173,23 @@ export class LocalCluster {
    * @throws RefusedError no_leader; EnvironmentError timeout.
    */
   findLeader(): Promise<string> {
-    return this.supervisor.waitFor("no leader was elected", this.#listFounders("running"), async () => {
-      const running = this.#listFounders("running");
-      const leader = findLeader(await Promise.all(running.map((child) => this.#probeStatus(child))));
-      if (leader !== undefined || running.length >= this.#quorum) return leader?.name;
-      throw new RefusedError(
-        "no_leader",
-        `the cluster has no leader: ${running.length} of ${plural(this.#plan.size, "member")} running, ` +
-          `quorum is ${this.#quorum}`,
-        { advice: "start or resume a member" },
-      );
-    });
+    return this.supervisor.waitFor(
+      "no leader was elected",
+      this.#listFounders("running"),
+      async (observe) => {
+        const running = this.#listFounders("running");
+        const statuses = await Promise.all(running.map((child) => this.#probeStatus(child)));
+        for (const { name, state } of statuses) observe(`${name}: ${describeRole(state)}`);
+        const leader = findLeader(statuses);
+        if (leader !== undefined || running.length >= this.#quorum) return leader?.name;
+        throw new RefusedError(
+          "no_leader",
+          `the cluster has no leader: ${running.length} of ${plural(this.#plan.size, "member")} running, ` +
+            `quorum is ${this.#quorum}`,
+          { advice: "start or resume a member" },
+        );
+      },
+    );
   }
 
   /**
@@ -230,8 +237,10 @@ export class LocalCluster {
     await this.supervisor.waitFor(
       "the cluster did not report to the service",
       this.#listFounders("running"),
-      async () => {
-        const status = await probeToken(this.#plan.discoveryUrl);
+      async (observe) => {
+        const status = await probeToken(this.#plan.discoveryUrl, observe);
+        if (status !== undefined)
+          observe(`${status.members.length} of ${status.size} members have registered`);
         return status?.signed?.reported_at;
       },
     );
@@ -251,8 +260,8 @@ export class LocalCluster {
     };
     if (probe === this.#access.probeMember) await this.#waitForFounders(lacksQuorum);
     else if (!lacksQuorum())
-      await supervisor.waitUntilServing(child, async () => lacksQuorum() || probe(address));
-    await supervisor.waitFor(`${child.name} did not open its port`, [child], async () => {
+      await supervisor.waitUntilServing(child, async (observe) => lacksQuorum() || probe(address, observe));
+    await supervisor.waitFor(`${child.name} did not open its port at ${address}`, [child], async () => {
       const port = Number(new URL(address).port);
       return !lacksQuorum() || (await canConnect({ host: "127.0.0.1", port })) || undefined;
     });
@@ -265,14 +274,18 @@ export class LocalCluster {
   async #waitForFounders(isOver: () => boolean | Promise<boolean>): Promise<void> {
     const serving = new Set<Child>();
     const failure = `the members did not start serving at ${this.describe().endpoints.join(",")}`;
-    await this.supervisor.waitFor(failure, this.#listFounders("running"), async () => {
+    await this.supervisor.waitFor(failure, this.#listFounders("running"), async (observe) => {
       if (await isOver()) return true;
       const running = this.#listFounders("running");
       const reads = running.map(async (child) => {
-        if (serving.has(child) || !child.isListening()) return;
-        if (await this.#access.probeRead(this.#getProbeTarget(child).address)) serving.add(child);
+        if (serving.has(child)) return;
+        const { address } = this.#getProbeTarget(child);
+        if (!child.isListening()) observe(`${child.name} is still starting`);
+        else if (await this.#access.probeRead(address, observe)) serving.add(child);
       });
       await Promise.all(reads);
+      if (running.length < this.#quorum)
+        observe(`only ${running.length} of ${this.#plan.size} members are running`);
       return (running.length >= this.#quorum && running.every((child) => serving.has(child))) || undefined;
     });
   }
@@ -289,7 +302,7 @@ export class LocalCluster {
 
   #getProbeTarget({ name }: Child): {
     readonly address: string;
-    readonly probe: (url: string) => Promise<ProcessState | undefined>;
+    readonly probe: (url: string, observe?: Observe) => Promise<ProcessState | undefined>;
   } {
     const member = this.#plan.members.find((each) => each.name === name);
     if (member === undefined) return { address: formatServiceUrl(this.#plan), probe: probeService };
@@ -315,11 +328,11 @@ export class LocalCluster {
     const discoveryUrl = await this.#access.openToken(plan);
     if (plan.discoveryUrl === "") plan = { ...plan, discoveryUrl };
     if (plan.bootstrap === "dns" && plan.domain === undefined) {
-      const fetchDomain = async (): Promise<string | undefined> =>
-        (await probeToken(plan.discoveryUrl))?.domain;
+      const fetchDomain = async (observe: Observe): Promise<string | undefined> =>
+        (await probeToken(plan.discoveryUrl, observe))?.domain;
       const domain = await this.supervisor.waitFor(
         "the service did not name the token's domain",
-        [],
+        [...this.supervisor.children.values()],
         fetchDomain,
       );
       plan = { ...plan, domain };

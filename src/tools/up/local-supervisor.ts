@@ -4,12 +4,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import type { Environment } from "#lib/flags/parse.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { Child } from "./child.ts";
+import { describeLogEnd } from "./exit-reason.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { dropSettings } from "./inherited-variables.ts";
 import { formatServiceUrl, listServiceArguments, SERVICE, type ServicePorts } from "./plan.ts";
 import type { PortClaims } from "./ports.ts";
-import { probeService } from "./probe.ts";
+import { type Observe, probeService } from "./probe.ts";
 import { Reaper, SYSTEM_PATH } from "./reaper.ts";
 
 export const LAUNCHER = join(PACKAGE_FOLDER, "bin/quorate");
@@ -54,7 +56,7 @@ export class LocalSupervisor {
   /** Starts the discovery service, and resolves when it serves. */
   async startService(ports: ServicePorts, dataDir: string, flags: readonly string[] = []): Promise<void> {
     const child = this.start(SERVICE, [LAUNCHER, ...listServiceArguments(ports, dataDir), ...flags]);
-    await this.waitUntilServing(child, () => probeService(formatServiceUrl(ports)));
+    await this.waitUntilServing(child, (observe) => probeService(formatServiceUrl(ports), observe));
   }
 
   /**
@@ -62,10 +64,12 @@ export class LocalSupervisor {
    * @param probe Returns undefined until the process serves.
    * @throws The errors of `waitFor` and of `exitError`.
    */
-  async waitUntilServing(child: Child, probe: () => Promise<unknown>): Promise<void> {
-    await this.waitFor(`${child.name} did not start serving`, [child], async () => {
+  async waitUntilServing(child: Child, probe: (observe: Observe) => Promise<unknown>): Promise<void> {
+    await this.waitFor(`${child.name} did not start serving`, [child], async (observe) => {
       if (child.state.type === "ended") throw this.exitError(child);
-      return child.isListening() ? probe() : undefined;
+      if (child.isListening()) return probe(observe);
+      observe(`${child.name} is still starting`);
+      return undefined;
     });
   }
 
@@ -73,26 +77,27 @@ export class LocalSupervisor {
    * Polls until `check` returns a value.
    * @param failure The start of the timeout's error message, such as `no leader was elected`.
    * @param suspects The processes whose logs may explain a timeout.
+   * @param check Tells `observe` what it sees. The error of a timeout quotes that for the last poll.
    * @throws EnvironmentError timeout; RefusedError not_running if `stop` is called.
    */
   async waitFor<T>(
     failure: string,
     suspects: readonly Child[],
-    check: () => Promise<T | undefined>,
+    check: (observe: Observe) => Promise<T | undefined>,
   ): Promise<T> {
     // A test's fake timers stop `performance.now` and `setTimeout`, but not this timer.
     const deadline = AbortSignal.timeout(this.#timeoutMs);
+    const seen = new Set<string>();
     do {
       this.checkNotStopped();
-      const result = await check();
+      seen.clear();
+      const result = await check((text) => seen.add(text));
       if (result !== undefined) return result;
       await pause(POLL_MS);
     } while (!deadline.aborted);
-    const logged = suspects.flatMap((child) =>
-      child.readErrorLines().map((line) => `; ${child.name} logged: ${line}`),
-    );
-    const message = `${failure} within ${this.#timeoutMs / 1000} s${logged.at(-1) ?? ""}${this.#formatLogHint()}`;
-    throw new EnvironmentError("timeout", message);
+    const logged = suspects.map((child) => `${child.name} ${describeLogEnd(child.readLog())}`);
+    const message = [`${failure} within ${this.#timeoutMs / 1000} s`, ...seen, ...logged].join("; ");
+    throw new EnvironmentError("timeout", hideSecrets(message) + this.#formatLogHint());
   }
 
   /** Builds the error for a process that has exited, quoting its log. */

@@ -21,7 +21,7 @@ export function formatStatusTable(statuses: readonly ProcessStatus[]): readonly 
   return alignColumns(rows, (at) => NUMBERS.has(HEADINGS[at] ?? ""));
 }
 
-function describeRole(state: ProcessState): string {
+export function describeRole(state: ProcessState): string {
   if (state.type !== "member") return state.type;
   if (state.leader === state.id) return "leader";
   return state.leader === "0" ? "no leader" : "follower";

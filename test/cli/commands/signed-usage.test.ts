@@ -1,5 +1,7 @@
 /** Mistakes with signed tokens that the commands find before they contact anything. */
 
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -68,6 +70,19 @@ test("--timeout ends a shrink whose members do not answer", async () => {
   const joinUrl = formatJoinUrl(service.url, KEY);
   expect(await quorate(["token", "resize", joinUrl, "1", "--timeout=1s"])).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("not finished after 1s"),
+    stderr: expect.stringMatching(/not finished after 1s: .*127\.0\.0\.1:\d+/),
+  });
+});
+
+test("leave names the agents that it was waiting for at its timeout", async () => {
+  const silent = createServer().listen(0, "127.0.0.1");
+  await once(silent, "listening");
+  onTestFinished(() => void silent.close());
+  const machine = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const joinUrl = formatJoinUrl("http://127.0.0.1:1", KEY);
+  const flags = [`--discovery=${joinUrl}`, `--machine=${machine}`, "--name=a", "--timeout=1s"];
+  expect(await quorate(["leave", ...flags])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining(`not finished after 1s: still waiting for the agents at ${machine}`),
   });
 });

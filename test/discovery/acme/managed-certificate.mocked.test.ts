@@ -67,6 +67,19 @@ test("a start after a crash during an order waits before it contacts the CA", as
   pending.resolve("");
 });
 
+test("an order that times out says what it was waiting for", async () => {
+  const timeout = new AbortController();
+  vi.spyOn(AbortSignal, "timeout").mockReturnValueOnce(timeout.signal);
+  order.mockReset().mockImplementation(({ onWait }) => {
+    onWait("the validation");
+    timeout.abort();
+    return Promise.reject(new Error("aborted"));
+  });
+  const { managed, says } = start(createTemporaryFolder());
+  await says("did not finish in 300 s: still waiting for the validation");
+  expect(managed.isIssued).toBe(false);
+});
+
 test("another CA, or a damaged file, leads to a new certificate", async () => {
   order.mockReset().mockImplementation(({ key }) => Promise.resolve(certificateFor(key)));
   const folder = createTemporaryFolder();

@@ -9,7 +9,7 @@ import { openDestination } from "#agent/backup/open-destination.ts";
 import { checkDestination } from "#test/agent/backup/destination-contract.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { type S3Server, seaweedfs, startS3 } from "#test/support/lab/s3.ts";
@@ -84,7 +84,7 @@ test("a node's failed backup shows in the report without its path, and a full da
   const report = () => waitForReport(joinUrl, "a");
   const reason = await eventually(
     "the report has the failure",
-    async () => (await report()).health?.backupFault,
+    async () => observe(await report()).health?.backupFault,
   );
   expect(reason).toBe("the last backup failed on a");
 
@@ -94,7 +94,7 @@ test("a node's failed backup shows in the report without its path, and a full da
   rmSync(to);
   await node.program.waitForOutput(SAVED);
   await eventually("the report has a backup, and no failure", async () => {
-    const { health, lastBackup } = await report();
+    const { health, lastBackup } = observe(await report());
     return health?.backupFault === undefined ? lastBackup : undefined;
   });
   await node.program.stop("SIGTERM");

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
@@ -16,7 +16,7 @@ function waitForStatus(
   holds: (status: TokenStatus) => boolean | undefined,
 ): Promise<TokenStatus> {
   return eventually(what, async () => {
-    const status = (await (await fetch(`${toPageUrl(joinUrl)}?status`)).json()) as TokenStatus;
+    const status = observe(await (await fetch(`${toPageUrl(joinUrl)}?status`)).json()) as TokenStatus;
     return holds(status) ? status : undefined;
   });
 }

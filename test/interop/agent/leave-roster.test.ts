@@ -6,7 +6,7 @@ import { getMembers } from "#node/peer/cluster-http.ts";
 import { member } from "#test/discovery/support/signed-messages.ts";
 import { ETCDS, quorateNode } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -33,7 +33,7 @@ test.for([...ETCDS, ["quorate", quorateNode] as const])(
     const learner = await startMember(lab, server, { name: "l", peerPort, flags });
     await learner.program.waitForOutput(READY);
     const { clusterId, members } = await eventually("the voter lists the learner's name", async () => {
-      const view = await getMembers(voter.peerUrl, { timeoutMs: 60_000 });
+      const view = observe(await getMembers(voter.peerUrl, { timeoutMs: 60_000 }));
       return view.members.every(({ name }) => name !== "") ? view : undefined;
     });
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { isJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { read } from "#test/support/hostile/hostile-service.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Report, SignedState } from "#wire/signed/messages.ts";
 
@@ -43,7 +43,7 @@ export function withAgentAndNode(etcd: EtcdBinaries, joinUrl: string): EtcdBinar
 /** Waits until the token's report lists exactly these members, started and voting. */
 export function waitForReport(joinUrl: string, ...names: string[]): Promise<Report> {
   return eventually(`the token lists ${names.join(", ")}`, async () => {
-    const state = (await (await fetch(`${toPageUrl(joinUrl)}?signed`)).json()) as SignedState;
+    const state = observe(await (await fetch(`${toPageUrl(joinUrl)}?signed`)).json()) as SignedState;
     const report = state.report && read<"report">(state.report);
     const listed = report?.members.map((it) => (it.isLearner || it.clientUrls.length === 0 ? "" : it.name));
     return listed?.toSorted().join() === names.toSorted().join() ? report : undefined;

@@ -20,7 +20,7 @@ import {
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { etcdctl, NOT_IN_SYNC_YET, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
-import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
+import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -51,7 +51,7 @@ function createNewcomer(
 
 function waitForCluster(peerUrl = ""): Promise<RemoteCluster> {
   return eventually("all members have published their client URLs", async () => {
-    const view = await getMembers(peerUrl, { timeoutMs: 5000 });
+    const view = observe(await getMembers(peerUrl, { timeoutMs: 5000 }));
     return view.members.every(({ clientUrls }) => clientUrls.length > 0) ? view : undefined;
   });
 }

@@ -25,7 +25,7 @@ import {
 } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
@@ -67,7 +67,7 @@ function startReporter(lab: Lab, joinUrl: string, clientUrl: string) {
   });
   const logs = (text: string) =>
     eventually(`the reporter logs "${text}"`, () =>
-      Promise.resolve(lines.find((line) => line.includes(text))),
+      Promise.resolve(observe(lines).find((line) => line.includes(text))),
     );
   return { logs, memory };
 }
@@ -112,7 +112,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   const resolves = (name: string, address: string) =>
     eventually(
       `${name} is "${address}"`,
-      async () => (await lookUp(`${name}.example.test`)) === address || undefined,
+      async () => observe(await lookUp(`${name}.example.test`)) === address || undefined,
     );
   const serial = async () => Number((await lookUp("example.test", "SOA")).split(" ")[2]);
 
@@ -171,20 +171,26 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   // The token is lost twice: by a deletion, and with the registry of a service that now needs a key.
   const again = ["adopt", "--discovery", url, "--endpoints", member.clientUrl, "--domain=example.test"];
   await eventually("the reporter has seen the size", () =>
-    Promise.resolve(second.memory.report?.size === 3 || undefined),
+    Promise.resolve(observe(second.memory.report)?.size === 3 || undefined),
   );
   expect(await lab.ok(QUORATE, ["token", "delete", url])).toBe("Token deleted");
   await second.logs("deleted");
   await resolves("new", "");
   expect(await lab.ok(QUORATE, again)).toMatch(/The token follows cluster \w+ \(new\)/);
-  await eventually("the size is restored", async () => (await service.status(url)).size === 3 || undefined);
+  await eventually(
+    "the size is restored",
+    async () => observe(await service.status(url)).size === 3 || undefined,
+  );
 
   flags.push(`--new-key=${keyFile}`, ...getStoreFlags(join(lab.dir, "empty")));
   await service.restart("SIGKILL");
   await second.logs("FILE --domain example.test");
   await lab.ok(QUORATE, [...again, "--access-key-file", keyFile]);
   await resolves("new", "127.0.0.2");
-  await eventually("the size is restored", async () => (await service.status(url)).size === 3 || undefined);
+  await eventually(
+    "the size is restored",
+    async () => observe(await service.status(url)).size === 3 || undefined,
+  );
 });
 
 test("adopt works over TLS, and moves its token to a restored cluster only with --yes", async (context) => {

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { formatJoinUrl, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { listMemberNames, type Member, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -41,7 +41,9 @@ test("a join URL founds a cluster, replaces a member and starts a proxy, and its
   const as = (...command: string[]): EtcdBinaries => ({ ...etcd, etcd: QUORATE, command, hasAgent: true });
   const waitUntilListed = (names: string): Promise<true> =>
     eventually(`the report lists ${names}`, async () => {
-      const { report } = (await (await fetch(`${url}?signed`)).json()) as { report?: { message: string } };
+      const { report } = observe(await (await fetch(`${url}?signed`)).json()) as {
+        report?: { message: string };
+      };
       const { members = [] } = JSON.parse(report?.message ?? "{}") as { members?: Record<string, string>[] };
       const voters = members.filter((each) => !each["isLearner"]).map((each) => each["name"] ?? "");
       return voters.toSorted().join() === names || undefined;
@@ -135,7 +137,7 @@ test("join reports with a secret from a pipe, which it can read only once", asyn
   await startMember(lab, piped, { name: "a", flags: [] });
   const state = async (): Promise<string> => (await fetch(`${url}?signed`)).text();
   expect(
-    await eventually("a report", async () => /clusterId/.exec(await state()) ?? undefined),
+    await eventually("a report", async () => /clusterId/.exec(observe(await state())) ?? undefined),
   ).toBeDefined();
 });
 

@@ -24,7 +24,7 @@ import {
   startSingleMember,
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -178,7 +178,7 @@ test("while a downgrade is enabled, etcd 3.5 cannot restart; quorate can, and ca
     // etcd carries the request out but responds with a timeout.
     void client.call(DOWNGRADE, { action: ENABLE, version: "3.4.0" });
     await eventually("it is enabled", async () => {
-      const { line } = await client.call(DOWNGRADE, { action: VALIDATE, version: "3.4.0" });
+      const { line } = observe(await client.call(DOWNGRADE, { action: VALIDATE, version: "3.4.0" }));
       return line === "9 etcdserver: cluster has a downgrade job in progress" ? true : undefined;
     });
     // etcd commits its database after 100 ms or on a clean shutdown.

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { utf8, V3TestClient } from "#test/discovery/v3/client.ts";
 import { etcd34, etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
-import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
+import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -91,7 +91,7 @@ test("front ends agree, delete expired tokens, and report a store that is down o
   expect(await watch.next()).toMatchObject({ header: { revision: 3 }, events: [{ kv: { modRevision: 3 } }] });
   await eventually(
     "the serials agree",
-    async () => (await querySerial(a)) === (await querySerial(b)) || undefined,
+    async () => observe(await querySerial(a)) === observe(await querySerial(b)) || undefined,
   );
 
   // A slow store may already have caused a warning at the start.

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 const V3 = { env: { ETCDCTL_API: "3" } };
@@ -32,7 +32,7 @@ test("etcdctl check perf loads a node without errors, and then deletes its keys"
     [`--endpoints=${clientUrl}`, "check", "perf", "--prefix=load/"],
     V3,
   );
-  await eventually("the check has written 300 keys", async () => (await keys()) >= 300 || undefined);
+  await eventually("the check has written 300 keys", async () => observe(await keys()) >= 300 || undefined);
   await check.stop("SIGINT");
   expect(check.output).toMatch(/Throughput (?:is|too low:) \d+ writes\/s/);
   expect(check.output).not.toContain("too many errors");

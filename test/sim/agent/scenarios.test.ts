@@ -714,7 +714,9 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
     scenario(async ({ world, m3, moveAll, fail }) => {
       await moveAll();
       const open = world.network.block((from, _, port) => from === m3 && port === "member");
-      expect((await fail()).message).toMatch(/these are missing: m3.*they keep trying/);
+      expect((await fail()).message).toMatch(
+        /no machine has joined for 120 s.*these are missing: m3.*they keep trying/,
+      );
       open();
     }),
   );

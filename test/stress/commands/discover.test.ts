@@ -117,7 +117,9 @@ describe("discover, stopped before the cluster is complete,", () => {
       },
     });
     expect({ code, stdout }).toEqual({ code: 1, stdout: "" });
-    expect(stderr).toContain("quorate: the cluster was not complete within 7h; this member stays registered");
+    expect(stderr).toContain(
+      "quorate: the cluster was not complete within 7h: 1 of 2 members registered (a), waiting for 1 more; this member stays registered",
+    );
   });
 
   test("does not claim a registration if the service was never reached", async () => {

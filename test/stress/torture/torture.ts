@@ -140,7 +140,7 @@ async function completeAll(
   const late = delay(WAITERS_END_WITHIN_MS, "late" as const, { ref: false });
   must(
     (await Promise.race([Promise.all(following), late])) !== "late",
-    "a waiter waits for members that are all there",
+    `a waiter still waits ${WAITERS_END_WITHIN_MS} ms after all members have registered`,
   );
   for (const waiter of waiters) {
     const { members } = await ledger.list(service, waiter.token);

@@ -95,7 +95,11 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     [{ etcd: "/absent/etcd" }, "program_missing", 'cannot find an executable "/absent/etcd"'],
     [{ dataDir: import.meta.filename }, "folder", "cannot read the directory"],
     [{ flags: ["--no-such-flag"] }, "cannot_form", /^infra1 exited \(exit code 2\): .*no-such-flag/],
-    [{ timeoutMs: 1 }, "timeout", "discovery did not start serving within 0.001 s"],
+    [
+      { timeoutMs: 1 },
+      "timeout",
+      "discovery did not start serving within 0.001 s; discovery is still starting; discovery ",
+    ],
   ])("rejects %j and leaves nothing behind", async ([options, code, message]) => {
     const scratch = useScratch();
     const failed = startCluster(options as ClusterOptions);
@@ -110,7 +114,7 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     onTestFinished(() => void vi.useRealTimers());
     // On a busy machine, the service may be the one that is late.
     await expect(startCluster({ flags, timeoutMs: 2000 })).rejects.toThrow(
-      /^(?:the members did not start serving at http:\/\/127\.0\.0\.1:\d+|discovery did not start serving) within 2 s/,
+      /^(?:the members did not start serving at http:\/\/127\.0\.0\.1:\d+|discovery did not start serving) within 2 s; .+; (?:infra1|discovery) (?:last logged: |has logged nothing)/,
     );
   });
 

@@ -6,7 +6,7 @@ import { text as readText } from "node:stream/consumers";
 import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { READY, startMember } from "./etcd.ts";
-import { eventually } from "./eventually.ts";
+import { eventually, observe } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { Program } from "./program.ts";
@@ -124,13 +124,13 @@ export class Cluster {
         this.running.map(async ({ clientUrl, kind }) => {
           if (lacksV2(kind))
             return toHexId((await callV3<{ leader?: string }>(clientUrl, "maintenance/status")).leader);
-          const { id } = (await (await fetchWithTimeout(`${clientUrl}/v2/members/leader`)).json()) as {
+          const { id } = observe(await (await fetchWithTimeout(`${clientUrl}/v2/members/leader`)).json()) as {
             id?: string;
           };
           return id;
         }),
       );
-      const [first] = named;
+      const [first] = observe(named);
       if (first === undefined || named.some((id) => id !== first)) return undefined;
       return this.#members.find(({ id, program }) => id === first && program.running);
     });
@@ -174,9 +174,9 @@ export class Cluster {
     // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
     for (const peer of this.running)
       await eventually(`${peer.name} lists ${allocation.name}`, async () => {
-        const listed = await (
-          await fetchWithTimeout(`http://127.0.0.1:${peer.listenPeerPort}/members`)
-        ).text();
+        const listed = observe(
+          await (await fetchWithTimeout(`http://127.0.0.1:${peer.listenPeerPort}/members`)).text(),
+        );
         return listed.includes(`"${allocation.peerUrl}"`) || undefined;
       });
     const all = formatInitialCluster([...this.#members, allocation]);
@@ -302,7 +302,7 @@ export class Cluster {
     const [first] = this.running;
     // The queried member may be the last to learn of a new one.
     await eventually("all members are listed", async () => {
-      for (const { id, peerURLs } of first === undefined ? [] : await listMembersAt(first)) {
+      for (const { id, peerURLs } of first === undefined ? [] : observe(await listMembersAt(first))) {
         const member = this.#members.find(({ peerUrl }) => peerURLs.includes(peerUrl));
         if (member === undefined) continue;
         member.id = id;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
-import { eventually } from "./eventually.ts";
+import { eventually, observe } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
@@ -83,9 +83,9 @@ export async function startMember(
 /** Waits for the cluster version. Setting it is a write, which could otherwise come after the test's first one. */
 export async function waitForClusterVersion(clientUrl: string): Promise<string> {
   return eventually("a version is agreed on", async () => {
-    const { etcdcluster, storage = etcdcluster } = (await (
-      await fetch(`${clientUrl}/version`)
-    ).json()) as Record<string, string>;
+    const { etcdcluster, storage = etcdcluster } = observe(
+      await (await fetch(`${clientUrl}/version`)).json(),
+    ) as Record<string, string>;
     return etcdcluster === "not_decided" || storage !== etcdcluster ? undefined : etcdcluster;
   });
 }
@@ -121,7 +121,7 @@ export async function waitUntilReady(members: readonly Member[]): Promise<void> 
 export async function waitUntilHealthy(members: readonly Pick<Member, "clientUrl">[]): Promise<void> {
   for (const { clientUrl } of members)
     await eventually(`${clientUrl} is healthy`, async () => {
-      const health = await (await fetch(`${clientUrl}/health`)).text();
+      const health = observe(await (await fetch(`${clientUrl}/health`)).text());
       return health.includes('"health":"true"') || undefined;
     });
 }

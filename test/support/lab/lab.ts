@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
 import type { Found } from "./binaries.ts";
+import { observe } from "./eventually.ts";
 import { type Exit, LONG_WAIT_TIMEOUT_MS, Program, WAIT_TIMEOUT_MS } from "./program.ts";
 
 /** The limit on a program's name within the name of its output file. A name can be a whole command line. */
@@ -52,6 +53,7 @@ export class Lab {
     const program = this.start(`${command} ${args.join(" ")}`, command, args, options);
     const exit = await program.waitForExit();
     this.#programs.splice(this.#programs.indexOf(program), 1);
+    observe(`${program.name} ended with ${exit.signal ?? exit.code}\n${program.output}`);
     return { ...exit, output: program.output };
   }
 

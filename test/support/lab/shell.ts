@@ -4,6 +4,7 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { observe } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import { WAIT_TIMEOUT_MS } from "./program.ts";
 
@@ -63,7 +64,7 @@ export class Shell {
     } finally {
       clearTimeout(slow);
     }
-    return this.#output.slice(0, this.#output.indexOf(`\n${DONE}\n`)).replace(/\n$/, "");
+    return observe(this.#output.slice(0, this.#output.indexOf(`\n${DONE}\n`)).replace(/\n$/, ""));
   }
 
   /** Prints the command and the shell's processes, because a test's timeout names neither. */

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { etcd34, type Found, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember, WAITING } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -49,7 +49,7 @@ test("HAProxy balances over all members in turn, and skips one that is down", as
   };
   await eventually(
     "all three answer in turn",
-    async () => (await listRespondingMembers()).size === 3 || undefined,
+    async () => observe(await listRespondingMembers()).size === 3 || undefined,
   );
   expect(await runEtcdctl("put", "greeting", "hello")).toBe("OK");
 
@@ -58,7 +58,7 @@ test("HAProxy balances over all members in turn, and skips one that is down", as
   // During the election, the remaining members failed the health check.
   await eventually(
     "the other two answer in turn",
-    async () => (await listRespondingMembers()).size === 2 || undefined,
+    async () => observe(await listRespondingMembers()).size === 2 || undefined,
   );
   expect(await runEtcdctl("put", "greeting", "hello again")).toBe("OK");
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
@@ -82,7 +82,7 @@ test("doctor first reports a discovery service that cannot write", async (contex
   lab.onClose(() => vi.unstubAllEnvs());
   await eventually("the service cannot write", async () => {
     await (await fetch(`${base}/new?size=3`)).text();
-    return (await (await fetch(`${base}/health`)).text()) === "OK" ? undefined : true;
+    return observe(await (await fetch(`${base}/health`)).text()) === "OK" ? undefined : true;
   });
   expect(listCodes(await examine([url]))).toEqual(["service_unhealthy", "token_incomplete"]);
   const member = {

@@ -13,7 +13,7 @@ import {
   waitForClusterVersion,
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
@@ -132,7 +132,10 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     `${createFolderWith({ "a.service": `[Service]\nExecStart=${words.join(" ")}\n` })}/a.service`,
   ];
   const unit = writeUnit(["quorate", ...join, ...buildMemberCommand(member)]);
-  await eventually("the member has reported", async () => (await examine([url])).length === 0 || undefined);
+  await eventually(
+    "the member has reported",
+    async () => observe(await examine([url])).length === 0 || undefined,
+  );
   expect(await examine(unit)).toEqual([]);
   for (const target of [[url], [`--discovery=${url}`], [`--secret-file=${file}`], unit])
     expect((await lab.run(QUORATE, ["doctor", ...target])).output).toContain("agents: a answered");

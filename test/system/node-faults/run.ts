@@ -4,7 +4,7 @@ import { checkHistory } from "#test/linearizability/history.ts";
 import { Recorder } from "#test/linearizability/recorder.ts";
 import { createSeededRandom } from "#test/stress/torture/random.ts";
 import type { Cluster } from "#test/support/lab/cluster.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type FaultKind, Faults } from "./faults.ts";
 import { Client } from "./load.ts";
 
@@ -67,7 +67,7 @@ export async function runFaults(
     for (const key of new Set(recorder.history.map((operation) => operation.key)))
       for (const url of urls)
         await eventually(`${key} is read from ${url}`, async () => {
-          const outcome = await reader?.call(key, () => ({ type: "read" }), url);
+          const outcome = observe(await reader?.call(key, () => ({ type: "read" }), url));
           return outcome?.type === "unknown" ? undefined : outcome;
         });
   } finally {

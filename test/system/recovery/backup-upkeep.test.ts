@@ -8,7 +8,7 @@ import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { waitForReport } from "#test/interop/agent/under-join.ts";
 import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 async function enableUsers(cluster: AgentCluster, member: Parameters<AgentCluster["get"]>[0]): Promise<void> {
@@ -87,7 +87,7 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
   await awaitFindings(cluster, ["backup-failed"]);
   // Without the password, the member cannot report either, and announces that instead.
   await eventually("the token is degraded", async () => {
-    const status = await (await fetch(`${toPageUrl(cluster.joinUrl)}?status`)).text();
+    const status = observe(await (await fetch(`${toPageUrl(cluster.joinUrl)}?status`)).text());
     return status.includes('"degraded"') || undefined;
   });
 
@@ -135,7 +135,9 @@ test("a rehearsal with production's secret and destination leaves production's b
   expectExit(await lab.run(QUORATE, [...restore, "--size=1", "--yes"]), 0, /Done/);
   await cluster.put(drill, "key", "rehearsal");
   const count = list(1).length;
-  await eventually("production has gone on", () => Promise.resolve(list(1).length >= count + 3 || undefined));
+  await eventually("production has gone on", () =>
+    Promise.resolve(observe(list(1)).length >= count + 3 || undefined),
+  );
   await drill.program.stop();
   expect(list(1)).toEqual(expect.arrayContaining(before));
   expect(list(2)).not.toEqual([]);

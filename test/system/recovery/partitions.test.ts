@@ -12,7 +12,7 @@ import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/ope
 import { waitForReport, writeStandIn } from "#test/interop/agent/under-join.ts";
 import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT, READY } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
@@ -88,7 +88,7 @@ test("a majority that was wrongly declared gone is fenced when it returns, and -
   await majorityHost.program.waitForOutput(/has writes that the recovered cluster lacks.*aside-/);
   await eventually(
     "the page shows the lost writes",
-    async () => /recovered cluster lacks, in aside-/.exec(await fleet.readPage()) ?? undefined,
+    async () => /recovered cluster lacks, in aside-/.exec(observe(await fleet.readPage())) ?? undefined,
   );
   await awaitFindings(fleet, ["lost-writes"]);
 
@@ -140,7 +140,7 @@ test("a forged report that replaces the cluster neither stops a member nor holds
   await b.program.stop("SIGKILL");
   await (await cluster.start({ ...b, env })).program.waitForOutput(READY);
   await eventually("both members have seen the report", async () => {
-    const { announcements = [] } = await token.read();
+    const { announcements = [] } = observe(await token.read());
     return announcements.filter(({ kind }) => kind === "split").length === 2 || undefined;
   });
 

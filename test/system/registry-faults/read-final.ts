@@ -1,13 +1,15 @@
 /** Reads a token and its domain at one front end. */
 import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Final, parseToken, type TokenHistory, toEntry } from "./history.ts";
 import type { Server } from "./site.ts";
 
 export async function readFinal(front: Server, { url, domain }: TokenHistory): Promise<Final | undefined> {
   const { node } = await eventually(`${front.url} answers`, async () => {
     const response = await fetch(`${front.url}/${parseToken(url)}`);
-    const body = (await response.json()) as { node?: { nodes?: { value: string; createdIndex: number }[] } };
+    const body = observe(await response.json()) as {
+      node?: { nodes?: { value: string; createdIndex: number }[] };
+    };
     return response.status >= 500 ? undefined : body;
   });
   if (node === undefined) return undefined;

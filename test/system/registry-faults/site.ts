@@ -3,7 +3,7 @@
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import type { Certificate } from "#test/support/lab/certificates.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { createBridge, Machine } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -93,7 +93,7 @@ export async function waitUntilHealthy(servers: readonly Server[]): Promise<void
 async function waitForOk(url: string): Promise<void> {
   await eventually(`${url} answers 200`, async () => {
     const response = await fetch(url, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
-    await response.text();
+    observe(await response.text());
     return response.ok || undefined;
   });
 }
@@ -104,7 +104,7 @@ export function findLeader({ stores }: Site): Promise<Server> {
       const response = await fetch(`${store.url}/v2/stats/self`, {
         signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
       });
-      if ((await response.text()).includes("StateLeader")) return store;
+      if (observe(await response.text()).includes("StateLeader")) return store;
     }
     return undefined;
   });

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { QUORATE } from "#test/support/lab/binaries.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { Machine } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -71,7 +71,7 @@ export class Host extends Machine {
   async crash(): Promise<void> {
     await eventually(`${this.name} has no processes`, () => {
       this.signal("SIGKILL");
-      return Promise.resolve(this.listProcesses().length === 0 || undefined);
+      return Promise.resolve(observe(this.listProcesses()).length === 0 || undefined);
     });
     await this.program.exited;
   }

@@ -8,7 +8,7 @@ import { expect, type TestContext, test } from "vitest";
 import { writeStandIn } from "#test/interop/agent/under-join.ts";
 import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { withoutSecret } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
@@ -188,7 +188,7 @@ test("doctor follows the token to the current members, and predicts the decision
   await victim.crash();
   rmSync(victim.dataDir, { recursive: true });
   const findings = await eventually("doctor observes one leader twice", async () => {
-    const found = await diagnose(victim);
+    const found = observe(await diagnose(victim));
     return "join_blocked" in found && UNPROVEN.test(String(found.join_blocked)) ? undefined : found;
   });
   expect(findings).toMatchObject({ join_pending: containing(`replace ${victim.name} `) });

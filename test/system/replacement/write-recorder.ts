@@ -1,6 +1,6 @@
 /** Writes to a cluster continuously, and measures how much each event in its lifecycle disrupts the writes. */
 import { join } from "node:path";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import type { Fleet } from "./fleet.ts";
@@ -74,7 +74,7 @@ export class WriteRecorder {
     const wanted = this.writes.length + count;
     await this.burstUntil(async () => {
       await eventually(`${count} more writes are acknowledged`, () =>
-        Promise.resolve(this.writes.length >= wanted || undefined),
+        Promise.resolve(observe(this.writes.length) >= wanted || undefined),
       );
       await act();
     });

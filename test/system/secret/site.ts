@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { ClusterVerdict } from "#agent/rules/assess-cluster.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
-import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { eventually, observe, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import type { Finished, Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import type { Quorate } from "#test/support/lab/quorate.ts";
@@ -87,7 +87,7 @@ export class Site {
     );
     for (const n of FOUNDERS) await this.start(n, [joinUrl]);
     await this.awaitStatus([joinUrl]);
-    await eventually("a backup is reported", async () => (await this.readReport(joinUrl)).lastBackup);
+    await eventually("a backup is reported", async () => observe(await this.readReport(joinUrl)).lastBackup);
     return joinUrl;
   }
 

@@ -6,7 +6,7 @@ import { ROOT } from "#test/linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Cluster, ClusterMember } from "#test/support/lab/cluster.ts";
 import { etcdctl, NOT_IN_SYNC_YET } from "#test/support/lab/etcd.ts";
-import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
+import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { getCatchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
@@ -64,7 +64,9 @@ async function makeLeader(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promi
   if (leader.kind === kind) return leader;
   const heir = findMember(cluster, kind);
   await etcdctl(lab, leader.kind, [leader.clientUrl], "3", `--user=${ROOT}:${ROOT}`, "move-leader", heir.id);
-  return eventually(`${heir.name} leads`, async () => ((await cluster.leader()) === heir ? heir : undefined));
+  return eventually(`${heir.name} leads`, async () =>
+    observe((await cluster.leader()).name) === heir.name ? heir : undefined,
+  );
 }
 
 function findMember(cluster: Cluster, kind: EtcdBinaries, but?: ClusterMember): ClusterMember {

@@ -10,7 +10,7 @@ import { checkOperations, checkWatch, FIRST_REVISION, type Log } from "#test/lin
 import { checkGrants, GUEST, ROOT, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Change } from "#test/linearizability/v3/keyspace.ts";
 import { encodeText } from "#test/linearizability/v3/requests.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import {
   encodeAuthRoleListRequest,
   encodeAuthUserGetRequest,
@@ -154,7 +154,7 @@ class Load {
     const fetchHashes = async (): Promise<string[] | undefined> => {
       const revision = (await fetchHash(first, 0)).header?.revision ?? 0;
       const answers = await Promise.all(nodes.map((node) => fetchHash(node, revision)));
-      const isComparable = new Set(answers.map(({ compactRevision }) => compactRevision)).size === 1;
+      const isComparable = new Set(observe(answers).map(({ compactRevision }) => compactRevision)).size === 1;
       // At a compaction's revision, a member may answer with the hash that it stored for the compaction.
       if (!isComparable || revision <= this.#compactor.last) return undefined;
       return answers.map(({ hash }) => `${hash} at revision ${revision}`);
@@ -194,7 +194,7 @@ class Load {
   async #writeFinalKey(): Promise<number> {
     const list = buildCall("leaseLeases", encodeLeaseLeasesRequest, {});
     await eventually("all leases end", async () => {
-      const answers = await this.#collectResponses(list);
+      const answers = observe(await this.#collectResponses(list));
       return answers.every((text) => text.startsWith('{"leases":[]}')) || undefined;
     });
     const puts = [...FOLDERS, LEASED].map(

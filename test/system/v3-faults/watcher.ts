@@ -8,7 +8,7 @@ import type { Watched } from "#test/linearizability/v3/check.ts";
 import { WRITER } from "#test/linearizability/v3/grants.ts";
 import { decodeText, encodeText } from "#test/linearizability/v3/requests.ts";
 import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { EventType } from "#wire/proto/gen/kv.ts";
 import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
 import { pause } from "../node-faults/pause.ts";
@@ -82,7 +82,7 @@ export class Watcher {
   /** Waits for this revision, which must contain an event for the watcher. */
   async waitForRevision(revision: number): Promise<void> {
     await eventually(`${this.name} receives revision ${revision}`, () =>
-      Promise.resolve(this.lastRevision >= revision || undefined),
+      Promise.resolve(observe(this.lastRevision) >= revision || undefined),
     );
   }
 

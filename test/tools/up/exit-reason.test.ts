@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { extractExitReason } from "#tools/up/exit-reason.ts";
+import { describeLogEnd, extractExitReason } from "#tools/up/exit-reason.ts";
 
 const line = (level: string, msg: string, error?: string): string => JSON.stringify({ level, msg, error });
 
@@ -29,4 +29,16 @@ test("the exit reason of a crash is the error line, without the stack trace", ()
   expect(
     extractExitReason("file:///x.js:1\n\nError [E_X]: no such module\n    at y (z.js)\n\nNode.js v26"),
   ).toEqual(["Error [E_X]: no such module"]);
+});
+
+test.each([
+  ["\n", "has logged nothing"],
+  ["first\nsecond\n", "last logged: second"],
+  ['{"level":"info","msg":"waiting","reason":"no quorum"}\n', "last logged: waiting: no quorum"],
+  [
+    '{"level":"warn","msg":"slow","error":"disk"}\n{"level":"info","msg":"voting"}\n',
+    "last logged: voting (last warning: slow: disk)",
+  ],
+])("the end of the log %j is described as: %s", (log, expected) => {
+  expect(describeLogEnd(log)).toBe(expected);
 });

@@ -43,7 +43,7 @@ export const resize = defineCommand({
     if (named === "") throw new UsageError("the join URL is empty");
     const size = Number(given);
     const joinUrl = named ?? resolveJoinUrl(values);
-    const signal = createDeadline(values.timeout);
+    const signal = createDeadline(values.timeout, () => `the discovery service at ${toPageUrl(joinUrl)}`);
     const token = openSignedToken(joinUrl, values, OPEN_TOKEN_SIZE, { signal });
     const { report } = await token.read();
     const shrinks = report !== undefined && report.members.length > size;

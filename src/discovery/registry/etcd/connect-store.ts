@@ -50,7 +50,9 @@ export async function connectStore(
       const isLate = performance.now() > deadline;
       if (!(error instanceof EtcdError) || isPermanent(error) || (isLate && use !== "serve")) {
         keyspace.close();
-        throw error instanceof EtcdError ? toStoreError(error, options, permission) : error;
+        if (!(error instanceof EtcdError)) throw error;
+        const prefix = isPermanent(error) ? "" : `still unavailable after ${CONNECT_MS / 1000} s: `;
+        throw toStoreError(error, options, permission, prefix);
       }
       if (attempt === 1)
         logger.warn("waiting for the store", { error: toStoreError(error, options, permission).message });
@@ -117,9 +119,14 @@ function findTlsAdvice(message: string): string | undefined {
   return TLS_ADVICE.find(([pattern]) => pattern.test(message))?.[1];
 }
 
-function toStoreError(cause: EtcdError, options: EtcdStoreOptions, permission: Permission): StoreError {
+function toStoreError(
+  cause: EtcdError,
+  options: EtcdStoreOptions,
+  permission: Permission,
+  prefix = "",
+): StoreError {
   const code = cause.outcome === "rejected" ? "store_denied" : "store_unreachable";
-  return new StoreError(code, describeStore(options), cause.message, {
+  return new StoreError(code, describeStore(options), prefix + cause.message, {
     advice: getAdvice(cause, options, permission),
     cause,
   });

@@ -78,10 +78,10 @@ export class Destroyer {
     const { supervisor } = this.#cluster;
     const began = performance.now();
     const noted = new Set<string>();
-    await supervisor.waitFor(`the new ${child.name} did not join`, [child], async () => {
+    await supervisor.waitFor(`the new ${child.name} did not join`, [child], async (observe) => {
       if (child.state.type === "ended") throw supervisor.exitError(child);
       await pause(POLL_MS);
-      const hasJoined = child.isListening() ? await this.#access.probeRead(url) : undefined;
+      const hasJoined = child.isListening() ? await this.#access.probeRead(url, observe) : undefined;
       for (const step of describeProgress(child.readLog())) {
         if (!noted.has(step)) note?.(`the new ${child.name} ${step}`);
         noted.add(step);

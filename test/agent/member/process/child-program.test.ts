@@ -11,7 +11,7 @@ import { identifyProcess, isRunning, signalProcess } from "#agent/member/process
 import { readJoinCommand } from "#agent/member/read-join-command.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 async function startWrapped() {
@@ -25,7 +25,7 @@ async function startWrapped() {
   const program = new ChildProgram(readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {}), silentLogger);
   const member = await program.start({});
   const inner = await eventually("the script has started its program", async () =>
-    identifyProcess(Number(await readFile(`${script}.pid`, "utf8"))),
+    identifyProcess(Number(observe(await readFile(`${script}.pid`, "utf8")))),
   );
   onTestFinished(() => signalProcess(inner, "SIGKILL"));
   return { folder, program, member, inner };

@@ -5,7 +5,7 @@ import { must } from "#lib/assert.ts";
 import { ROOT } from "#test/linearizability/v3/grants.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { type Member, NOT_IN_SYNC_YET, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
-import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
+import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
@@ -113,7 +113,7 @@ export class V3Cluster {
   #findLeader(): Promise<V3Member> {
     return eventually("a member leads", async () => {
       for (const member of this.members.filter(({ program }) => program.running)) {
-        const { header, leader } = await call<Status>(member, "maintenance/status");
+        const { header, leader } = observe(await call<Status>(member, "maintenance/status"));
         if (header.member_id === leader) return member;
       }
       return undefined;
@@ -144,7 +144,7 @@ export async function waitForAgreement({ members }: V3Cluster): Promise<string> 
     const views = await Promise.all(
       members.map(async (member) => {
         const keys = await call<{ kvs?: unknown }>(member, "kv/range", { key: "AA==", range_end: "AA==" });
-        return `${JSON.stringify(keys.kvs)} ${await (await fetch(`${member.peerUrl}/members`)).text()}`;
+        return `${JSON.stringify(keys.kvs)} ${observe(await (await fetch(`${member.peerUrl}/members`)).text())}`;
       }),
     );
     if (new Set(views).size > 1) throw new Error(views.join(""));
@@ -176,7 +176,7 @@ async function growLog(member: Member): Promise<unknown> {
 /** Waits until the body of a URL matches. */
 export function waitForBody(url: string, pattern: string): Promise<RegExpExecArray> {
   return eventually(`${url} matches ${pattern}`, async () => {
-    const text = await (await fetch(url, { signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })).text();
+    const text = observe(await (await fetch(url, { signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })).text());
     return must(new RegExp(pattern).exec(text) ?? undefined, () => text);
   });
 }

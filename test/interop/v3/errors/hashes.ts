@@ -1,5 +1,5 @@
 /** Checks whether members have the same data. */
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { RawClient } from "./client.ts";
 
 /**
@@ -15,7 +15,7 @@ export async function fetchHashes(
       client.call("etcdserverpb.Maintenance/Status", {}, metadata),
     );
     const applied = (await Promise.all(pending)).map(({ message }) => message?.["raftAppliedIndex"]);
-    if (new Set(applied).size !== 1) return undefined;
+    if (new Set(observe(applied)).size !== 1) return undefined;
     const hashed = clients.map(async (client) =>
       client.call("etcdserverpb.Maintenance/HashKV", {}, metadata),
     );

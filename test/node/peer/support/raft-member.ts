@@ -187,13 +187,18 @@ export class RaftMember implements PeerSink {
     await new Promise<void>((resolve, reject) => {
       const check = (): void => {
         if (isTrue()) resolve();
-        else if (deadline.aborted) reject(new Error(`${patienceMs} ms passed without ${what}`));
+        else if (deadline.aborted)
+          reject(new Error(`${patienceMs} ms passed without ${what}; ${this.#describe()}`));
         else return;
         this.#watchers.delete(check);
       };
       this.#watchers.add(check);
       check();
     });
+  }
+
+  #describe(): string {
+    return `${this.applied.length} entries applied, message types received: ${[...this.received].join(", ")}`;
   }
 
   /** True if an entry with this text in it was applied. */

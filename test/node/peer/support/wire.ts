@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
+import { inspect } from "node:util";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { PeerSink, PeerTransportOptions } from "#node/peer/ports.ts";
@@ -78,7 +79,10 @@ export class Recorder implements PeerSink {
   async waitUntil(what: string, isTrue: () => boolean): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new Error(`${PATIENCE_MS} ms passed without ${what}`)),
+        () =>
+          reject(
+            new Error(`${PATIENCE_MS} ms passed without ${what}: ${inspect(this, { maxArrayLength: 5 })}`),
+          ),
         PATIENCE_MS,
       );
       const check = (): void => {
