@@ -1,12 +1,16 @@
 /** Assembles `quorate join`: connects the supervisor to a real disk, network, token and child process. */
+
 import { setMaxListeners } from "node:events";
+import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { getErrorMessage } from "#lib/errors.ts";
+import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
 import { prepareMachine } from "./defaults/prepare-machine.ts";
 import { explainJoin } from "./explain-join.ts";
 import { keepBackingUp } from "./jobs/keep-backing-up.ts";
+import { getAgentFolder } from "./member/agent-folder.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
 import { resolveProgram } from "./member/process/spawn-member.ts";
 import { withAgentLock } from "./member/process/with-agent-lock.ts";
@@ -46,6 +50,8 @@ export class Agent {
     const signal = AbortSignal.any([stopping, ended.signal]);
     setMaxListeners(0, signal);
     resolveProgram(etcd.memberSettings.argv[0] ?? "");
+    checkDataOwner(config);
+    if (hasJoinUrl) checkOwner(config.dataDir, [getAgentFolder(config.dataDir)]);
     if (hasJoinUrl) checkFirstStart(settings, signal);
     const statusPort = await this.#openStatusPort();
     try {

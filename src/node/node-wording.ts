@@ -94,6 +94,7 @@ function createDiscoveryRules(): Rules {
     }),
     [MSG.endpointsFound]: ({ endpoints }) => ({ text: "forwarding to the members", fields: { endpoints } }),
     [MSG.invalidFlags]: (fields) => ({ level: "fatal", text: "cannot start", fields }),
+    [MSG.dataDirUnusable]: (fields) => ({ text: "cannot start", fields }),
     [MSG.discoveryFailed]: (fields) => ({ text: "cannot start", fields }),
   };
 }

@@ -2,7 +2,7 @@
 
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { hasCode, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
@@ -25,7 +25,8 @@ export function logStartFailure(error: Error, config: NodeConfig, logger: Logger
   } else {
     logger.warn("failed to start etcd", { error });
   }
-  logger.fatal(MSG.discoveryFailed, { error });
+  // etcd ends almost every failed start with the same line, but that would mislead if discovery has not even begun.
+  logger.fatal(hasCode(error, "data_dir") ? MSG.dataDirUnusable : MSG.discoveryFailed, { error });
 }
 
 const TOKEN_ERRORS = new Set<ErrorCode | undefined>([

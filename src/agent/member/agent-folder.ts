@@ -5,3 +5,8 @@ import { resolve } from "node:path";
 export function getAgentFolder(dataDir: string): string {
   return resolve(dataDir, "agent");
 }
+
+/** Returns the file that a running agent keeps open and locked. */
+export function getAgentLockPath(dataDir: string): string {
+  return resolve(getAgentFolder(dataDir), "lock");
+}

@@ -8,6 +8,7 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
 import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { openDataDir, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
@@ -171,6 +172,7 @@ function toExitCode(reason: StopReason, logger: Logger): number {
 /** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
 async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
   const logger = log.logger.named(CALLER);
+  checkDataOwner(config);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
     return startAsProxy(config, () => findProxyPeerUrls(config, createProxyTools(log, signal)), log);

@@ -1,12 +1,19 @@
 /** `quorate serve`: runs the discovery service until a signal arrives. */
 
 import { flushCompileCache } from "node:module";
+import { join } from "node:path";
 import type { Writable } from "node:stream";
 import { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { allowsSignInLink } from "#discovery/config/allows-sign-in-link.ts";
-import { ACCEPTED_FLAGS, readServeOptions, SERVE_FLAGS } from "#discovery/config/serve-flags.ts";
+import {
+  ACCEPTED_FLAGS,
+  REGISTRY_FILE,
+  readServeOptions,
+  SERVE_FLAGS,
+} from "#discovery/config/serve-flags.ts";
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { createServiceWording } from "#discovery/service-wording.ts";
+import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -39,6 +46,8 @@ export const serve: Command = {
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);
     if (options === undefined) return printHelp(formatManual(serve));
+    if (options.etcd === undefined)
+      checkOwner(options.data, [options.data, join(options.data, REGISTRY_FILE)]);
     const signInLink = allowsSignInLink(options, process.stderr.isTTY) ? new SignInLink() : undefined;
     const format = selectLineFormat(options.logFormat, process.stderr, {
       wording: createServiceWording(options, signInLink),

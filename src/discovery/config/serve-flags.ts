@@ -1,8 +1,10 @@
 /** Defines, parses and validates the flags of `quorate serve`. */
+
 import { isIP } from "node:net";
 import { join } from "node:path";
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
+import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import {
   boolean,
   choice,
@@ -420,7 +422,7 @@ function parseNetworkText(given: string): string {
 function parseDomain(given: string): string {
   const domain = normalizeDnsName(given);
   if (domain === undefined || isIP(domain) !== 0) {
-    throw new Error("expected a domain name such as discovery.example.com");
+    throw new Error(adviseAsciiDomain(given) ?? "expected a domain name such as discovery.example.com");
   }
   return domain;
 }

@@ -12,6 +12,9 @@ export function checkDomain(allowedDomains: readonly string[], text: string): st
     return rejectRequest(
       "bad_domain",
       `${JSON.stringify(text)} is not a domain: expected a name such as "example.com"`,
+      {
+        advice: /[^ -~]/.test(text) ? "write an international name in its ASCII form, with xn--" : undefined,
+      },
     );
   // In a zone that holds both tokens and domains, such a domain would add records to another cluster's name.
   if (domain.split(".").some(isHashedLabel))

@@ -7,6 +7,7 @@ export const MSG = {
   alreadyInitialized: "server has been already initialized",
   configuringClientListeners: "configuring client listeners",
   configuringPeerListeners: "configuring peer listeners",
+  dataDirUnusable: "cannot use the data directory",
   defaultDataDir: "'data-dir' was empty; using default",
   delegateDns: "delegate DNS with these records in the parent zone",
   discoveryFailed: "discovery failed",

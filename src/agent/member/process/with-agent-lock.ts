@@ -1,11 +1,10 @@
 /** Keeps a second agent away from a data directory. */
 
-import { join } from "node:path";
 import { lockFile } from "#etcd/data-dir/data-dir-lock.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { getAgentFolder } from "../agent-folder.ts";
+import { getAgentFolder, getAgentLockPath } from "../agent-folder.ts";
 import { stopOrphan } from "./orphan.ts";
 
 /**
@@ -26,7 +25,7 @@ function tryLock(dataDir: string, logger: Logger): { close(): void } | undefined
   const folder = getAgentFolder(dataDir);
   try {
     makeDirectory(folder);
-    return lockFile(dataDir, join(folder, "lock"));
+    return lockFile(dataDir, getAgentLockPath(dataDir));
   } catch (cause) {
     if (hasCode(cause, "data_dir_in_use")) {
       throw new EnvironmentError(

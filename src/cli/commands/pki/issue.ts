@@ -1,8 +1,10 @@
 /** `quorate pki server`, `peer` and `client`: make a certificate and print the flags that use it. */
+
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
 import { UsageError } from "#lib/errors.ts";
+import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import {
@@ -175,14 +177,17 @@ function isName(given: string): boolean {
 
 function parseHost(given: string): string {
   if (isIP(given) === 0 && !isName(given.replace(/^\*\./, "")))
-    throw new Error("expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11");
+    throw new Error(
+      adviseAsciiDomain(given) ??
+        "expected a host name or IP address without scheme, port or brackets, such as 10.0.1.11",
+    );
   return withoutZone(given);
 }
 
 function parseDomain(given: string): string {
   const domain = given.replace(/\.$/, "");
   if (isIP(domain) !== 0 || !isName(domain))
-    throw new Error('expected a domain, as printed by curl "$URL?domain"');
+    throw new Error(adviseAsciiDomain(given) ?? 'expected a domain, as printed by curl "$URL?domain"');
   return domain;
 }
 
