@@ -168,6 +168,36 @@ test.for([
   expect(await checkAndListNames(lab, first, site, DOMAIN)).toEqual(NAMES);
 });
 
+test.for(["node", "join"])(
+  "quorate %s warns if the SRV records list two members, but not three",
+  async (command, context) => {
+    const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
+    const site = await openSite(lab);
+    const members = NODES.map(({ name, address }) => `member=${name}=http://${address}:${PEER_PORT}`);
+    const program = {
+      ...etcd,
+      etcd: QUORATE,
+      command: command === "node" ? ["node"] : ["join", "--", etcd.etcd],
+    };
+    for (const size of [2, 3]) {
+      const token = await site.service.newToken(`size=${size}&${members.slice(0, size).join("&")}`);
+      const flags = ["--discovery-srv", await site.service.fetchDomain(token)];
+      const { name, address: host } = NODES[size - 2] ?? NODES[0];
+      const member = await startMember(lab, program, {
+        name,
+        host,
+        peerPort: PEER_PORT,
+        place: site.place,
+        flags,
+      });
+      await member.program.waitForOutput(/starting local member/);
+      expect(member.program.output.includes("even number of members, so a record may be missing")).toBe(
+        size === 2,
+      );
+    }
+  },
+);
+
 test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own error", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd34));
   const site = await openSite(lab);

@@ -6,6 +6,7 @@
  * are hashes of the peer URLs. Such a cluster never needs the server again. The names are kept if the peer certificate
  * is not valid for the member's address.
  */
+
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
@@ -14,6 +15,7 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import { describeLookupFailure, getNameServerAdvice, resolveWithNameServers } from "#lib/resolver.ts";
 import { matchesHost } from "#wire/pki/host-name.ts";
 
@@ -25,6 +27,7 @@ export async function findSrvMembers(
 ): Promise<InitialCluster> {
   const { discoverySrv: domain, discoverySrvName: suffix, initialClusterToken: token } = config;
   const named = await resolveSrvCluster({ ...config, domain, suffix, token, role }, tools);
+  if (role === "member" && config.initialClusterState === "new") warnIfEven(named, domain, tools.logger);
   if (role === "member" && !(await usesAddresses(config))) return named;
   const members = new Map<string, readonly string[]>();
   for (const [name, urls] of named.members) {
@@ -34,6 +37,18 @@ export async function findSrvMembers(
     members.set(name, [...new Set(role === "proxy" ? [...addressed, ...urls] : addressed)].toSorted());
   }
   return { text: formatUrlsMap(members), token, members };
+}
+
+/** Few clusters are meant to have an even size, and DNS cannot say that a record is missing. */
+function warnIfEven({ members }: InitialCluster, domain: string, logger: Logger): void {
+  if (members.size % 2 === 1) return;
+  logger.warn("the SRV records list an even number of members, so a record may be missing", {
+    domain,
+    size: members.size,
+    hint:
+      `${members.size} members tolerate no more failures than ${members.size - 1}, and members that see different ` +
+      "records cannot form one cluster; if a record is missing, publish it and start all members with empty data directories",
+  });
 }
 
 /** Returns whether the member's peer certificate, if it needs one, is valid for its address. */
