@@ -34,8 +34,7 @@ export const GLOBAL_FLAGS = {
   }),
   ...withVariablePrefix(QUORATE_PREFIX, { ...SECRET_FLAGS, ...DISCOVERY_TLS_FLAGS }),
   "insecure-discovery": boolean(
-    "accept endpoints without TLS from SRV records; set it to false if the cluster uses TLS",
-    true,
+    "accept discovered endpoints without TLS; unless you set it, they are accepted only if no TLS flag is set",
   ),
   "write-out": withShort(
     "w",

@@ -12,14 +12,9 @@ export function parseLeaseId(text: string, prefix = "bad lease ID arg"): bigint 
   );
 }
 
-/** Parses a member ID, which is unsigned. @throws CtlError */
-export function parseMemberId(
-  text: string,
-  message = (why: string) => `bad member ID arg (${why}), expecting ID in Hex`,
-): bigint {
-  return parse(text, "ParseUint", UNSIGNED_MAX, (why) =>
-    rejectArguments(message(why), "'member list' shows the member IDs"),
-  );
+/** Parses a member ID, which is unsigned. @param fail Receives Go's description of invalid text. */
+export function parseMemberId(text: string, fail: (why: string) => never): bigint {
+  return parse(text, "ParseUint", UNSIGNED_MAX, fail);
 }
 
 function parse(text: string, name: string, max: bigint, fail: (why: string) => never): bigint {

@@ -35,11 +35,16 @@ export async function withStoppedMember<T>(
 
 /**
  * Checks that a directory that a command is about to fill is empty or missing.
+ * @param ignored Entries that do not count.
  * @throws RefusedError dir_used, with etcdutl's message.
  */
-export function checkDirectoryIsEmpty(flag: string, directory: string): void {
+export function checkDirectoryIsEmpty(
+  flag: string,
+  directory: string,
+  ignored: readonly string[] = [],
+): void {
   try {
-    if (!existsSync(directory) || readdirSync(directory).length === 0) return;
+    if (!existsSync(directory) || readdirSync(directory).every((name) => ignored.includes(name))) return;
   } catch {
     // The message below covers this case.
   }

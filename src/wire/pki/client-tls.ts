@@ -82,16 +82,25 @@ function describeHostMismatch(certificate: X509Certificate, host: string): strin
     : `x509: certificate is valid for ${names.join(", ")}, not ${host}`;
 }
 
-/** Also accepts certificates for `name`. With SRV discovery, a certificate may name the domain instead of the host. */
-export function withAcceptedName(name: string, tls: ClientTls): ClientTls {
+/**
+ * Also accepts certificates for `name`. With SRV discovery, a certificate may name the domain instead of the host.
+ * @param isTrustedHost Whether a certificate for this host alone is enough.
+ */
+export function withAcceptedName(
+  name: string,
+  tls: ClientTls,
+  isTrustedHost: (host: string) => boolean = () => true,
+): ClientTls {
   return {
     options() {
       const options = tls.options();
       const check = options.checkServerIdentity;
       return {
         ...options,
-        checkServerIdentity: (host, certificate) =>
-          check?.(name, certificate) === undefined ? undefined : check(host, certificate),
+        checkServerIdentity: (host, certificate) => {
+          const mismatch = check?.(name, certificate);
+          return mismatch !== undefined && isTrustedHost(host) ? check?.(host, certificate) : mismatch;
+        },
       };
     },
   };

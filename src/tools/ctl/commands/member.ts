@@ -10,8 +10,8 @@ import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { CtlError, ExitCode, getSingleArgument, rejectArguments } from "../exit.ts";
 import { fetchMemberList } from "../fetch-member-list.ts";
-import { parseMemberId } from "../hex-ids.ts";
 import { addedFormats, changedFormats, MEMBERS } from "../printers/members.ts";
+import { resolveMemberId } from "../resolve-member.ts";
 
 const PEER_URLS = text("comma-separated peer URLs of the member");
 
@@ -60,9 +60,9 @@ export const memberAdd = command({
 });
 
 export const memberRemove = command({
-  usage: "remove <memberID>",
+  usage: "remove <ID or name>",
   async run(session, args) {
-    const id = parseIdArgument(args);
+    const id = await resolveMemberId(session, getMemberArgument(args));
     await session.callAndPrint(
       Cluster.MemberRemove,
       { id },
@@ -72,10 +72,10 @@ export const memberRemove = command({
 });
 
 export const memberUpdate = command({
-  usage: "update <memberID> [options]",
+  usage: "update <ID or name> [options]",
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
-    const id = parseIdArgument(args);
+    const id = await resolveMemberId(session, getMemberArgument(args));
     const request = { id, peerUrls: parsePeerUrls(flags.peerUrls) };
     await session.callAndPrint(
       Cluster.MemberUpdate,
@@ -86,10 +86,10 @@ export const memberUpdate = command({
 });
 
 export const memberPromote = command({
-  usage: "promote <memberID>",
+  usage: "promote <ID or name>",
   more: "The learner must have caught up with the leader.",
   async run(session, args) {
-    const id = parseIdArgument(args);
+    const id = await resolveMemberId(session, getMemberArgument(args));
     await session.callAndPrint(
       Cluster.MemberPromote,
       { id },
@@ -98,10 +98,9 @@ export const memberPromote = command({
   },
 });
 
-/** Parses the only argument as a member ID. @throws CtlError */
-function parseIdArgument(args: readonly string[]): bigint {
-  const id = getSingleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
-  return parseMemberId(id);
+/** Returns the only argument, which is a member's ID or name. @throws CtlError */
+function getMemberArgument(args: readonly string[]): string {
+  return getSingleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
 }
 
 /** Validates and splits the value of `--peer-urls`. @throws CtlError */

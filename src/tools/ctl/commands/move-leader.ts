@@ -6,10 +6,10 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
-import { parseMemberId } from "../hex-ids.ts";
+import { resolveMemberId } from "../resolve-member.ts";
 
 export const moveLeader = command({
-  usage: "move-leader <transferee-member-id>",
+  usage: "move-leader <ID or name>",
   more: "--endpoints must include the current leader.",
   async run(session, args) {
     const id = getSingleArgument(
@@ -17,7 +17,7 @@ export const moveLeader = command({
       "move-leader command needs 1 argument",
       "'member list' shows the member IDs",
     );
-    const to = parseMemberId(id, (why) => why);
+    const to = await resolveMemberId(session, id, (why) => why);
     const client = await session.client();
     let failure: RpcError | undefined;
     for (const endpoint of client.endpoints) {

@@ -10,6 +10,10 @@ import { CtlError, ExitCode, formatCtlError, rejectArguments } from "../exit.ts"
 import type { CtlInvocation, GlobalValues } from "../global-flags.ts";
 import { promptPassword, readCredentials } from "../input.ts";
 import { chooseJoinUrl, hasEndpointFlags } from "./choose-join-url.ts";
+import { ALLOW_PLAIN, allowsInsecureDiscovery, keepSecureEndpoints } from "./insecure-discovery.ts";
+
+const OMIT_DOMAIN =
+  "with a join URL, leave out --discovery-srv, because the join URL is enough to find the members";
 
 export type ClientOptions = GrpcClientOptions & { readonly tls: ClientTls };
 
@@ -43,12 +47,16 @@ async function findCluster(invocation: CtlInvocation): Promise<ClientOptions> {
   if (joinUrl === undefined) {
     const { cert, key, cacert } = values;
     const isSecure = !values.insecureTransport || [cert, key, cacert].some((file) => file !== "");
-    return { endpoints: await resolveEndpoints(values), isSecure, tls: openTls(values) };
+    const insecureDiscovery = allowsInsecureDiscovery(invocation);
+    const resolved = { ...values, insecureDiscovery };
+    return { endpoints: await resolveEndpoints(resolved, ALLOW_PLAIN), isSecure, tls: openTls(resolved) };
   }
   // SRV records are not signed, so with a join URL they must not downgrade the connection to plain text.
   const selection = { ...values, discovery: "", insecureDiscovery: false };
   const source = typed.has("discovery-srv") ? { endpoints: [] } : { discoverySrv: "" };
-  const selected = hasEndpointFlags(typed) ? await resolveEndpoints({ ...selection, ...source }) : undefined;
+  const selected = hasEndpointFlags(typed)
+    ? await resolveEndpoints({ ...selection, ...source }, OMIT_DOMAIN)
+    : undefined;
   const { openSignedCluster } = await import("./signed-cluster.ts");
   return openSignedCluster(joinUrl, invocation, selected);
 }
@@ -59,9 +67,12 @@ function throwAsCtlError(error: unknown): never {
   throw new CtlError(error instanceof UsageError ? ExitCode.badArguments : ExitCode.error, problem, advice);
 }
 
-async function resolveEndpoints(values: GlobalValues): Promise<readonly string[]> {
+/** @param plainHint The advice if discovery finds only endpoints without TLS, and may not use them. */
+async function resolveEndpoints(values: GlobalValues, plainHint: string): Promise<readonly string[]> {
   const isDiscovered = values.discoverySrv !== "" || values.discovery !== "";
   const found = isDiscovered ? await (await import("./endpoint-discovery.ts")).discoverEndpoints(values) : [];
+  if (found.length > 0 && !values.insecureDiscovery)
+    return keepSecureEndpoints(found, values.discoverySrv || values.discovery, plainHint);
   const endpoints = (found.length > 0 ? found : values.endpoints).map((each) => each.trim()).filter(Boolean);
   if (endpoints.length > 0) return endpoints;
   throw new CtlError(
@@ -80,10 +91,17 @@ function openTls(values: GlobalValues): ClientTls {
     );
   try {
     const tls = openTlsFiles({ caFile: cacert, certFile: cert, keyFile: key }, values.insecureSkipTlsVerify);
-    return values.insecureDiscovery || discoverySrv === "" ? tls : withAcceptedName(discoverySrv, tls);
+    if (values.insecureDiscovery || discoverySrv === "") return tls;
+    // Anybody can get a certificate for a host of their own from the system's CAs, and name that host in a forged record.
+    const isTrustedHost = (host: string): boolean => cacert !== "" || isInDomain(host, discoverySrv);
+    return withAcceptedName(discoverySrv, tls, isTrustedHost);
   } catch (error) {
     return rejectArguments(formatCtlError(error));
   }
+}
+
+function isInDomain(host: string, domain: string): boolean {
+  return host.toLowerCase().endsWith(`.${domain.toLowerCase().replace(/\.$/, "")}`);
 }
 
 /**

@@ -5,7 +5,6 @@ import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { isSigned } from "#client/signed/join-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
-import { goQuote } from "#lib/go/quote.ts";
 import { getNameServerAdvice } from "#lib/resolver.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
@@ -14,27 +13,20 @@ import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 
 /**
- * Discovers the client URLs. The list is empty if `--insecure-discovery=false` rules out all records.
+ * Discovers the client URLs. The list is empty if the flags name neither a domain nor an open token.
  * @throws CtlError
  */
 export async function discoverEndpoints(values: GlobalValues): Promise<readonly string[]> {
   try {
     // Ignore a join URL. It can only get here if it came from the environment and explicit endpoints took precedence.
     if (values.discovery !== "" && !isSigned(values.discovery)) return await discoverByToken(values);
-    return values.discoverySrv === "" ? [] : await discoverBySrv(values);
+    return values.discoverySrv === ""
+      ? []
+      : await resolveClientUrls(values.discoverySrv, values.discoverySrvName);
   } catch (error) {
     const hint = hasCode(error, "srv_lookup") ? getNameServerAdvice() : "set --endpoints=HOST:PORT";
     throw new CtlError(ExitCode.error, formatCtlError(error), hint);
   }
-}
-
-async function discoverBySrv(values: GlobalValues): Promise<readonly string[]> {
-  const found = await resolveClientUrls(values.discoverySrv, values.discoverySrvName);
-  return found.flatMap((url) => {
-    if (values.insecureDiscovery || url.startsWith("https:")) return [url];
-    process.stderr.write(`ignoring discovered insecure endpoint ${goQuote(url)}\n`);
-    return [];
-  });
 }
 
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */

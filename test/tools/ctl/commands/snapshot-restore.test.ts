@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
@@ -77,9 +77,7 @@ test("snapshot restore creates the data directory of a member of a new cluster",
   const dataDir = newDir();
   const { code, stdout, stderr } = await restore(snapshot, "--data-dir", dataDir, ...TWO);
   expect(code).toBe(0);
-  expect(stderr).toBe(
-    `hint: the new log is in ${dataDir}/member/wal; start the member without --wal-dir, or restore again with it\n`,
-  );
+  expect(stderr).toBe("");
   expect(stdout).toBe(`restored ${snapshot} as member a in ${dataDir}, at revision 9\n`);
   expect(readChangedBuckets(dataDir)).toEqual({
     members: [
@@ -177,6 +175,27 @@ test("snapshot restore rejects a data or WAL directory that is not empty", async
   expect(readdirSync(dataDir)).toEqual(["mine"]);
   const walled = await restore(snapshot, "--data-dir", newDir(), "--wal-dir", dataDir);
   expect(walled.stderr).toContain(`wal-dir "${dataDir}" not empty or could not be read`);
+});
+
+test("snapshot restore asks for a folder inside a volume as --wal-dir", async () => {
+  const volume = newDir();
+  mkdirSync(join(volume, "lost+found"), { recursive: true });
+  const { code, stderr } = await restore(snapshot, "--data-dir", newDir(), "--wal-dir", volume);
+  expect([code, stderr]).toEqual([1, expect.stringContaining(`such as --wal-dir=${volume}/wal,`)]);
+  expect((await restore(snapshot, "--data-dir", newDir(), "--wal-dir", `${volume}/wal`)).code).toBe(0);
+});
+
+test("snapshot restore prefers flags to a member's variables, and does not guess a discovered cluster", async () => {
+  const dataDir = newDir();
+  vi.stubEnv("ETCD_NAME", "x").stubEnv("ETCD_DATA_DIR", dataDir).stubEnv("ETCD_DISCOVERY_SRV", "example.com");
+  expect(await restore(snapshot)).toMatchObject({
+    code: 128,
+    stderr: expect.stringContaining("list them all in --initial-cluster") as string,
+  });
+  expect(await restore(snapshot, ...TWO)).toMatchObject({
+    stdout: expect.stringContaining(`as member a in ${dataDir},`) as string,
+    stderr: "using ETCD_DATA_DIR from the environment\n",
+  });
 });
 
 test.each<[string, readonly string[], number, string]>([
