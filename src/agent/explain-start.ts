@@ -12,7 +12,13 @@ import { AS_PROXY, listTargetMembers, openTarget, toNewcomer } from "./membershi
 import { openFounding } from "./membership/open-founding.ts";
 import { POLL_MS, Replacement } from "./membership/replacement.ts";
 import type { Machine } from "./ports/machine.ts";
-import { decideJoin, describeLiveness, formatMemberLabel, type JoinDecision } from "./rules/decide-join.ts";
+import {
+  decideJoin,
+  describeLiveness,
+  formatMemberLabel,
+  type JoinDecision,
+  sharesUrl,
+} from "./rules/decide-join.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
 import { checkVersion, type ProgramVersion } from "./rules/turnover/check-version.ts";
 import { LocalMachine } from "./state/local-machine.ts";
@@ -23,6 +29,8 @@ export interface Explanation {
   readonly type: JoinDecision["type"] | "bootstrap" | "start" | "exit" | "rejoin";
   /** The decision, and then the state of each member. */
   readonly lines: readonly string[];
+  /** True if the only reason not to join is that the cluster needs no more members. */
+  readonly isSurplus?: boolean;
 }
 
 export type ReadVersion = () => Promise<ProgramVersion | undefined>;
@@ -121,8 +129,13 @@ async function explainJoin(
     decision.type === "remove"
       ? `replace ${formatMemberLabel(decision.member)}, if it stays silent for ${formatDuration(newcomer.replaceAfterMs)}`
       : `${verbs[decision.type]}: ${decision.reason}`;
+  const isDuplicate = seen.members.some(
+    (member) => member.name === newcomer.name || sharesUrl(member, newcomer),
+  );
+  const isFull = decideJoin({ ...newcomer, isSpare: false }, seen, false).type === "full";
   return {
     type: decision.type,
+    isSurplus: isFull && !isDuplicate,
     lines: [headline, ...seen.members.map((member) => describeLiveness(member, seen))],
   };
 }

@@ -8,10 +8,13 @@ import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { chooseTls } from "#tools/doctor/choose-tls.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import { countFindings, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
+import { inspectServiceUnit, toLocalService } from "../support/inspect-service-unit.ts";
 import { InstalledService } from "../support/installed-service.ts";
 import { PEER_TLS_FLAGS } from "../support/open-agents.ts";
 
@@ -30,6 +33,7 @@ const FLAGS = {
     cacert: text("CA bundle to verify the members with (PEM)", "", "FILE"),
     cert: text("client certificate (PEM)", "", "FILE"),
     key: text("private key for --cert (PEM)", "", "FILE"),
+    "insecure-discovery": boolean("follow a domain's SRV records for plain HTTP even if a TLS flag is set"),
   },
   "TLS for peers and agents": PEER_TLS_FLAGS,
 };
@@ -47,13 +51,14 @@ A TARGET is one of:
   example.com                         a --discovery-srv domain
   http://10.0.1.11:2379,…             client URLs of members
   /var/lib/etcd                       a data directory
-  quorate-member.service              a systemd unit or drop-in
+  quorate-member.service              a systemd unit or drop-in of a member or a discovery service
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
   etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
-Without a target, doctor checks the join URL in QUORATE_JOIN_URL or /etc/quorate/member.env. If
-there is none, it checks this shell's ETCD_ variables, or else http://127.0.0.1:2379. If the
-packaged discovery service runs on this machine, it checks that too.
+Without a target, doctor checks the cluster in ETCDCTL_ENDPOINTS, with ETCDCTL_CACERT, ETCDCTL_CERT
+and ETCDCTL_KEY. If that is not set, it checks the join URL in QUORATE_JOIN_URL or
+/etc/quorate/member.env. If there is none, it checks this shell's ETCD_ variables, or else
+http://127.0.0.1:2379. If the packaged discovery service runs on this machine, it checks that too.
 
 With a join URL, doctor derives its certificates from the secret, unless you name others with flags.
 Without a join URL, --cacert, --cert and --key are also the defaults for the service and the peers.
@@ -73,31 +78,37 @@ export const doctor = defineCommand({
   argumentsMax: Number.POSITIVE_INFINITY,
   wrapsProgram: true,
   async run(values, args, { afterDashes }) {
-    const { json, timeout: timeoutMs, cacert: caFile, cert: certFile, key: keyFile } = values;
+    const { json, timeout: timeoutMs } = values;
+    const targets = afterDashes === undefined ? addJoinUrl(args, values) : args;
+    const usesVariables = targets.length === 0 && afterDashes === undefined && hasClientEndpoints();
+    const tls = usesVariables ? chooseTls(toTlsFiles(values), readClientTlsVariables()) : toTlsFiles(values);
+    const { certFile, keyFile } = tls;
     if ((certFile === "") !== (keyFile === "")) throw new UsageError("--cert and --key must be set together");
     if ((values.peerCert === "") !== (values.peerKey === ""))
       throw new UsageError("--peer-cert and --peer-key must be set together");
-    const tls = { caFile, certFile, keyFile };
-    const subject = readSubject(
-      afterDashes === undefined ? addJoinUrl(args, values) : args,
-      afterDashes,
-      process.env,
-    );
-    const installed = args.length + subject.nodes.length === 0 ? InstalledService.find() : undefined;
-    const local = installed?.readAddress();
-    const sections = await diagnose(
+    const subject = readSubject(targets, afterDashes, process.env);
+    const hasTarget = args.length + subject.nodes.length > 0 || usesVariables;
+    const installed = hasTarget ? undefined : InstalledService.find();
+    const units = subject.services.map(inspectServiceUnit);
+    const services =
+      installed === undefined
+        ? units.flatMap(({ service }) => service ?? [])
+        : [toLocalService(installed.readOptions())];
+    const found = await diagnose(
       subject,
       {
         tls,
         timeoutMs,
         nameServers: values.nameServer,
+        insecureDiscovery: values.insecureDiscovery,
         serviceTls: getDiscoveryTlsFiles(values),
         peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },
         findPrevious: (joinUrl) => findPreviousJoinUrl(process.env, joinUrl),
         openAgents: (key, dataDir) => openAgentAccess(key, { ...values, dataDir }),
       },
-      local && { url: local.url, certFile: local.caFile, publicUrl: installed?.readOptions().publicUrl },
+      services,
     );
+    const sections = [...units.map(({ section }) => section), ...found];
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`
@@ -107,12 +118,23 @@ export const doctor = defineCommand({
   },
 });
 
+const hasClientEndpoints = (): boolean => Boolean(process.env["ETCDCTL_ENDPOINTS"]);
+
+function toTlsFiles({ cacert, cert, key }: Readonly<Record<"cacert" | "cert" | "key", string>>): TlsFiles {
+  return { caFile: cacert, certFile: cert, keyFile: key };
+}
+
+function readClientTlsVariables(): TlsFiles {
+  const { ETCDCTL_CACERT: cacert = "", ETCDCTL_CERT: cert = "", ETCDCTL_KEY: key = "" } = process.env;
+  return toTlsFiles({ cacert, cert, key });
+}
+
 /**
  * Adds the join URL to the targets if a flag names it. A join URL from the environment is only added if there is no
- * other target.
+ * other target. As in `quorate ctl`, `ETCDCTL_ENDPOINTS` counts as one.
  */
 function addJoinUrl(targets: readonly string[], flags: JoinUrlFlags): readonly string[] {
   const isNamed = Boolean(flags.discovery || flags.secretFile);
-  const found = isNamed || targets.length === 0 ? findJoinUrl(flags) : undefined;
+  const found = isNamed || (targets.length === 0 && !hasClientEndpoints()) ? findJoinUrl(flags) : undefined;
   return found !== undefined && (isNamed || isJoinUrl(found)) ? [...targets, found] : targets;
 }

@@ -62,25 +62,8 @@ export class InstalledService {
     }
   }
 
-  /**
-   * Returns how to reach the service. It prefers plain HTTP over loopback, which also works before the first
-   * certificate has arrived.
-   */
   readAddress(): ServiceAddress {
-    const { listenHttp, tls, publicHost } = this.readOptions();
-    const chosen =
-      listenHttp.find((each) => each.scheme === "http" && !isExposed(each)) ??
-      listenHttp.find((each) => each.scheme === "https") ??
-      listenHttp[0];
-    const { scheme = "http", host = "", port = 0 } = chosen ?? {};
-    const url = `${scheme}://${joinHostPort(LOOPBACK_BY_WILDCARD[host] ?? host, port)}`;
-    if (scheme === "http") return { url, caFile: "", serverName: undefined };
-    if (tls === undefined) return { url, caFile: "", serverName: publicHost };
-    return {
-      url,
-      caFile: resolveUnitPath(tls.certFile),
-      serverName: readCertificateName(resolveUnitPath(tls.certFile)),
-    };
+    return chooseServiceAddress(this.readOptions());
   }
 
   readDataDir(): string {
@@ -96,6 +79,26 @@ export class InstalledService {
       advice: `add one to ${file ?? `a file, and set QUORATE_ADMIN_KEY in ${this.#unit.settings}`} (see \`quorate docs discovery/access\`)`,
     });
   }
+}
+
+/**
+ * Returns how to reach a service on this machine. It prefers plain HTTP over loopback, which also works before the first
+ * certificate has arrived.
+ */
+export function chooseServiceAddress({ listenHttp, tls, publicHost }: ServeOptions): ServiceAddress {
+  const chosen =
+    listenHttp.find((each) => each.scheme === "http" && !isExposed(each)) ??
+    listenHttp.find((each) => each.scheme === "https") ??
+    listenHttp[0];
+  const { scheme = "http", host = "", port = 0 } = chosen ?? {};
+  const url = `${scheme}://${joinHostPort(LOOPBACK_BY_WILDCARD[host] ?? host, port)}`;
+  if (scheme === "http") return { url, caFile: "", serverName: undefined };
+  if (tls === undefined) return { url, caFile: "", serverName: publicHost };
+  return {
+    url,
+    caFile: resolveUnitPath(tls.certFile),
+    serverName: readCertificateName(resolveUnitPath(tls.certFile)),
+  };
 }
 
 /** Resolves a path from the unit's settings. The unit runs in the root directory. */

@@ -40,6 +40,8 @@ export interface DiagnoseOptions {
   readonly timeoutMs: number;
   /** `--name-server`, or the setting of the examined member. */
   readonly nameServers?: readonly HostPort[];
+  /** Whether to follow SRV records for plain HTTP although TLS files are set. */
+  readonly insecureDiscovery?: boolean;
   /** Returns the join URL that the given one is replacing. */
   readonly findPrevious?: (joinUrl: string) => string | undefined;
   /** Prepares access to a cluster's agents. @param dataDir The examined member's data directory, or empty. */

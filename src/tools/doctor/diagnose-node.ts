@@ -195,9 +195,11 @@ async function diagnoseListeners(
       isStopped: false,
     };
   }
-  const { pid, findings } = await tryListen(config, state);
+  const { pid, agentPid, findings } = await tryListen(config, state);
   let seen = "";
   if (pid !== undefined) seen = `the member is running as process ${pid}`;
+  else if (agentPid !== undefined)
+    seen = `\`quorate join\` is running as process ${agentPid}, but the member is not running`;
   else if (findings.length === 0) seen = "the member is not running, and its ports are free";
   const isStopped = pid === undefined && findings.every(({ severity }) => severity !== "unchecked");
   return { section: { name: "listen", seen, findings: [...findings, ...advertised] }, isStopped };

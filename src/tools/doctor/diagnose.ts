@@ -24,7 +24,7 @@ import {
   isServiceEndpoint,
   type LocalService,
 } from "./diagnose-service.ts";
-import { type ReportSection, sortFindings, unchecked } from "./finding.ts";
+import { error, type ReportSection, sortFindings, unchecked } from "./finding.ts";
 import { assessDisk, assessNamedDirectory } from "./judge/disk.ts";
 import { assessRunningCluster } from "./judge/health.ts";
 import { listProcesses } from "./processes.ts";
@@ -53,7 +53,7 @@ const WITHOUT_SECRET: ReportSection = {
 export async function diagnose(
   subject: Subject,
   options: DiagnoseOptions,
-  service?: LocalService,
+  services: readonly LocalService[] = [],
 ): Promise<readonly ReportSection[]> {
   const serviceFiles = chooseTls(options.serviceTls, options.tls);
   const serviceProbe = new ServerProbe(openTlsFiles(serviceFiles), options.timeoutMs);
@@ -101,9 +101,14 @@ export async function diagnose(
     const found = diagnoseToken(url, facts, undefined, { usedDataDirs });
     sections.push(...(needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found)));
   }
-  for (const domain of subject.domains)
-    sections.push(...(await follow(await diagnoseDns({ domain, suffix: "" }, undefined, options))));
-  if (service !== undefined) sections.push(...(await diagnoseLocalService(service, serviceProbe)));
+  const hasTlsFlags = [options.tls, options.peerTls].some(({ caFile, certFile }) => caFile || certFile);
+  for (const domain of subject.domains) {
+    const found = await diagnoseDns({ domain, suffix: "" }, undefined, options);
+    sections.push(
+      ...(await follow(hasTlsFlags && !options.insecureDiscovery ? dropPlainPeers(found) : found)),
+    );
+  }
+  for (const service of services) sections.push(...(await diagnoseLocalService(service, serviceProbe)));
   if (subject.endpoints.length > 0) {
     const health = await queryHealth(subject.endpoints, probe);
     const endpoints = [];
@@ -111,7 +116,7 @@ export async function diagnose(
       if (subject.endpoints.includes(endpoint.url) && (await isServiceEndpoint(endpoint, serviceProbe)))
         sections.push(...(await diagnoseService(endpoint.url, serviceProbe)));
       // The service's machine may not run a member, so a refused connection is not reported there.
-      else if (service === undefined || health.members.length > 0 || endpoint.connection.type !== "refused")
+      else if (services.length === 0 || health.members.length > 0 || endpoint.connection.type !== "refused")
         endpoints.push(endpoint);
     }
     if (endpoints.length > 0)
@@ -127,6 +132,22 @@ export async function diagnose(
       fix: hideSecrets(each.fix),
     })),
   }));
+}
+
+/** Keeps doctor from following a forged record to a server without TLS, and from calling that server healthy. */
+function dropPlainPeers<T extends FoundingPeers & { readonly section: ReportSection }>(found: T): T {
+  const plain = found.peers.filter(({ url }) => !url.startsWith("https:"));
+  if (plain.length === 0) return found;
+  const finding = error(
+    "srv_insecure",
+    `a TLS flag is set, so doctor did not follow the SRV records for ${plain.map(({ url }) => url).join(", ")}`,
+    "if the peers use TLS, these records are wrong or forged; if they do not, add --insecure-discovery=true",
+  );
+  return {
+    ...found,
+    peers: found.peers.filter((peer) => !plain.includes(peer)),
+    section: { ...found.section, findings: [...found.section.findings, finding] },
+  };
 }
 
 function needsSecret({ signed }: FoundingPeers): boolean {

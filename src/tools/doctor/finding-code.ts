@@ -143,6 +143,7 @@ export type FindingCode =
   | "setting_unknown"
   | "settings_not_visible"
   | "settings_overridden"
+  | "srv_insecure"
   | "srv_missing"
   | "srv_mixed"
   | "srv_scheme"

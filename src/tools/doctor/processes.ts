@@ -1,6 +1,8 @@
 /** Finds the processes that hold a port or a data directory, using Linux's /proc. Only root sees other users' processes. */
+
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import { getAgentLockPath } from "#agent/member/agent-folder.ts";
 import type { ListenAddress } from "#wire/server/listen.ts";
 
 export interface Process {
@@ -11,6 +13,8 @@ export interface Process {
   readonly listensOn: readonly (number | string)[];
   /** Whether it has `member/snap/db` or `member/lock` of the examined data directory open. */
   readonly holdsData: boolean;
+  /** Whether it is the `quorate join` of the examined data directory. */
+  readonly isAgent: boolean;
 }
 
 const TCP_LISTEN = "0A";
@@ -30,6 +34,7 @@ export function listProcesses(dataDir: string | undefined): readonly Process[] {
     dataDir === undefined
       ? []
       : ["member/snap/db", "member/lock"].flatMap((name) => readInode(join(dataDir, name)) ?? []);
+  const agentLock = dataDir === undefined ? undefined : readInode(getAgentLockPath(dataDir));
   return (ignoreErrors(() => readdirSync("/proc")) ?? [])
     .filter((pid) => /^\d+$/.test(pid))
     .map((pid) => {
@@ -46,6 +51,9 @@ export function listProcesses(dataDir: string | undefined): readonly Process[] {
         holdsData: files.some(
           ({ path, target }) => target.includes("/member/") && dataFiles.includes(readInode(path) ?? ""),
         ),
+        isAgent:
+          agentLock !== undefined &&
+          files.some(({ path, target }) => target.endsWith("/lock") && readInode(path) === agentLock),
       };
     });
 }

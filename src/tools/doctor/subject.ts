@@ -6,10 +6,12 @@ import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { isJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
+import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { type InspectedLaunch, LOCAL_SITE, parseInvocation } from "./files/launch.ts";
-import { readLaunches } from "./files/read-launches.ts";
+import { findServiceUnit, readLaunches } from "./files/read-launches.ts";
+import type { ServiceUnit } from "./files/unit.ts";
 import { error } from "./finding.ts";
 import { requireExpectedError } from "./node-messages.ts";
 import { type InspectedSettings, readNode, WRAPPER_VARIABLES } from "./read-node.ts";
@@ -22,13 +24,15 @@ export interface Subject {
   readonly endpoints: readonly string[];
   readonly dataDirs: readonly string[];
   readonly nodes: readonly InspectedSettings[];
+  /** The units that start a discovery service. */
+  readonly services: readonly ServiceUnit[];
 }
 
 const DEFAULT_ENDPOINT = "http://127.0.0.1:2379";
 
 /**
- * Works out what to examine. Without arguments, that is the member in the `ETCD_` variables, or else the local
- * endpoint.
+ * Works out what to examine. Without arguments, that is the cluster in `ETCDCTL_ENDPOINTS` and the member in the
+ * `ETCD_` variables, or else the local endpoint.
  * @param args The positional arguments.
  * @param command A member's command line, with or without the program.
  * @throws UsageError for an argument of no known form.
@@ -44,6 +48,7 @@ export function readSubject(
     endpoints: [] as string[],
     dataDirs: [] as string[],
     nodes: [] as InspectedSettings[],
+    services: [] as ServiceUnit[],
   };
   for (const arg of args) {
     if (isJoinUrl(arg) && !existsSync(arg)) {
@@ -52,7 +57,11 @@ export function readSubject(
     }
     if (existsSync(arg) || /^[^:]*\.service$/.test(arg)) {
       if (existsSync(arg) && statSync(arg).isDirectory()) subject.dataDirs.push(arg);
-      else subject.nodes.push(...readFile(arg, environment));
+      else {
+        const { nodes = [], services = [] } = readFile(arg, environment);
+        subject.nodes.push(...nodes);
+        subject.services.push(...services);
+      }
       continue;
     }
     if (/^[^:]*(?:\/|\.(?:ya?ml|json|conf|env)$)/.test(arg))
@@ -66,20 +75,40 @@ export function readSubject(
       else {
         throw new UsageError(
           `${JSON.stringify(hideSecrets(part))} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file`,
-          { advice: "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`" },
+          {
+            advice:
+              adviseAsciiDomain(part) ??
+              "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`",
+          },
         );
       }
     }
   }
-  const hasVariables = Object.keys(environment).some(
-    (name) => name.startsWith("ETCD_") && !WRAPPER_VARIABLES.test(name),
-  );
+  const clientEndpoints = args.length === 0 && command === undefined ? readClientEndpoints(environment) : [];
+  subject.endpoints.push(...clientEndpoints);
+  // `quorate up` sets ETCD_DISCOVERY along with the endpoints, and that alone does not describe a member.
+  const hasVariables = Object.keys(environment)
+    .filter((name) => name !== "ETCD_DISCOVERY" || clientEndpoints.length === 0)
+    .some((name) => name.startsWith("ETCD_") && !WRAPPER_VARIABLES.test(name));
   if (command !== undefined || (args.length === 0 && hasVariables)) {
     subject.nodes.push(readNode(parseCommandLaunch(command ?? [], environment)));
-  } else if (args.length === 0) {
+  } else if (args.length === 0 && clientEndpoints.length === 0) {
     subject.endpoints.push(DEFAULT_ENDPOINT);
   }
   return subject;
+}
+
+/** Reads `ETCDCTL_ENDPOINTS`. As in etcdctl, an endpoint without a scheme uses TLS if a TLS file is set. */
+function readClientEndpoints(environment: Environment): readonly string[] {
+  const scheme = environment["ETCDCTL_CACERT"] || environment["ETCDCTL_CERT"] ? "https" : "http";
+  const parts = (environment["ETCDCTL_ENDPOINTS"] ?? "").split(",").map((part) => part.trim());
+  return parts.filter(Boolean).map((part) => {
+    const url = part.includes("://") ? part.replace(/\/$/, "") : `${scheme}://${part}`;
+    if (/^https?:\/\/[^/@]+:\d+$/.test(url)) return url;
+    throw new UsageError(`doctor cannot check ${JSON.stringify(hideSecrets(part))} in ETCDCTL_ENDPOINTS`, {
+      advice: "pass a client URL with a port, as in `quorate doctor http://10.0.1.11:2379`",
+    });
+  });
 }
 
 /** Parses the command line after `--`. The program may be missing, or have any name. */
@@ -101,9 +130,11 @@ function parseCommandLaunch(command: readonly string[], environment: Environment
   };
 }
 
-function readFile(path: string, environment: Environment): readonly InspectedSettings[] {
+function readFile(path: string, environment: Environment): Partial<Pick<Subject, "nodes" | "services">> {
   try {
-    return readLaunches(path, environment).map((launch) => readNode(launch));
+    const service = findServiceUnit(path);
+    if (service !== undefined) return { services: [service] };
+    return { nodes: readLaunches(path, environment).map((launch) => readNode(launch)) };
   } catch (failure) {
     const { code, message } = requireExpectedError(failure);
     const finding =
@@ -112,10 +143,9 @@ function readFile(path: string, environment: Environment): readonly InspectedSet
         : error(
             "file_not_understood",
             `doctor cannot check ${path}: ${message}`,
-            "correct the file, or pass the member's command line: `quorate doctor -- etcd --name …`",
+            "if this file is meant to start a member, correct it, or pass the member's command line: `quorate doctor -- etcd --name …`; otherwise pass the unit of a member or a discovery service",
           );
-    return [
-      { launch: { ...parseCommandLaunch([], {}), origin: path }, config: undefined, findings: [finding] },
-    ];
+    const launch = { ...parseCommandLaunch([], {}), origin: path };
+    return { nodes: [{ launch, config: undefined, findings: [finding] }] };
   }
 }

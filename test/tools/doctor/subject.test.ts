@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readSubject, type Subject } from "#tools/doctor/subject.ts";
 
-const NOTHING: Subject = { tokenUrls: [], domains: [], endpoints: [], dataDirs: [], nodes: [] };
+const NOTHING: Subject = { tokenUrls: [], domains: [], endpoints: [], dataDirs: [], nodes: [], services: [] };
 
 test.each<[thing: string, what: Partial<Subject>]>([
   ["http://10.0.1.5:8087/d1f3", { tokenUrls: ["http://10.0.1.5:8087/d1f3"] }],
@@ -59,5 +59,20 @@ test("doctor reads a node from a command line, a YAML file or an environment fil
 test("doctor rejects an argument of unknown form", () => {
   expect(() => readSubject(["infra1"], undefined, {})).toThrow(
     /"infra1" is not a discovery URL, domain, endpoint/,
+  );
+});
+
+test.each<[environment: Record<string, string>, endpoints: string[]]>([
+  [{ ETCDCTL_ENDPOINTS: "a:1, https://b:2/" }, ["http://a:1", "https://b:2"]],
+  [{ ETCDCTL_ENDPOINTS: "a:1", ETCDCTL_CACERT: "ca.pem" }, ["https://a:1"]],
+  [{ ETCDCTL_ENDPOINTS: "a:1", ETCD_DISCOVERY: "http://127.0.0.1:8087/d1f3" }, ["http://a:1"]],
+])("without arguments, doctor uses the endpoints in %j", (environment, endpoints) => {
+  expect(readSubject([], undefined, environment)).toEqual({ ...NOTHING, endpoints });
+  expect(readSubject(["c:3"], undefined, environment).endpoints).toEqual(["http://c:3"]);
+});
+
+test("doctor names ETCDCTL_ENDPOINTS if it cannot use the value", () => {
+  expect(() => readSubject([], undefined, { ETCDCTL_ENDPOINTS: "infra1" })).toThrow(
+    '"infra1" in ETCDCTL_ENDPOINTS',
   );
 });

@@ -11,6 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { getAgentLockPath } from "#agent/member/agent-folder.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";
@@ -27,7 +28,8 @@ import { requireExpectedError } from "../node-messages.ts";
 
 export interface DiskFacts {
   readonly dataDir: string;
-  readonly kind: "absent" | "empty" | "other" | "member" | "proxy" | "both";
+  /** `waiting`: a start has left files here, but the member has not run yet. */
+  readonly kind: "absent" | "empty" | "waiting" | "other" | "member" | "proxy" | "both";
   /** The error that keeps the current user from using the directory, with a system code such as `EACCES`. */
   readonly problem?: { readonly code: string; readonly message: string };
   /** The permission bits, such as `0o700`. Undefined if the directory does not exist. */
@@ -62,7 +64,7 @@ export function inspectDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">)
   try {
     const syncMs = measureFsync(walDir === "" ? dataDir : walDir);
     if (!existsSync(dataDir)) return { ...facts, syncMs, ...inspectLog(getDataPaths(directories).wal) };
-    const kind = detectKind(readdirSync(dataDir));
+    const kind = detectKind(dataDir);
     const mode = statSync(dataDir).mode & 0o777;
     return { ...facts, syncMs, kind, mode, ...inspectLog(getDataPaths(directories).wal) };
   } catch (failure) {
@@ -71,10 +73,19 @@ export function inspectDisk(directories: Pick<NodeConfig, "dataDir" | "walDir">)
   }
 }
 
-function detectKind(names: readonly string[]): DiskFacts["kind"] {
-  if (names.includes("member")) return names.includes("proxy") ? "both" : "member";
-  if (names.includes("proxy")) return "proxy";
+function detectKind(dataDir: string): DiskFacts["kind"] {
+  const names = readdirSync(dataDir);
+  if (names.includes("proxy")) return names.includes("member") ? "both" : "proxy";
+  if (names.includes("member")) return holdsData(join(dataDir, "member")) ? "member" : "waiting";
+  if (existsSync(getAgentLockPath(dataDir))) return "waiting";
   return names.every((name) => BEFORE_FIRST_START.test(name)) ? "empty" : "other";
+}
+
+/** A machine that waits for the others already has a member folder, with its registration, its lock or empty folders. */
+function holdsData(member: string): boolean {
+  return readdirSync(member, { recursive: true, encoding: "utf8" }).some(
+    (name) => !/^(?:discovery-registration|lock|snap|wal)$/.test(name),
+  );
 }
 
 /** Reads the whole log, as a starting member does. */

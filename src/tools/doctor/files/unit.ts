@@ -57,6 +57,25 @@ export function readUnitLaunch(unit: Unit, files: FileTree): InspectedLaunch {
   };
 }
 
+/** How a unit starts `quorate serve`. */
+export interface ServiceUnit extends Pick<InspectedLaunch, "origin" | "environment" | "findings"> {
+  readonly name: string;
+  /** The arguments after `serve`. */
+  readonly argv: readonly string[];
+}
+
+/** Returns undefined if the unit does not start a discovery service. @throws The same errors as `readUnitLaunch`. */
+export function readServiceUnit(unit: Unit): ServiceUnit | undefined {
+  const line = unit.directives.get("ExecStart")?.at(-1) ?? "";
+  if (!/(?:^|[-@:+!/])quorate\s+serve(?:\s|$)/.test(line)) return undefined;
+  const findings = [...unit.findings, ...assessCommands(unit)];
+  const environment = readEnvironment(unit, localFiles, findings);
+  const command = parseCommand(unit, line, environment);
+  const argv = command.slice(command.indexOf("serve") + 1);
+  findings.push(...assessReferences(line, argv, environment));
+  return { name: unit.name, origin: unit.paths.join(", "), argv, environment, findings };
+}
+
 /** Returns a directive's values with their specifiers expanded. @throws RefusedError for an unknown specifier. */
 export const getDirectiveValues = (unit: Unit, key: string): readonly string[] =>
   (unit.directives.get(key) ?? []).map((value) => expandSpecifiers(unit, value));

@@ -92,6 +92,7 @@ function adviseOnError(dataDir: string, code: string): string {
 const KIND_LABELS: Readonly<Record<DiskFacts["kind"], string>> = {
   absent: "does not exist yet",
   empty: "empty",
+  waiting: "no member data yet",
   other: "no member data",
   member: "member data",
   proxy: "proxy data",

@@ -91,7 +91,10 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
       ...mixture,
       ...assessTargets(records, facts),
       ...(self === undefined || mixture.length > 0 ? [] : assessSelf(self, scheme, records, facts)),
-      ...assessSize(records.length),
+      ...[...assessSize(records.length)].map((finding) => ({
+        ...finding,
+        fix: `check whether a record is missing, and ${finding.fix}`,
+      })),
     ],
   };
 }

@@ -40,6 +40,9 @@ export async function tryJoiner(
 ): Promise<ReportSection> {
   try {
     const explanation = await explainJoin(toLocalCommand(join, launch), silentLogger);
+    const role = explanation.isSurplus ? describeSurplusRole(join) : undefined;
+    if (role !== undefined)
+      return { name: "join", seen: `the cluster is full, so ${config.name} ${role}`, findings: [] };
     return {
       name: "join",
       seen: explanation.lines.slice(1).join("; "),
@@ -53,6 +56,12 @@ export async function tryJoiner(
       findings: [error("join_blocked", what, IF_IT_FAILS)],
     };
   }
+}
+
+/** Returns what the machine is meant to do while the cluster is full, or undefined if it would exit. */
+function describeSurplusRole({ settings, fallsBackToProxy }: JoinCommand): string | undefined {
+  if (settings.policy.isSpare) return "waits as a spare until a member needs replacing";
+  return fallsBackToProxy ? "runs as a proxy" : undefined;
 }
 
 function toFinding(name: string, { type, lines: [decision] }: Explanation): Finding {

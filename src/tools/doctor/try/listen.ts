@@ -12,6 +12,8 @@ import { isListeningOn, listProcesses, type Process } from "../processes.ts";
 export interface ListenResult {
   /** The member's process, if the member already runs. */
   readonly pid: number | undefined;
+  /** The process of the member's `quorate join`, which may still be waiting to start the member. */
+  readonly agentPid?: number | undefined;
   readonly findings: readonly Finding[];
 }
 
@@ -107,7 +109,7 @@ export async function tryListen(
         "stop that process, or give this member its own --data-dir",
       ),
     );
-  return { pid: own?.pid, findings };
+  return { pid: own?.pid, agentPid: processes.find(({ isAgent }) => isAgent)?.pid, findings };
 }
 
 const OWN_PORTS = "give each listen URL its own port; 0.0.0.0 already includes 127.0.0.1";
