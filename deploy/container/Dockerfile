@@ -1,7 +1,6 @@
 # One image for all quorate commands. By default it runs the discovery service. From the root of a clone:
 #   docker build -f deploy/container/Dockerfile -t quorate .
-# `npm run package` writes the same image without Docker.
-# It reads its settings from the last stage of this file.
+# `npm run package` writes the same image without Docker, and takes the image's settings from the last stage of this file.
 
 FROM node:26-bookworm-slim AS build
 WORKDIR /src

@@ -1,7 +1,8 @@
 # The highly available discovery service: HAProxy, three front ends and a store of three members. From the root of a clone:
 #   docker build -f deploy/container/Dockerfile -t quorate .
 #   DISCOVERY_PEM=/path/to/discovery.pem docker compose -f deploy/container/compose-ha.yaml up
-# `quorate docs discovery/high-availability` shows how to create discovery.pem. Any front end and any member may fail, but not the host.
+# `quorate docs discovery/high-availability` shows how to create discovery.pem.
+# The service survives the failure of any one front end or member, but everything runs on one host.
 # TLS ends at HAProxy. Traffic to the front ends and to the store is unencrypted, so keep other containers off their network.
 name: quorate-ha
 
@@ -38,7 +39,7 @@ x-front-end: &front-end
 services:
   balancer:
     image: haproxy:lts
-    # The image's own user cannot read the private key.
+    # Run as root, because the image's own user cannot read the TLS key.
     user: root
     volumes:
       - ../haproxy/discovery.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
@@ -87,7 +88,7 @@ services:
     volumes: [store2:/var/lib/quorate]
 
 networks:
-  # These addresses are the ones in HAProxy's configuration.
+  # This subnet must contain the front ends' addresses in ../haproxy/discovery.cfg.
   front:
     ipam: { config: [{ subnet: 10.0.2.0/24 }] }
   # The store has no authentication, so only the front ends share its network.

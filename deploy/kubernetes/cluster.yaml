@@ -15,7 +15,7 @@ spec:
     - { name: etcd-server, port: 2380 }
     - { name: etcd-client, port: 2379 }
 ---
-# One address for clients, which leads to the ready members.
+# A single address for clients, which forwards to the members that are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -44,7 +44,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: etcd
-  # No member is ready before a majority runs.
+  # Start all pods at once, because none of them becomes ready until a majority is running.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: etcd }
@@ -53,15 +53,15 @@ spec:
       labels: { app: etcd }
     spec:
       automountServiceAccountToken: false
-      # The variables for a service named etcd would be mistaken for settings.
+      # Kubernetes would add ETCD_… variables for the Services above, which a member would mistake for settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        # The image's user and group. By default Kubernetes would use the image's user with root's group.
+        # Name the image's group as well as its user, because Kubernetes would otherwise use root's group.
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # Otherwise every start would walk the volume and open its files to the group.
+        # Without this, Kubernetes would make every file on the volume accessible to the group at each start.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:

@@ -1,5 +1,5 @@
 # The discovery service with its registry on a volume. It has one pod, because the registry is a single file.
-# The folder ha has the highly available service.
+# For a highly available service, use the folder ha instead.
 # It serves unencrypted HTTP, so put an ingress with TLS in front of it for clients outside Kubernetes.
 apiVersion: v1
 kind: Service
@@ -28,15 +28,15 @@ spec:
       labels: { app: quorate-discovery }
     spec:
       automountServiceAccountToken: false
-      # The service's variables would be mistaken for settings.
+      # Kubernetes would add QUORATE_DISCOVERY_… variables for the Service, which quorate would mistake for settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        # The image's user and group. By default Kubernetes would use the image's user with root's group.
+        # Name the image's group as well as its user, because Kubernetes would otherwise use root's group.
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # Otherwise every start would walk the volume and open its files to the group.
+        # Without this, Kubernetes would make every file on the volume accessible to the group at each start.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       containers:

@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors: raise LimitNOFILE or reduce connections"
 
-  # These need the job "agents".
+  # These alerts need the scrape job "agents" in prometheus.yml.
   - name: quorate-agent
     rules:
       - alert: AgentDown
@@ -77,7 +77,7 @@ groups:
           summary: "open places in {{ $labels.job }}: {{ $value }}; start more machines, or see why they wait in quorate status"
 
       - alert: ClusterUnsafeToStop
-        # A smaller cluster never has a voter to spare. The delay leaves time for a replacement.
+        # Skip clusters of one or two, in which no voter can ever stop safely. The delay leaves time for a replacement.
         expr: max by (job) (quorate_agent_safe_to_stop) == 0 and max by (job) (quorate_agent_wanted_voters) >= 3
         for: 15m
         labels: { severity: ticket }
@@ -92,7 +92,7 @@ groups:
           summary: "{{ $labels.job }} has the {{ $labels.type }} alarm and rejects writes: follow the advice of quorate status"
 
       - alert: ClusterNearQuota
-        # `quorate status` warns at the same share. The delay leaves the agents time to defragment.
+        # `quorate status` warns at the same threshold. The delay leaves the agents time to defragment.
         expr: max by (job) (quorate_agent_db_size_bytes / quorate_agent_db_quota_bytes) >= 0.7
         for: 10m
         labels: { severity: ticket }
@@ -129,7 +129,7 @@ groups:
           summary: "the backups of {{ $labels.instance }} are overdue: follow the advice of quorate status"
 
       - alert: ClusterWithoutBackups
-        # Nothing is overdue on a new machine that has never had --backup-to.
+        # ClusterBackupOverdue misses this case, because nothing is overdue on a new machine that has never had --backup-to.
         expr: max by (job) (quorate_agent_backup_configured) == 0
         for: 15m
         labels: { severity: ticket }
@@ -146,7 +146,7 @@ groups:
           summary: "the discovery service on {{ $labels.instance }} is down: without another front end, no new cluster can form"
 
       - alert: DiscoveryCannotStore
-        # A failed registration gets status 403, like other rejections, so it cannot serve as the signal.
+        # Watch /health and /new, because a registration that cannot be stored gets status 403 like any other rejection.
         expr: rate(endpoint_health_requests_total{code="503"}[5m]) > 0 or rate(endpoint_new_requests_total{code="503"}[5m]) > 0
         for: 1m
         labels: { severity: page }
@@ -168,7 +168,7 @@ groups:
           summary: "{{ $labels.instance }} cannot obtain a certificate: see its log for the reason"
 
       - alert: ClustersDegraded
-        # Each front end counts all clusters.
+        # Use max instead of sum, because each front end counts all clusters.
         expr: max by (job) (quorate_clusters{health="degraded"}) > 0
         for: 15m
         labels: { severity: ticket }

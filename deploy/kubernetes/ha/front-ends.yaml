@@ -36,11 +36,11 @@ spec:
       labels: { app: quorate-discovery, etcd-client: "true" }
     spec:
       automountServiceAccountToken: false
-      # The service's variables would be mistaken for settings.
+      # Kubernetes would add QUORATE_DISCOVERY_… variables for the Service, which quorate would mistake for settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        # The image's user and group. By default Kubernetes would use the image's user with root's group.
+        # Name the image's group as well as its user, because Kubernetes would otherwise use root's group.
         runAsUser: 10001
         runAsGroup: 10001
         seccompProfile: { type: RuntimeDefault }
@@ -58,7 +58,7 @@ spec:
             - --listen-http=http://0.0.0.0:8087
             - --listen-dns=0.0.0.0:8053
             - --store=etcd
-            # With one endpoint per member, a front end leaves a silent member without waiting for Kubernetes.
+            # List each member, so that a front end can fail over by itself before Kubernetes notices a dead pod.
             - --store-endpoints=http://etcd-0.etcd:2379,http://etcd-1.etcd:2379,http://etcd-2.etcd:2379
             # All members must use this same URL.
             - --public-url=http://quorate-discovery:8087

@@ -11,11 +11,11 @@ images:
 patches:
   - target: { kind: StatefulSet, name: etcd }
     patch: |-
-      # Front ends never compact the store.
+      # The store must compact itself, because the front ends never do.
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: --auto-compaction-retention=1h
-      # Two members on one machine would fail together.
+      # Keep the members on separate machines, or one failure could cost the quorum.
       - op: add
         path: /spec/template/spec/affinity
         value:

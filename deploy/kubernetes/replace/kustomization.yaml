@@ -14,14 +14,14 @@ patches:
       spec:
         ports:
           - { name: agent, port: 2384 }
-  # The members' certificates do not have this service's name, so clients list the pods instead.
+  # Delete the clients' Service, because the members' certificates are not valid for its name. Clients list the pods instead.
   - patch: |-
       $patch: delete
       apiVersion: v1
       kind: Service
       metadata:
         name: etcd-client
-  # The first rule is the one for members, so clients cannot reach the agents.
+  # Open the agents' port only in the first rule, which is the one for members, so that clients cannot reach it.
   - target: { kind: NetworkPolicy, name: etcd }
     patch: |-
       - op: add
@@ -35,7 +35,7 @@ patches:
       spec:
         template:
           spec:
-            # The token makes the founders wait for each other.
+            # No init container is needed, because the founders wait for each other at the discovery service.
             initContainers: null
             containers:
               - name: quorate
@@ -49,20 +49,20 @@ patches:
                   - quorate
                   - node
                   - --name=$(NAME)
-                  # A pod keeps its name when it moves, but not its address.
+                  # Advertise host names, because a pod keeps its name when it moves, but not its address.
                   - --listen-peer-urls=https://0.0.0.0:2380
                   - --initial-advertise-peer-urls=https://$(NAME).$(DOMAIN):2380
                   - --listen-client-urls=https://0.0.0.0:2379
                   - --advertise-client-urls=https://$(NAME).$(DOMAIN):2379
                 env:
-                  # As a variable, it also leads commands such as `quorate status` to this pod's agent.
+                  # Set this as a variable instead of a flag, so that commands such as `quorate status` also find this pod's agent.
                   - { name: ETCD_DATA_DIR, value: /var/lib/quorate/node }
                 envFrom:
                   - secretRef: { name: etcd-discovery }
                 ports:
                   - { name: agent, containerPort: 2384 }
                   - { name: status, containerPort: 2385 }
-                # The member does not run while its pod waits for a place or takes part in a recovery, and a restart
+                # The member does not run while its pod waits for a vacancy or takes part in a recovery, and a restart
                 # would interrupt both. So only the readiness probe depends on the member, and --watchdog ends a member that hangs.
                 startupProbe:
                   httpGet: null

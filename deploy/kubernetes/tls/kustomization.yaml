@@ -39,7 +39,7 @@ patches:
                   - --initial-advertise-peer-urls=https://$(NAME).$(DOMAIN):2380
                   - --listen-client-urls=https://0.0.0.0:2379
                   - --advertise-client-urls=https://$(NAME).$(DOMAIN):2379
-                  # Probes have no certificate.
+                  # The kubelet has no client certificate, so its probes use this plain HTTP port.
                   - --listen-metrics-urls=http://0.0.0.0:2381
                   - --cert-file=/etc/quorate/etcd-server.pem
                   - --key-file=/etc/quorate/etcd-server.key
