@@ -24,6 +24,13 @@ test("classes use #private members, not TypeScript's private (except for constru
   expect(findMatchingLines(code, /^\s*private (?!constructor\()/)).toEqual([]);
 });
 
+test("no function in src is named …Of: start its name with a verb, such as get, parse or to", () => {
+  const standard = "indexOf|lastIndexOf|valueOf|oneOf|getPrototypeOf";
+  const callOrDefinition = new RegExp(String.raw`\b(?!(?:${standard})\b)[a-z]\w*Of(?:[(<]| = |\??: \()`);
+  const sources = code.filter((file) => file.startsWith("src/"));
+  expect(findMatchingLines(sources, callOrDefinition)).toEqual([]);
+});
+
 test("no test is disabled by hand: a skip must be conditional and say why, and .only must not be committed", () => {
   expect(findMatchingLines(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
 });
