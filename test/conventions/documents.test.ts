@@ -15,10 +15,11 @@ function listAnchors(markdown: string): string[] {
   );
 }
 
-/** Returns the targets of all `[text](target)` links outside code. */
+/** Returns the targets of all `[text](target)` links and `[name]: target` definitions outside code. */
 function listLinks(markdown: string): string[] {
   const prose = markdown.replaceAll(/^```[\s\S]*?^```/gm, "").replaceAll(/`[^`\n]*`/g, "");
-  return [...prose.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target);
+  const links = [...prose.matchAll(/\]\(([^)\s]+)\)/g), ...prose.matchAll(/^\[[^\]\n]+\]: (\S+)$/gm)];
+  return links.map(([, target = ""]) => target);
 }
 
 test("links between our documents lead somewhere", () => {

@@ -4,7 +4,7 @@ import type { Reservation } from "#lib/limits/reservation.ts";
 import { runScheduled } from "#lib/run-scheduled.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
-/** The part of a `Call` that waiting needs. */
+/** The part of a `ServerCall` that is needed to wait for memory. */
 interface WaitingCall {
   readonly reservation?: Reservation | undefined;
   readonly isCanceled: boolean;

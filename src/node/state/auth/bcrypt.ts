@@ -14,9 +14,9 @@ type Bcrypt = typeof import("@node-rs/bcrypt");
  */
 const addon = loadAddon();
 
-/** Go's `getBcrypt.DefaultCost`. */
+/** Go's `bcrypt.DefaultCost`. */
 export const DEFAULT_COST = 10;
-/** Go's `getBcrypt.MinCost` and `getBcrypt.MaxCost`. */
+/** Go's `bcrypt.MinCost` and `bcrypt.MaxCost`. */
 const COST_MIN = 4;
 const COST_MAX = 31;
 
