@@ -1,5 +1,5 @@
 /**
- * The program's client for etcd's v3 API: endpoint selection, retries and authentication. docs/internals/architecture.md explains
+ * The program's client for etcd's v3 API: endpoint selection, retries and authentication. docs/internals/libraries.md explains
  * why it does not use grpc-js. Source: etcd `client/v3/client.go`, `client/v3/retry_interceptor.go`.
  */
 import { setMaxListeners } from "node:events";
