@@ -70,7 +70,7 @@ export interface TokenQuery {
   readonly isNewestFirst?: boolean | undefined;
   /** The maximum number of tokens in one page. A page may have fewer even if more tokens match. */
   readonly limit: number;
-  /** The `next` of the previous step. */
+  /** Where to continue: the `next` field of the previous page. */
   readonly cursor?: string | undefined;
 }
 
