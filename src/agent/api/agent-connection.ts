@@ -5,6 +5,7 @@ import { isAbsolute } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { readBody } from "#lib/bytes/read-body.ts";
 import { getErrorMessage } from "#lib/errors.ts";
+import { shortenSocketPath } from "#lib/files/socket-file.ts";
 import { openSocket } from "#wire/client/dial.ts";
 import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
@@ -13,7 +14,6 @@ import { NoAnswerError } from "../ports/agent-api.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
 import { OTHER_PROGRAM, toCertificateFailure } from "./connection-failure.ts";
 import { CONNECT_TIMEOUT_MS, limitWait } from "./limit-wait.ts";
-import { shortenSocketPath } from "./local-socket.ts";
 import type { CallerTls } from "./port-tls.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 

@@ -16,6 +16,7 @@ import {
   toProblem,
 } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import type { Listener } from "#wire/server/listener.ts";
@@ -26,7 +27,7 @@ import type { AgentNetwork } from "../ports/network.ts";
 import { DEFAULT_AGENT_PORT } from "../rules/contact.ts";
 import { type AgentApp, createAgentApp, trustLocalCallers, trustSignedCallers } from "./agent-app.ts";
 import { AgentClient } from "./agent-client.ts";
-import { getSocketPath, type ShortPath, shortenSocketPath } from "./local-socket.ts";
+import { getSocketPath } from "./local-socket.ts";
 import { readPortRecord, toClientFiles, writePortRecord } from "./port-record.ts";
 import { findPeerFiles, openPortTls, type PortTls } from "./port-tls.ts";
 import { serveApp } from "./serve-app.ts";

@@ -6,17 +6,15 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import { dirname } from "node:path";
 import { text } from "node:stream/consumers";
 import { EnvironmentError, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
+import { connectToSocketFile, isSocketPathTooLong, shortenSocketPath } from "#lib/files/socket-file.ts";
 import { listen } from "#wire/server/listen.ts";
 import { ClusterFolder } from "./folder.ts";
 import { TIMEOUT_MS } from "./local-supervisor.ts";
-import { canConnect } from "./probe.ts";
 
 export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start", "destroy"] as const;
 
 export type ControlAction = (typeof CONTROL_ACTIONS)[number];
 
-/** The length limit for socket paths on macOS, which is the lowest of the supported systems. */
-const PATH_BYTES_MAX = 103;
 /** Longer than the cluster's own timeout, so that the user gets the cluster's more detailed error. */
 const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
 
@@ -25,12 +23,12 @@ const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
  * @throws EnvironmentError folder_in_use if another process serves the socket; folder if the path is too long.
  */
 export async function checkNotRunning(path: string): Promise<void> {
-  if (Buffer.byteLength(path) > PATH_BYTES_MAX) {
+  if (isSocketPathTooLong(path)) {
     throw new EnvironmentError("folder", `the socket path ${path} is too long`, {
       advice: "choose a shorter --data-dir or TMPDIR",
     });
   }
-  if (await canConnect({ path })) {
+  if (await isServed(path)) {
     throw new EnvironmentError("folder_in_use", `another \`quorate up\` is running in ${dirname(path)}`, {
       advice: "stop it, or choose another --data-dir",
     });
@@ -53,9 +51,13 @@ export async function serveControlSocket(
     }
   };
   const server = createServer(({ url = "" }, response) => void respond(url, response));
-  await listen(server, { address: { path }, namedBy: path });
+  const short = shortenSocketPath(path);
+  await listen(server, { address: { path: short.path }, namedBy: path }).catch((error: unknown) => {
+    short.release();
+    throw error;
+  });
   return () => {
-    server.close();
+    server.close(short.release);
     server.closeAllConnections();
   };
 }
@@ -66,10 +68,9 @@ export async function serveControlSocket(
  * @throws UsageError if there are several.
  */
 export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> {
-  if (await canConnect({ path: usual.socket })) return usual;
+  if (await isServed(usual.socket)) return usual;
   const running: ClusterFolder[] = [];
-  for (const folder of ClusterFolder.listTemporary())
-    if (await canConnect({ path: folder.socket })) running.push(folder);
+  for (const folder of ClusterFolder.listTemporary()) if (await isServed(folder.socket)) running.push(folder);
   if (running.length <= 1) return running[0] ?? usual;
   const paths = running.map(({ path }) => path).join(", ");
   throw new UsageError("several clusters are running here", { advice: `set --data-dir to one of ${paths}` });
@@ -84,9 +85,9 @@ export async function sendControlRequest(path: string, action: ControlAction, na
   let body: string;
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   try {
-    // A `unix://` URL cannot express every path.
+    const socket = await connectToSocketFile(path);
     const sent = request({
-      socketPath: path,
+      createConnection: () => socket,
       method: "POST",
       path: `/${action}/${encodeURIComponent(name)}`,
       signal,
@@ -107,4 +108,10 @@ export async function sendControlRequest(path: string, action: ControlAction, na
   }
   if (response.statusCode !== 200) throw new RefusedError("refused_order", body);
   return body;
+}
+
+async function isServed(path: string): Promise<boolean> {
+  const socket = await connectToSocketFile(path).catch(() => undefined);
+  socket?.destroy();
+  return socket !== undefined;
 }

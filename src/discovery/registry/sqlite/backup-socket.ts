@@ -13,6 +13,7 @@ import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
 import { LAST_BACKUP } from "#discovery/rules/activity.ts";
 import { getErrorMessage } from "#lib/errors.ts";
+import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { SqliteStore } from "./sqlite.ts";
 
@@ -78,12 +79,16 @@ export async function openBackupSocket(
   });
   // We hold the registry's lock, so an existing socket was left by a killed process.
   rmSync(path, { force: true });
+  let short: ShortPath | undefined;
   try {
-    await once(server.listen(path), "listening");
+    short = shortenSocketPath(path);
+    await once(server.listen(short.path), "listening");
   } catch (error) {
+    short?.release();
     logger.warn("the registry can only be backed up while the service is stopped", { path, error });
     return { close: () => Promise.resolve() };
   }
+  server.once("close", short.release);
   chmodSync(path, OWNER_ONLY);
   // A failed accept affects only that backup.
   server.on("error", (error) => logger.warn("a backup could not connect", { error }));

@@ -1,10 +1,11 @@
 /** Backs up the registry to a single file. A running service takes part through backup-socket.ts. */
 import { constants, existsSync, statSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
-import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, RefusedError, UsageError } from "#lib/errors.ts";
+import { connectToSocketFile, isSocketPathTooLong } from "#lib/files/socket-file.ts";
 import { getBackupSocketPath } from "./backup-socket.ts";
 import { checkRegistryFormat } from "./migrations.ts";
 import { PartialFile } from "./partial-file.ts";
@@ -74,14 +75,14 @@ function isSameFile(one: string, other: string): boolean {
 }
 
 /** Connects to a backup socket. Returns undefined if no service is running. */
-export function tryConnect(path: string): Promise<Socket | undefined> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(path, () => resolve(socket));
-    socket.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "ENOENT" || error.code === "ECONNREFUSED") resolve(undefined);
-      else reject(error);
-    });
-  });
+export async function tryConnect(path: string): Promise<Socket | undefined> {
+  if (isSocketPathTooLong(path)) return undefined;
+  try {
+    return await connectToSocketFile(path);
+  } catch (error) {
+    if (["ENOENT", "ECONNREFUSED"].includes(getErrorCode(error))) return undefined;
+    throw error;
+  }
 }
 
 /** @throws EnvironmentError backup_failed */
