@@ -98,14 +98,15 @@ const FLAGS = {
     ...JOIN_URL_FLAGS,
   },
   "For tests and scripts": {
-    exec: withoutVariable(
-      text(
+    exec: withoutVariable({
+      ...text(
         "run a shell command with ETCDCTL_ENDPOINTS and ETCD_DISCOVERY set, then stop the cluster and exit with " +
           "the command's code; the data is temporary without --data-dir",
         "",
         "COMMAND",
       ),
-    ),
+      isCommand: true,
+    }),
     json: withoutVariable(
       boolean(
         "print only one line of JSON when the cluster is ready; the data is temporary without --data-dir",
@@ -132,12 +133,16 @@ type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 const HELP = `quorate up: run a local cluster for development
 
 Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
+       quorate up [FLAGS] --exec -- PROGRAM [ARGUMENT...]
        quorate up --restore TIME|latest --backup-to DIR|S3URL [FLAGS] [-- MEMBER FLAGS]
        quorate up --kill|--pause|--resume|--start|--destroy NAME
 
 Starts a discovery service and a cluster on this machine. Flags after -- are passed to every member.
-To cause a failure, run the third form in another terminal, where NAME is a member's name or
+To cause a failure, run the last form in another terminal, where NAME is a member's name or
 \`leader\`.
+
+--exec takes a shell command in quotes. If -- follows it directly, the rest of the line is a program
+and its arguments instead. To pass flags to the members as well, use the form with quotes.
 
 With --signed, the cluster heals itself: press a key to destroy a machine, and watch its replacement
 join. The command that you give to --exec then gets QUORATE_JOIN_URL instead of ETCD_DISCOVERY, and

@@ -27,6 +27,8 @@ export interface Flag<T> {
   readonly parse: (text: string) => T;
   /** Joins the values of a repeated flag with commas, in every dialect. */
   readonly accumulates?: boolean;
+  /** Set if the value is a shell command. `--name -- PROGRAM ARGUMENT…` then takes all remaining arguments, each quoted. */
+  readonly isCommand?: boolean;
   /** A one-letter alias, for dialects that have them. */
   readonly short?: string;
   /** Earlier names, newest first. They are never shown, but still work as flags and as variables. */

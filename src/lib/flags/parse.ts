@@ -9,6 +9,7 @@
 import { must, unreachable } from "../assert.ts";
 import { getErrorMessage, UsageError } from "../errors.ts";
 import { hasJoinSecret } from "../hide-secrets.ts";
+import { quoteForShell } from "../quote-for-shell.ts";
 import { suggestName } from "../suggest-name.ts";
 import {
   type Flag,
@@ -102,7 +103,7 @@ export function readCommandLine(flags: FlagTable, argv: readonly string[], diale
     }
     for (const occurrence of parseFlagArgument(argument, flags, dialect)) {
       const { name, flag } = occurrence;
-      const text = occurrence.text ?? (isSwitch(flag) ? "true" : unread.shift());
+      const text = occurrence.text ?? takeValue(flag, unread);
       if (text === undefined) throw dialect.error({ type: "missingValue", ...occurrence });
       if (dialect.isSequential) parseValue(flags, name, text, dialect);
       const appends =
@@ -112,6 +113,13 @@ export function readCommandLine(flags: FlagTable, argv: readonly string[], diale
   }
   const given = new Map([...texts].map(([name, text]) => [name, parseValue(flags, name, text, dialect)]));
   return { given, args: [...args, ...unread], afterDashes, isHelp: false };
+}
+
+/** Removes a flag's value from the unread arguments, and returns it. */
+function takeValue(flag: Flag<unknown>, unread: string[]): string | undefined {
+  if (isSwitch(flag)) return "true";
+  const next = unread.shift();
+  return flag.isCommand && next === "--" ? unread.splice(0).map(quoteForShell).join(" ") : next;
 }
 
 function parseFlagArgument(argument: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
