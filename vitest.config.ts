@@ -17,7 +17,7 @@ const CLUSTERS = ["test/main.test.ts", "test/node/member/{start,wall-clock}.test
  * until it holds an election, so they run one at a time.
  */
 const ALONE = [
-  "test/system/{attacks,browser}/*.test.ts",
+  "test/system/{attacks,browser,consumers}/*.test.ts",
   "test/system/documents/{machines,server,workstation}.test.ts",
   "test/system/fresh-clone.test.ts",
 ];

@@ -86,6 +86,12 @@ const api: BuildOptions = {
   transform: { target: "node18", define: { "process.getBuiltinModule": "require" } },
 };
 
+/** The API for `require`. Jest loads modules itself, and with its default settings it cannot load an ES module. */
+const commonJsApi: BuildOptions = {
+  ...api,
+  output: { ...bundle(API).output, format: "cjs", entryFileNames: "index.cjs" },
+};
+
 /**
  * The S3 library is bundled into one file. It normally imports its credential providers on demand, and an upgrade may
  * have removed their files by then.
@@ -109,6 +115,7 @@ const declarations: BuildOptions = {
   platform: "node",
   plugins: [dts({ cwd: root, generator: "oxc", dtsOnly: true })],
   treeshake: { moduleSideEffects: false },
+  write: false,
   // The reference declares `Symbol.asyncDispose`, whatever the importing project's `lib` is.
   output: { dir: OUTPUT, postBanner: '/// <reference lib="esnext.disposable" />' },
 };
@@ -122,6 +129,7 @@ const bundles = await build([
   s3,
   certificateLibraries,
   api,
+  commonJsApi,
 ]);
 
 const chunks = bundles.flatMap(({ output }) => output.filter((file) => file.type === "chunk"));
@@ -131,5 +139,7 @@ writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
 const packages = chunks.flatMap(({ moduleIds }) => moduleIds.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
 writeFileSync(join(OUTPUT, "licenses.txt"), formatLicenses([...new Set(packages)].toSorted()));
 
-// Build the declarations last, because the setup of a clone takes dist/index.d.ts as the sign of a complete build.
-await build(declarations);
+const [types] = (await build(declarations)).output;
+// TypeScript takes the module format from the file's extension, so `require` needs its own copy. Write index.d.ts last,
+// because the setup of a clone takes it as the sign of a complete build.
+for (const file of ["index.d.cts", "index.d.ts"]) writeFileSync(join(OUTPUT, file), types.code);

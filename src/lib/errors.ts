@@ -10,7 +10,9 @@ export interface Problem {
   readonly advice?: string | undefined;
 }
 
-export interface AdviceOptions extends ErrorOptions {
+/** It does not extend `ErrorOptions`, because projects that compile for ES2021 or older lack that type. */
+export interface AdviceOptions {
+  readonly cause?: unknown;
   readonly advice?: string | undefined;
 }
 
@@ -77,9 +79,17 @@ export function isExpectedError(error: unknown): error is RefusedError | Environ
   return error instanceof RefusedError || error instanceof EnvironmentError;
 }
 
+/**
+ * Whether a caught value is an Error. `instanceof` is not enough under Jest, which gives a test its own `Error` class
+ * while Node's modules keep throwing the original one.
+ */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === "[object Error]";
+}
+
 /** Returns the message of a caught value, which need not be an Error. */
 export function getErrorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
 }
 
 /** Whether a caught value is one of quorate's errors, with this code. */
@@ -89,12 +99,12 @@ export function hasCode(error: unknown, code: ErrorCode): boolean {
 
 /** Returns the `code` of a system's or library's error, such as `ENOENT`, or "" if it has no textual code. */
 export function getErrorCode(error: unknown): string {
-  return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
+  return isError(error) && "code" in error && typeof error.code === "string" ? error.code : "";
 }
 
 /** Wraps a caught value in an Error, unless it is one. */
 export function toError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
+  return isError(error) ? error : new Error(String(error));
 }
 
 /** Returns the result of `work`, or the RefusedError that it throws. Any other error is a bug and passes through. */

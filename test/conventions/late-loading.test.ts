@@ -37,6 +37,7 @@ const AT_START = [
 const GUARDED = [
   "src/agent/member/process/spawn-member.ts",
   "src/tools/up/local-supervisor.ts",
+  "src/tools/up/private-network.ts",
   "src/lib/start-thread.ts",
 ];
 

@@ -5,7 +5,7 @@ import { open, rename, rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { EnvironmentError, getErrorMessage, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
+import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { DerivedAuthority } from "../member/derived-authority.ts";
@@ -172,7 +172,7 @@ async function replaceFile(path: string, text: string, mode: number): Promise<vo
       await file.chmod(before.mode & 0o666);
     }
     await file.writeFile(text);
-    await file.sync();
+    await syncDescriptor(file.fd);
     await rename(temporary, path);
   } finally {
     await file.close();

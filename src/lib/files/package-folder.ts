@@ -19,3 +19,5 @@ function findPackage(): string {
 }
 
 export const PACKAGE_FOLDER = findPackage();
+/** Whether this code runs from `dist`, and not from the sources. */
+export const IS_BUILT = /\.c?js(?:\?|$)/.test(import.meta.url);

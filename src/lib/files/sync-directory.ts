@@ -1,11 +1,17 @@
-import { closeSync, fsyncSync, openSync } from "node:fs";
+import { closeSync, fdatasync, fsync, fsyncSync, openSync } from "node:fs";
 import { open } from "node:fs/promises";
+import { promisify } from "node:util";
+
+/** Use this instead of `FileHandle.sync`, which throws "Method not implemented" under Yarn's Plug'n'Play. */
+export const syncDescriptor = (fd: number): Promise<void> => promisify(fsync)(fd);
+/** Replaces `FileHandle.datasync`, for the same reason. */
+export const syncDescriptorData = (fd: number): Promise<void> => promisify(fdatasync)(fd);
 
 /** Makes the creation, renaming and removal of a directory's entries durable. */
 export async function syncDirectory(directory: string): Promise<void> {
   const handle = await open(directory, "r");
   try {
-    await handle.sync();
+    await syncDescriptor(handle.fd);
   } finally {
     await handle.close();
   }

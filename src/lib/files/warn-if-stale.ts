@@ -4,12 +4,12 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { PACKAGE_FOLDER } from "./package-folder.ts";
+import { IS_BUILT, PACKAGE_FOLDER } from "./package-folder.ts";
 
 /** Emits a process warning if a source file is newer than the running build. A published package has no sources. */
 export function warnIfStale(): void {
   const sources = join(PACKAGE_FOLDER, "src");
-  if (!import.meta.url.endsWith(".js") || !existsSync(sources)) return;
+  if (!IS_BUILT || !existsSync(sources)) return;
   const builtMs = statSync(new URL(import.meta.url)).mtimeMs;
   const newer = readdirSync(sources, { recursive: true, encoding: "utf8" }).find(
     (file) =>

@@ -3,7 +3,7 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
 import { EnvironmentError, getErrorMessage } from "../errors.ts";
-import { syncDirectory } from "./sync-directory.ts";
+import { syncDescriptor, syncDescriptorData, syncDirectory } from "./sync-directory.ts";
 
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";
@@ -46,7 +46,7 @@ export async function writeFileDurably(
     try {
       await writeAll(path, file, chunks);
       const start = performance.now();
-      await wrapWriteError(path, file.sync());
+      await wrapWriteError(path, syncDescriptor(file.fd));
       onSync?.((performance.now() - start) / 1000);
     } finally {
       await file.close();
@@ -75,7 +75,7 @@ async function writeAll(
     if (unsynced < SYNC_EVERY_BYTES) continue;
     // Do not wait for the new sync, so that the disk can work on it while more data arrives.
     await syncing;
-    syncing = wrapWriteError(path, file.datasync());
+    syncing = wrapWriteError(path, syncDescriptorData(file.fd));
     // A failure is thrown by the next wait for `syncing`, and must not count as unhandled until then.
     syncing.catch(() => undefined);
     unsynced = 0;

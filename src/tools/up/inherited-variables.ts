@@ -53,6 +53,15 @@ export function hideSettings(environment: Environment): Environment {
   return Object.fromEntries(names.map((name) => [name, undefined]));
 }
 
+/** The options with which Yarn loads Plug'n'Play. It quotes a path that has spaces. */
+const PLUG_AND_PLAY = /--(?:require|experimental-loader|import) (?:"[^"]*\.pnp\.[\w.]+"|\S*\.pnp\.[\w.]+)/g;
+
+/** Returns the part of NODE_OPTIONS without which a program that Yarn has installed cannot find its dependencies. */
+export function keepPlugAndPlay(environment: Environment): Environment {
+  const options = environment["NODE_OPTIONS"]?.match(PLUG_AND_PLAY);
+  return options ? { NODE_OPTIONS: options.join(" ") } : {};
+}
+
 /**
  * Returns the environment for the cluster's own processes. They inherit no settings at all, and no variables that are
  * meant for this process alone.

@@ -1,4 +1,5 @@
 /** Owns the processes, ports and folder of one local cluster or service, and releases them together. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
@@ -8,7 +9,7 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { Child } from "./child.ts";
 import { describeLogEnd } from "./exit-reason.ts";
 import type { ClusterFolder } from "./folder.ts";
-import { dropSettings } from "./inherited-variables.ts";
+import { dropSettings, keepPlugAndPlay } from "./inherited-variables.ts";
 import { formatServiceUrl, listServiceArguments, SERVICE, type ServicePorts } from "./plan.ts";
 import type { PortClaims } from "./ports.ts";
 import { type Observe, probeService } from "./probe.ts";
@@ -143,8 +144,11 @@ export class LocalSupervisor {
 }
 
 function buildChildEnvironment(): Environment {
+  // A linked clone has its own dependencies, whatever installed the project that links it.
+  const hasDependencies = existsSync(join(PACKAGE_FOLDER, "node_modules/better-sqlite3"));
   return {
     ...dropSettings(process.env),
+    ...(hasDependencies ? {} : keepPlugAndPlay(process.env)),
     // The launcher needs a few system programs, and prefers this Node to the one on the PATH.
     PATH: [process.env["PATH"], SYSTEM_PATH].filter(Boolean).join(":"),
     QUORATE_NODE: process.execPath,

@@ -5,16 +5,14 @@
  * members' ports.
  */
 import { writeFileSync } from "node:fs";
-import type { Socket } from "node:net";
 import { resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { IS_BUILT, PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import type { Plan } from "./plan.ts";
 import { type Reaper, SYSTEM_PATH } from "./reaper.ts";
 
-/** The file is .ts in the sources and .js in the build. */
-const RELAY = fileURLToPath(import.meta.url.replace(/[^/]+(\.\w+)(\?.*)?$/, "relay$1"));
+const RELAY = resolve(PACKAGE_FOLDER, IS_BUILT ? "dist/relay.js" : "src/tools/up/relay.ts");
 /** `use-vc` selects TCP, which the relays forward. */
 const RESOLV_CONF = "nameserver 127.0.0.1\noptions use-vc\n";
 const ENVIRONMENT = { PATH: `${process.env["PATH"] ?? ""}:${SYSTEM_PATH}:/usr/sbin:/sbin` };
@@ -75,7 +73,10 @@ function startRelay(
   });
   return new Promise((ready, failed) => {
     child.stdout?.once("data", () => {
-      for (const each of [child, child.stdout as Socket, child.stderr as Socket]) each.unref();
+      // Neither the relay nor its pipes may keep this process alive.
+      child.unref();
+      child.stdout?.destroy();
+      child.stderr?.destroy();
       ready(child.pid ?? 0);
     });
     child.once("close", () => {

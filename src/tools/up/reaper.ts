@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, type IOType, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import type { Socket } from "node:net";
+import type { Writable } from "node:stream";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 
@@ -36,7 +36,7 @@ export const SYSTEM_PATH = "/usr/bin:/bin";
 
 export class Reaper {
   readonly #shell: ChildProcess;
-  readonly #pipe: Socket;
+  readonly #pipe: Writable & { unref?: () => void };
   readonly #exited: Promise<unknown>;
   /** Flags may hold relative paths, and the caller may change its directory before a restart. */
   readonly #cwd = process.cwd();
@@ -56,7 +56,9 @@ export class Reaper {
       });
     }
     this.#shell.unref();
-    this.#pipe = (this.#shell.stdin as Socket).on("error", () => {}).unref();
+    this.#pipe = (this.#shell.stdin as Writable).on("error", () => {});
+    // Under Bun, the pipe has no `unref`, and does not keep the process alive anyway.
+    this.#pipe.unref?.();
   }
 
   /** Starts a process in its own process group. It does not get Ctrl-C, and signals to the group reach its children. */

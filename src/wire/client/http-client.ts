@@ -11,6 +11,7 @@ import {
   formatProblem,
   getErrorCode,
   getErrorMessage,
+  isError,
   type Problem,
   toProblem,
 } from "#lib/errors.ts";
@@ -356,10 +357,11 @@ function isProxyFailure(error: unknown): boolean {
 /** Describes a network failure for the user. The advice assumes that the server is a discovery service. */
 export function explainNetworkFailure(error: unknown): Problem {
   // A name with several addresses fails once for each.
-  const found: unknown = error instanceof AggregateError ? error.errors.at(-1) : error;
-  const code = found instanceof Error && "code" in found ? found.code : undefined;
-  if (typeof code !== "string") return toProblem(found);
+  const found: unknown =
+    isError(error) && error.name === "AggregateError" ? (error as AggregateError).errors.at(-1) : error;
+  const code = getErrorCode(found);
+  if (code === "") return toProblem(found);
   // Node also uses this code, without a system call, for a connection that closed early.
-  if (code === "ECONNRESET" && !(found instanceof Error && "syscall" in found)) return CLOSED;
+  if (code === "ECONNRESET" && !(isError(found) && "syscall" in found)) return CLOSED;
   return getProblemsByCode()[code] ?? toProblem(found);
 }

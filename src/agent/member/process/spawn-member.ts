@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { findProgram, requireProgram } from "#lib/files/find-program.ts";
-import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
+import { IS_BUILT, PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import type { MemberLaunch } from "../etcd-command.ts";
 
-const MAIN = join(PACKAGE_FOLDER, import.meta.url.endsWith(".js") ? "dist/main.js" : "src/main.ts");
+const MAIN = join(PACKAGE_FOLDER, IS_BUILT ? "dist/main.js" : "src/main.ts");
 /** The command that `bin/quorate` runs for a node. */
 const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
 

@@ -2,7 +2,7 @@
 
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
+import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
@@ -94,7 +94,7 @@ async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileH
     }
     if (size % SECTOR !== HASH_BYTES)
       throw new CtlError(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);
-    await file.sync();
+    await syncDescriptor(file.fd);
     return storageVersion;
   } finally {
     line.end();
