@@ -11,6 +11,7 @@ import { formatJoinUrl, isJoinUrl, toPageUrl } from "#client/signed/join-url.ts"
 import type { ReportContent } from "#client/signed/next-report.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
+import { hasOldJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { classifyReach } from "#tools/doctor/hosts.ts";
@@ -92,7 +93,10 @@ async function keepToken(values: AdoptValues, server: string | undefined): Promi
 }
 
 async function createJoinUrl(values: AdoptValues, server: string | undefined): Promise<void> {
-  const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find((url) => url !== undefined && isJoinUrl(url));
+  // Ignore a join URL of quorate 0.3 in the environment, because this command is the way to replace it.
+  const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find(
+    (url) => url !== undefined && isJoinUrl(url) && !hasOldJoinSecret(url),
+  );
   if (oldUrl === undefined) return adoptEndpoints(values, server ?? values.server);
   // Do not send the access key to the old token's service. It is meant for the new token's service, which may be a
   // different one.
@@ -126,7 +130,7 @@ async function adoptEndpoints(values: AdoptValues, server: string, oldKey?: Toke
   printJoinUrl(
     joinUrl,
     report,
-    `${AFTER_ADOPTION} If they have a join URL already, keep it in QUORATE_PREVIOUS_JOIN_URL.`,
+    `${AFTER_ADOPTION} If they have a quorate:// join URL already, keep it in QUORATE_PREVIOUS_JOIN_URL.`,
   );
 }
 
