@@ -1,6 +1,7 @@
 /** `quorate registry copy` and `quorate registry backup` between SQLite and a real etcd. */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import Database from "better-sqlite3";
 import { expect, type TestContext, test } from "vitest";
 import {
   type CopiedToken,
@@ -13,6 +14,7 @@ import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
 import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
+import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { getTokenDomain } from "#test/discovery/support/token-label.ts";
 import { etcd35, findProgram, previousNode, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
@@ -82,7 +84,21 @@ test("a registry copy carries labels, key names, owner keys, idempotency keys an
   );
 });
 
-test("a token of the previous release keeps its DNS name in both stores, and a new token has only its hash", async (context) => {
+/** Writes a registry in the format of version 0.2, which has one complete token. */
+function writeOldRegistry(folder: string, token: string): void {
+  mkdirSync(folder, { mode: 0o700 });
+  const path = join(folder, "registry.db");
+  const db = new Database(path);
+  migrate(db, path, readMigrations().slice(0, 8));
+  db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, sealed_index)
+             VALUES (2, '${token}', 'minted', 1, ${Date.now()}, 3);
+           UPDATE registry SET last_index = 3;
+           INSERT INTO members (created_index, cluster, member_id, value, name, peer_urls, registered_at, client, answered)
+             VALUES (3, 2, 'a', 'a=http://10.0.0.1:2380', 'a', '["http://10.0.0.1:2380"]', ${Date.now()}, '', 1)`);
+  db.close();
+}
+
+test("a token of version 0.2 keeps its DNS name in both stores, and later tokens have only their hash", async (context) => {
   const [lab, [[, previous], dig]] = openLab(
     context,
     requireBoth(requireBoth(etcd35, previousNode), findProgram("dig")),
@@ -96,9 +112,10 @@ test("a token of the previous release keeps its DNS name in both stores, and a n
       (await lab.ok(dig, ["+short", "@127.0.0.1", "-p", port, `_etcd-server._tcp.${domain}`, "SRV"])) !== ""
     );
   };
+  const old = "5e".repeat(16);
+  writeOldRegistry(join(lab.dir, "registry"), old);
   let service = await Quorate.start(lab, { binary: previous.etcd, dns: `127.0.0.1:${await getFreePort()}` });
-  const old = await create();
-  const created = [] as string[];
+  const created = [await create()];
   for (const [from, to, flags] of [
     [undefined, "registry", []],
     ["registry", store, ["--store=etcd", `--store-endpoints=${store}`, "--store-prefix=/names/"]],

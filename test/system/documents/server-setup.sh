@@ -27,6 +27,12 @@ start_member() {
 # registered URL: prints the names of a token's members.
 registered() { curl -sS $1 | grep -o 'infra[0-9]=' | tr -d = | sort | xargs; }
 
+# resolve DOMAIN: prints the addresses behind a token's SRV records, from the discovery service's DNS.
+resolve() {
+  local dig='from_host bin/dig +short -p 8053 @127.0.0.1'
+  for host in $($dig _etcd-server._tcp.$1 SRV | cut -d ' ' -f 4); do $dig $host; done | sort | xargs
+}
+
 # running UNIT: prints the installation that the unit's process was started from.
 running() { tr '\0' '\n' < /proc/$(systemctl show --value --property MainPID $1)/cmdline | sed -n '1s,/node_modules/.*,,p'; }
 
