@@ -40,10 +40,11 @@ test("HAProxy balances over all members in turn, and skips one that is down", as
   const listRespondingMembers = async (): Promise<ReadonlySet<number>> => {
     const ids = new Set<number>();
     for (let i = 0; i < 3; i++) {
-      const [status] = JSON.parse(await runEtcdctl("endpoint", "status", "-w", "json")) as {
-        Status: { header: { member_id: number } };
-      }[];
-      ids.add(status?.Status.header.member_id ?? 0);
+      // Use `get`, because `endpoint status` opens two connections, and so can reach the same one of two members each time.
+      const { header } = JSON.parse(await runEtcdctl("get", "greeting", "-w", "json")) as {
+        header: { member_id: number };
+      };
+      ids.add(header.member_id);
     }
     return ids;
   };
