@@ -46,3 +46,20 @@ it.for(["2026-01-31T08:00:00Z", "2026-01-31 00:30+01:00", "2028-02-29T23:59:59.5
     expect(stderr).toContain("is a relative path");
   },
 );
+
+it.for([
+  [60, true],
+  [-60, false],
+] as const)(
+  "a time that is %i minutes from now is reported as in the future: %s",
+  async ([minutes, isReported]) => {
+    const time = new Date(Date.now() + minutes * 60_000).toISOString();
+    const { stderr } = await runHere([
+      "restore",
+      `--discovery=${WORDS["JOIN_URL"]}`,
+      `--time=${time}`,
+      "--backup-from=backups",
+    ]);
+    expect(stderr.includes(`--time ${time} is in the future`)).toBe(isReported);
+  },
+);
