@@ -4,6 +4,7 @@ import type { AgentNetwork } from "../ports/network.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
 import { type ClusterStatusView, findMembership } from "../rules/status/cluster-status-view.ts";
+import { REPAIR_BACKUPS } from "../rules/status/status-finding.ts";
 import type { CollectedBackups } from "./collect-backups.ts";
 
 const SLOW_MS = 30_000;
@@ -44,7 +45,7 @@ export async function backUpNow(
   const problems = failures.map(({ problem }) => problem);
   if (byName.size === 0)
     throw new EnvironmentError("backup_failed", `no member has taken a backup: ${problems.join("; ")}`, {
-      advice: failures[0]?.advice ?? "repair that, and run the command again",
+      advice: failures[0]?.advice ?? REPAIR_BACKUPS,
     });
   const idle = members.filter((machine) => machine.takesBackups && !able.includes(machine));
   const warnings = [

@@ -428,7 +428,7 @@ describe("the status of a machine in a cluster that has a quorum", () => {
       "backup-failed",
       { faults: [{ problem: "it broke", kind: "backup" }] },
       "follower healthy",
-      /it broke; see the log/,
+      /it broke; .*quorate backup --now.*restart `quorate join`/,
     ],
     ["port-closed", { faults: [{ ...fault, kind: "port" }] }, "follower healthy", /it broke/],
     ["certificate-expired", withCertificate(0, NOW - 1), "follower healthy", /peer.pem.*renew/],

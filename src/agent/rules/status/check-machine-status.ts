@@ -15,6 +15,7 @@ import { type ClusterStatusView, findMembership, hasInvalidCertificate } from ".
 import {
   CHECK_LEARNER,
   createFinding,
+  REPAIR_BACKUPS,
   SEE_LOG,
   type StatusCode,
   type StatusFinding,
@@ -41,7 +42,7 @@ export function checkMachineStatus(
     checkCertificate(machine),
     checkStart(machine) ?? checkData(machine, view) ?? checkMember(machine, view),
     ...checkLostWrites(machine, view),
-    ...machine.faults.map(({ kind, problem, advice = SEE_LOG }) =>
+    ...machine.faults.map(({ kind, problem, advice = kind === "backup" ? REPAIR_BACKUPS : SEE_LOG }) =>
       createFinding(FAULTS[kind].code, `${machine.name} ${FAULTS[kind].text}: ${problem}`, advice),
     ),
     checkQuota(machine),

@@ -60,6 +60,8 @@ export const BOTH_JOIN_URLS =
 export const CHECK_LEARNER =
   "check that the firewall lets the voters reach the learner's peer port, and read the learner's log";
 export const SEE_LOG = "see the log of `quorate join` on that machine";
+export const REPAIR_BACKUPS =
+  "repair that, and run `quorate backup --now`; if you change the destination or its AWS_ variables, restart `quorate join` first";
 
 export function createFinding(code: StatusCode, problem: string, advice: string): StatusFinding {
   return { code, severity: SEVERITIES[code], problem, advice };
