@@ -196,7 +196,9 @@ function toRegistryPair(kv: KeyValue | Encoded): RegistryPair {
 }
 
 function readTls(config: DiscoveryV3Config): GrpcClientOptions["tls"] {
-  const [ca, key, cert] = [config.caFile, config.keyFile, config.certFile].map(readPem);
+  const ca = readPem(config.caFile);
+  const key = readPem(config.keyFile);
+  const cert = readPem(config.certFile);
   const secureContext = createSecureContext({ ...chooseTrust(ca), key, cert });
   return {
     options: ({ socketPath }) => ({

@@ -7,9 +7,9 @@ export interface NodeFlag<T> extends Flag<T> {
    * - `noEffect`: the value is checked, and the node warns that it changes nothing.
    * - `defaultOnly`: only the default is accepted.
    * - `obsolete`: a flag from before etcd 3.4, ignored with a warning, as in etcd.
-   * - `extensionFlag`: a flag that etcd does not have.
+   * - `extension`: a flag that etcd does not have.
    */
-  readonly support?: "noEffect" | "refused" | "obsolete" | "extension";
+  readonly support?: "noEffect" | "defaultOnly" | "obsolete" | "extension";
   /** The reason for `support`, or another difference from etcd. */
   readonly note?: string;
   /** The flag that replaces this one since etcd 3.6. */
@@ -25,7 +25,7 @@ export function noEffect<T>(flag: Flag<T>, note: string): NodeFlag<T> {
 }
 
 export function defaultOnly<T>(flag: Flag<T>, note: string): NodeFlag<T> {
-  return { ...flag, support: "refused", note };
+  return { ...flag, support: "defaultOnly", note };
 }
 
 export function extensionFlag<T>(flag: Flag<T>): NodeFlag<T> {

@@ -34,7 +34,7 @@ export function buildNodeHelpGroups(): FlagGroups {
       const isIdle = flag.support === "noEffect" || flag.support === "obsolete";
       const isOld =
         flag.successor !== undefined ||
-        flag.support === "refused" ||
+        flag.support === "defaultOnly" ||
         flag.note?.startsWith("deprecated") === true;
       const section = TO_START.has(name) ? FIRST : title;
       const group = isIdle ? idle : (groups[section] ?? {});
@@ -48,5 +48,5 @@ export function buildNodeHelpGroups(): FlagGroups {
 function formatHelp({ help, support, note }: NodeFlag<unknown>): string {
   if (note === undefined) return help;
   if (support === "noEffect") return `${help}. No effect: ${note}`;
-  return support === "refused" ? `${help}. Not supported: ${note}` : `${help}; ${note}`;
+  return support === "defaultOnly" ? `${help}. Not supported: ${note}` : `${help}; ${note}`;
 }

@@ -179,7 +179,7 @@ function reportUnsupported(given: GivenFlags, early: Logger): void {
       case "noEffect":
         early.warn(`--${name} has no effect: ${flag.note}`, { code: FLAG_WARNINGS.noEffect });
         break;
-      case "refused":
+      case "defaultOnly":
         throw new RefusedError("not_supported", `--${name} is not supported: ${flag.note}`);
       case "obsolete":
         early.warn("flag is no longer supported - ignoring", { "flag-name": name });

@@ -48,7 +48,7 @@ async function runQueues(): Promise<void> {
   }
 }
 
-/** Checks and hashes passwords. Promises may reject with ApiError `tooManyRequests`, `stoppedError` or `noBcrypt`. */
+/** Checks and hashes passwords. Promises may reject with ApiError `tooManyRequests`, `stopped` or `noBcrypt`. */
 export class Passwords {
   readonly #cost: number;
   readonly #key = randomBytes(32);

@@ -14,20 +14,20 @@ import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { DiskFacts } from "./ask/disk.ts";
-import { queryDns } from "./ask/dns.ts";
-import { queryHealth } from "./ask/health.ts";
-import { type PeerAddress, type PeerFacts, queryPeer } from "./ask/peers.ts";
+import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
+import { assessRunningCluster } from "./assess/health.ts";
+import { assessListing, type TokenListing } from "./assess/listing.ts";
+import { assessPeers } from "./assess/peers.ts";
+import { assessMajority, assessSignedToken, type SignedFacts } from "./assess/signed-token.ts";
+import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./assess/token.ts";
+import type { DiskFacts } from "./collect/disk.ts";
+import { queryDns } from "./collect/dns.ts";
+import { queryHealth } from "./collect/health.ts";
+import { type PeerAddress, type PeerFacts, queryPeer } from "./collect/peers.ts";
+import { tryJoin } from "./dry-run/bootstrap.ts";
 import { adviseMovingData, error, type Finding, type ReportSection, unchecked } from "./finding.ts";
 import type { FindingCode } from "./finding-code.ts";
 import { type AdvertisedMember, getUrlHost, parseListedMembers } from "./hosts.ts";
-import { assessDns, type DnsFacts, getSrvRecords } from "./judge/dns.ts";
-import { assessRunningCluster } from "./judge/health.ts";
-import { assessListing, type TokenListing } from "./judge/listing.ts";
-import { assessPeers } from "./judge/peers.ts";
-import { assessMajority, assessSignedToken, type SignedFacts } from "./judge/signed-token.ts";
-import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./judge/token.ts";
-import { tryJoin } from "./try/bootstrap.ts";
 
 export interface DiagnoseOptions {
   /**

@@ -1,11 +1,11 @@
 /** Examines a cluster from its join URL. The service, the clients and the peers each have their own certificates. */
 import { openMemberAccess } from "#agent/operator/member-access.ts";
-import { queryAgents } from "./ask/agents.ts";
-import { queryToken } from "./ask/token.ts";
+import { addAgentSection } from "./assess/agents.ts";
+import { queryAgents } from "./collect/agents.ts";
+import { queryToken } from "./collect/token.ts";
 import { type DiagnoseOptions, diagnosePeers, diagnoseToken } from "./diagnose-cluster.ts";
+import { trySecret } from "./dry-run/secret.ts";
 import type { ReportSection } from "./finding.ts";
-import { addAgentSection } from "./judge/agents.ts";
-import { trySecret } from "./try/secret.ts";
 
 const NO_USER = { user: "", password: "", insecureTransport: false, insecureSkipTlsVerify: false };
 

@@ -13,10 +13,15 @@ import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { queryAgents } from "./ask/agents.ts";
-import { type DiskFacts, inspectDisk } from "./ask/disk.ts";
-import { queryTokenV3 } from "./ask/token.ts";
-import { queryTokenAsMember } from "./ask/token-as-member.ts";
+import { addAgentSection } from "./assess/agents.ts";
+import { assessDisk } from "./assess/disk.ts";
+import { assessFlags } from "./assess/flags.ts";
+import { assessAgreement, assessNetwork, assessOldData, assessProxy } from "./assess/founders.ts";
+import type { ExaminedMember } from "./assess/token.ts";
+import { queryAgents } from "./collect/agents.ts";
+import { type DiskFacts, inspectDisk } from "./collect/disk.ts";
+import { queryTokenV3 } from "./collect/token.ts";
+import { queryTokenAsMember } from "./collect/token-as-member.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -25,24 +30,19 @@ import {
   type FoundingPeers,
   listPeerAddresses,
 } from "./diagnose-cluster.ts";
+import { tryAccount } from "./dry-run/account.ts";
+import { tryAdvertised } from "./dry-run/advertised.ts";
+import { tryFirstStart } from "./dry-run/bootstrap.ts";
+import { tryDatabase } from "./dry-run/database.ts";
+import { tryDefaults } from "./dry-run/defaults.ts";
+import { tryFiles, withLocalPaths } from "./dry-run/files.ts";
+import { tryJoiner } from "./dry-run/joiner.ts";
+import { type MemberState, tryListen } from "./dry-run/listen.ts";
+import { tryWildcard } from "./dry-run/wildcard.ts";
 import { type InspectedLaunch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { type ReportSection, unchecked, warning } from "./finding.ts";
 import { isLoopback, parseListedMembers } from "./hosts.ts";
-import { addAgentSection } from "./judge/agents.ts";
-import { assessDisk } from "./judge/disk.ts";
-import { assessFlags } from "./judge/flags.ts";
-import { assessAgreement, assessNetwork, assessOldData, assessProxy } from "./judge/founders.ts";
-import type { ExaminedMember } from "./judge/token.ts";
 import type { InspectedSettings } from "./read-node.ts";
-import { tryAccount } from "./try/account.ts";
-import { tryAdvertised } from "./try/advertised.ts";
-import { tryFirstStart } from "./try/bootstrap.ts";
-import { tryDatabase } from "./try/database.ts";
-import { tryDefaults } from "./try/defaults.ts";
-import { tryFiles, withLocalPaths } from "./try/files.ts";
-import { tryJoiner } from "./try/joiner.ts";
-import { type MemberState, tryListen } from "./try/listen.ts";
-import { tryWildcard } from "./try/wildcard.ts";
 
 const RUN_THERE =
   "run doctor where the member runs, or run `quorate doctor CLIENT_URL` after the member has started";

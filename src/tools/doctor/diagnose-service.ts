@@ -5,11 +5,11 @@ import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
-import type { EndpointFacts } from "./ask/health.ts";
-import { isService, probeFromOutside } from "./ask/outside.ts";
+import { assessServiceFromOutside } from "./assess/outside.ts";
+import type { EndpointFacts } from "./collect/health.ts";
+import { isService, probeFromOutside } from "./collect/outside.ts";
 import { diagnoseZone } from "./diagnose-zone.ts";
 import type { ReportSection } from "./finding.ts";
-import { assessServiceFromOutside } from "./judge/outside.ts";
 
 /** The discovery service that the package runs on this machine. */
 export interface LocalService {

@@ -1,8 +1,8 @@
 /** Examines the delegation of one zone. The service's console shows the same findings. */
 import type { ServedZone } from "#wire/discovery/about.ts";
-import { queryDelegation } from "./ask/delegation.ts";
+import { assessDelegation } from "./assess/delegation.ts";
+import { queryDelegation } from "./collect/delegation.ts";
 import type { ReportSection } from "./finding.ts";
-import { assessDelegation } from "./judge/delegation.ts";
 
 export async function diagnoseZone(
   zone: ServedZone,

@@ -5,10 +5,12 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
-import { inspectDisk } from "./ask/disk.ts";
-import { queryHealth } from "./ask/health.ts";
-import { queryToken } from "./ask/token.ts";
+import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
+import { assessRunningCluster } from "./assess/health.ts";
 import { chooseTls } from "./choose-tls.ts";
+import { inspectDisk } from "./collect/disk.ts";
+import { queryHealth } from "./collect/health.ts";
+import { queryToken } from "./collect/token.ts";
 import {
   type DiagnoseOptions,
   diagnoseDns,
@@ -24,12 +26,10 @@ import {
   isServiceEndpoint,
   type LocalService,
 } from "./diagnose-service.ts";
+import { tryDatabase } from "./dry-run/database.ts";
 import { error, type ReportSection, sortFindings, unchecked } from "./finding.ts";
-import { assessDisk, assessNamedDirectory } from "./judge/disk.ts";
-import { assessRunningCluster } from "./judge/health.ts";
 import { listProcesses } from "./processes.ts";
 import type { Subject } from "./subject.ts";
-import { tryDatabase } from "./try/database.ts";
 
 /** etcd's default. */
 const ELECTION_MS = 1000;

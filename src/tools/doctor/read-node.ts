@@ -16,14 +16,14 @@ import { toVariableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
+import { assessRelease } from "./assess/release.ts";
+import { usesDiscovery } from "./dry-run/bootstrap.ts";
 import { type InspectedLaunch, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { dropUnknownValues } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
-import { assessRelease } from "./judge/release.ts";
 import { createWarningLogger, requireExpectedError, toWarningFinding } from "./node-messages.ts";
 import { readWrapper } from "./read-wrapper.ts";
-import { usesDiscovery } from "./try/bootstrap.ts";
 
 export interface InspectedSettings {
   readonly launch: InspectedLaunch;

@@ -153,11 +153,10 @@ export class MemberConnection {
     )
       return response;
     this.close();
-    const [seen, meant] = [header, identity].map(
-      ({ memberId, clusterId }) => `member ${formatId(memberId)} of cluster ${formatId(clusterId)}`,
-    );
+    const describe = ({ memberId, clusterId }: typeof identity): string =>
+      `member ${formatId(memberId)} of cluster ${formatId(clusterId)}`;
     throw new WrongMemberError(
-      `it answers as ${seen}, not as ${meant}; each member must advertise its own client URL`,
+      `it answers as ${describe(header)}, not as ${describe(identity)}; each member must advertise its own client URL`,
     );
   }
 

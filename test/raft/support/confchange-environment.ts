@@ -6,7 +6,7 @@ import { type Directive, type Environment, getArgValue } from "./datadriven.ts";
 import { parseChanges } from "./script-text.ts";
 
 /**
- * Runs changes on a configuration that starts empty: `applySimpleChange`, `enter-joint [autoleave=true]` and `leave-joint`, with
+ * Runs changes on a configuration that starts empty: `simple`, `enter-joint [autoleave=true]` and `leave-joint`, with
  * the changes as input. The log's last index counts the commands, so that a member's `next` shows when it was added.
  */
 export const confchangeEnvironment: Environment = {

@@ -2,7 +2,7 @@ import { jointCommitted, jointVote, majorityCommitted, majorityVote, type VoteRe
 import type { Directive, Environment } from "./datadriven.ts";
 
 /**
- * Runs the quorum commands `runCommitted` and `runVote`. `cfg` lists the voters, and `cfgj` the other half of a joint
+ * Runs the quorum commands `committed` and `vote`. `cfg` lists the voters, and `cfgj` the other half of a joint
  * configuration (`zero` for an empty half). `idx` and `votes` have one value per voter, in the order in which the
  * voters are first named, with `_` for a voter that has not responded.
  */

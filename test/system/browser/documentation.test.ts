@@ -18,7 +18,8 @@ afterAll(async () => {
 
 /** Runs in the page, and follows every reference to the same server. */
 const CRAWL = `(async () => {
-  const [pages, problems] = [new Map(), []];
+  const pages = new Map();
+  const problems = [];
   const targets = new Set([location.href]);
   for (const target of targets) {
     const { pathname, hash } = new URL(target);

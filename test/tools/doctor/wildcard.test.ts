@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { tryWildcard } from "#tools/doctor/try/wildcard.ts";
+import { tryWildcard } from "#tools/doctor/dry-run/wildcard.ts";
 
 test.skipIf(!HAS_OPENSSL).for([
   ["DNS:*.a.test", "local", "--peer-client-cert-auth", ["error"]],

@@ -29,7 +29,7 @@ export class Destroyer {
   /**
    * Replaces a machine, and resolves to its name once the replacement is a voter. The replacement has the same name and
    * ports, so that clients keep their endpoints.
-   * @param given A machine's name, or `findLeader`.
+   * @param given A machine's name, or `leader`.
    * @throws RefusedError if nothing was destroyed; EnvironmentError cannot_form, folder, timeout.
    */
   async destroy(given: string, note?: Note): Promise<string> {

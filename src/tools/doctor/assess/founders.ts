@@ -1,0 +1,117 @@
+/** Compares a member's `--initial-cluster` with its data, its network, and the settings of the other members. */
+
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
+import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
+import type { DiskFacts } from "../collect/disk.ts";
+import { computeListedClusterId, usesDiscovery } from "../dry-run/bootstrap.ts";
+import type { InspectedLaunch, LaunchSite } from "../files/launch.ts";
+import { adviseMovingData, error, type Finding, unchecked } from "../finding.ts";
+import { classifyReach, getUrlHost, parseListedMembers } from "../hosts.ts";
+
+/**
+ * Reports data from a single-member cluster if the settings describe a larger cluster. The usual cause is a package
+ * that started etcd before it was configured.
+ */
+export function* assessOldData(
+  config: NodeConfig,
+  { dataDir, members }: DiskFacts,
+  peerCount: number,
+): Generator<Finding> {
+  const listed = parseListedMembers(config.initialCluster);
+  if (
+    members?.added === 1 &&
+    (listed.length > 1 || (config.discoverySrv !== "" && peerCount > config.advertisePeerUrls.length))
+  ) {
+    const flag = listed.length > 1 ? "--initial-cluster" : "--discovery-srv";
+    yield error(
+      "data_dir_old",
+      `${dataDir} belongs to an earlier single-member cluster, so the member ignores ${flag}`,
+      adviseMovingData(dataDir),
+    );
+  }
+}
+
+/** Checks the peer URLs of a member in a container or on another machine, where doctor cannot try them. */
+export function* assessNetwork(config: NodeConfig, { network, hosts }: LaunchSite): Generator<Finding> {
+  const listed = parseListedMembers(config.initialCluster);
+  if (network === "local" || (listed.length < 2 && !usesDiscovery(config))) return;
+  const urls = [...config.advertisePeerUrls, ...listed.flatMap((each) => each.urls)];
+  // If only some URLs are unreachable, `assessReach` reports them.
+  if (urls.every((url) => classifyReach(url) !== "network"))
+    yield error(
+      "address_unreachable",
+      `${config.name} advertises ${config.advertisePeerUrls.join(", ")}, which other containers and machines cannot reach`,
+      "set --initial-advertise-peer-urls to a name or address that the other members can reach",
+    );
+  for (const host of new Set(urls.map(getUrlHost))) {
+    if (hosts !== undefined && !/[.:]|^localhost$/.test(host) && !hosts.has(host.toLowerCase()))
+      yield error(
+        "peer_nameless",
+        `the host ${host} is not a service, container name or alias in this file`,
+        `use one of ${[...hosts.keys()].join(", ")}`,
+      );
+  }
+}
+
+/**
+ * Reports settings that conflict with those of other members of the same cluster.
+ * @param earlier The members before this one in the report, so that each conflict is reported once.
+ */
+export function* assessAgreement(config: NodeConfig, earlier: readonly NodeConfig[]): Generator<Finding> {
+  const listUrls = ({ initialCluster }: NodeConfig): readonly string[] =>
+    parseListedMembers(initialCluster).flatMap(({ urls }) => urls);
+  const getToken = ({ discovery, discoveryV3 }: NodeConfig): string => discoveryV3?.token ?? discovery;
+  const related = earlier.filter((other) =>
+    getToken(config) === ""
+      ? listUrls(config).length + listUrls(other).length > 2 &&
+        listUrls(other).some((url) => listUrls(config).includes(url))
+      : getToken(other) === getToken(config),
+  );
+  if (related.some(({ name }) => name === config.name))
+    yield error("duplicate_name", `two members are named ${config.name}`, "give each member its own --name");
+  const first = related.find(({ initialClusterState }) => initialClusterState === "new");
+  if (
+    first === undefined ||
+    config.initialClusterState !== "new" ||
+    computeListedClusterId(first) === computeListedClusterId(config)
+  )
+    return;
+  const flag =
+    first.initialClusterToken === config.initialClusterToken
+      ? "--initial-cluster"
+      : "--initial-cluster-token";
+  yield error(
+    "clusters_differ",
+    `${config.name} and ${first.name} differ in ${flag}, so they reject each other ("cluster ID mismatch")`,
+    `use the same ${flag} for all members`,
+  );
+}
+
+/**
+ * Reports a proxy that doctor's checks would miss. etcd sends peer traffic through the proxy in its environment, while
+ * doctor and quorate connect directly.
+ */
+export function* assessProxy(
+  config: NodeConfig,
+  { program, environment }: InspectedLaunch,
+): Generator<Finding> {
+  const others = parseListedMembers(config.initialCluster)
+    .filter(({ name }) => name !== config.name)
+    .flatMap(({ urls }) => urls);
+  const hosts = others
+    .map(parseUrl)
+    .filter(
+      ({ scheme, host, port }) =>
+        scheme.startsWith("http") &&
+        chooseProxyLikeGo(host, port, environment, scheme === "https" ? "HTTPS_PROXY" : "HTTP_PROXY") !==
+          undefined,
+    )
+    .map(({ host }) => host);
+  if (program !== "quorate" && hosts.length > 0)
+    yield unchecked(
+      "peers_through_proxy",
+      "etcd would reach its peers through the HTTP proxy in its environment, but doctor connects directly",
+      `set NO_PROXY=${[...new Set(hosts)].join(",")} for the member`,
+    );
+}

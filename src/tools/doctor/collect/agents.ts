@@ -1,0 +1,36 @@
+/** Queries the agents of a cluster with a join URL, as `quorate status` does. */
+import type { AgentNetwork } from "#agent/ports/network.ts";
+import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
+import type { VerifiedState } from "#client/signed/verify-state.ts";
+import type { AgentFacts } from "../assess/agents.ts";
+import { requireExpectedError } from "../node-messages.ts";
+
+interface AgentRoutes {
+  readonly network: AgentNetwork;
+  /** More agents to query besides those that the token lists, such as the agent on this machine. */
+  readonly addresses: readonly string[];
+}
+
+/**
+ * Finds the cluster's machines and queries their agents.
+ * @param state Undefined if the token could not be read. The token's own section reports that.
+ */
+export async function queryAgents(
+  open: () => Promise<AgentRoutes>,
+  state: VerifiedState | undefined,
+): Promise<AgentFacts> {
+  const hints =
+    state === undefined ? { contacts: [] } : await readHints({ read: () => Promise.resolve(state) });
+  const { signal } = new AbortController();
+  try {
+    const survey = await findMachines({
+      ...(await open()),
+      contacts: hints.contacts,
+      date: Date.now,
+      signal,
+    });
+    return { type: "asked", survey, hints };
+  } catch (failure) {
+    return { type: "noAccess", failure: requireExpectedError(failure) };
+  }
+}

@@ -1,0 +1,44 @@
+/** Looks up a domain's members, both with this machine's resolver and at the domain's name servers. */
+
+import type { Resolver } from "node:dns/promises";
+import { getErrorCode } from "#lib/errors.ts";
+import { describeLookupFailure } from "#lib/resolver.ts";
+import { type DnsFacts, formatSrvName, getSrvRecords, type SrvAnswer } from "../assess/dns.ts";
+import { openTimedResolver, resolveHost } from "../dns-query.ts";
+import { queryZone } from "./zone.ts";
+
+/**
+ * Looks up the SRV records and the addresses of their targets.
+ * @param ownHosts The hosts of the URLs that the member advertises.
+ */
+export async function queryDns(
+  question: Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">,
+  ownHosts: readonly string[],
+  timeoutMs: number,
+): Promise<DnsFacts> {
+  const resolver = await openTimedResolver(timeoutMs);
+  const names = { https: formatSrvName("https", question), http: formatSrvName("http", question) };
+  const [https, http, zone] = await Promise.all([
+    querySrv(resolver, names.https),
+    querySrv(resolver, names.http),
+    question.nameServer ? undefined : queryZone(question.domain, { names, resolver, timeoutMs }),
+  ]);
+  const targets = [https, http].flatMap(getSrvRecords).map(({ target }) => target);
+  const hosts = [...new Set([...targets, ...ownHosts])];
+  const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
+  return { ...question, answers: { https, http }, zone, addresses: new Map(addresses) };
+}
+
+async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {
+  try {
+    const records = await resolver.resolveSrv(name);
+    return {
+      type: "records",
+      records: records.map(({ name: target, port }) => ({ target: target.replace(/\.$/, ""), port })),
+    };
+  } catch (failure) {
+    const code = getErrorCode(failure);
+    if (code === "ENOTFOUND" || code === "ENODATA") return { type: "none" };
+    return { type: "failed", reason: describeLookupFailure(name, failure) };
+  }
+}

@@ -1,0 +1,162 @@
+/** Collects the status, members and metrics of a running cluster through its client URLs. */
+
+import { setTimeout as pause } from "node:timers/promises";
+import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#agent/rules/join-record.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { identifyServer, type OtherServer } from "#tools/identify-server.ts";
+import type { ServerProbe } from "#tools/server-probe.ts";
+import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { RpcError } from "#wire/proto/rpc-error.ts";
+import { decoded } from "#wire/proto/wire.ts";
+import type { ClockSample } from "../assess/clocks.ts";
+import { getUrlHost } from "../hosts.ts";
+
+export interface EndpointFacts {
+  readonly url: string;
+  readonly connection: ProbeResult;
+  readonly status: rpc.StatusResponse | undefined;
+  /** The error text if there is no status. */
+  readonly reason: string;
+  /** Set if the server turned out not to be a member. */
+  readonly other?: OtherServer | undefined;
+  /** The applied index from a second request, which is made only if the member seemed to lag. */
+  readonly laterIndex: number | undefined;
+  /** The values from `/metrics` by name. Empty if the endpoint does not serve them. */
+  readonly metrics: ReadonlyMap<string, number>;
+  /** Undefined if the endpoint sent no `Date` header. */
+  readonly clock: Omit<ClockSample, "label"> | undefined;
+}
+
+export interface HealthFacts {
+  readonly endpoints: readonly EndpointFacts[];
+  /** Empty if no endpoint listed the members. */
+  readonly members: readonly rpc.Member[];
+  /** The peer URLs that refuse connections, although their member answers clients on the same host. */
+  readonly closedPeerUrls?: readonly string[];
+  /**
+   * Undefined if no machine is joining. It is `unreadable` if the read fails, for example because authentication is
+   * enabled.
+   */
+  readonly joinRecord?: JoinRecord | "unreadable" | undefined;
+}
+
+/** A member that seems to lag gets this long to catch up. */
+const CATCH_UP_MS = 1000;
+/**
+ * The timeout for connecting to a peer port. A timeout is not reported, because a firewall often hides peer ports from
+ * clients.
+ */
+const PEER_PORT_MS = 500;
+
+/** Queries the given endpoints, and then the members that they do not cover. */
+export async function queryHealth(urls: readonly string[], probe: ServerProbe): Promise<HealthFacts> {
+  const queryAll = (all: readonly string[]) => Promise.all(all.map((url) => queryEndpoint(url, probe)));
+  const given = await queryAll(urls);
+  const members = await listMembers(given, probe);
+  const known = new Set(given.map(({ status }) => status?.header?.memberId));
+  const others = members
+    .filter(({ id, clientUrls }) => !known.has(id) && clientUrls.every((url) => !urls.includes(url)))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const endpoints = [...given, ...(await queryAll(others))];
+  const peerUrls = (members.length > 1 ? members : []).flatMap((member) =>
+    member.peerUrls.filter((peerUrl) =>
+      endpoints.some(
+        ({ url, status }) =>
+          status?.header?.memberId === member.id && getUrlHost(url) === getUrlHost(peerUrl),
+      ),
+    ),
+  );
+  // A plain connection is enough, and needs no peer certificate.
+  const connections = await Promise.all(
+    peerUrls.map((url) => probeConnection(url.replace(/^https/, "http"), probe.tls, PEER_PORT_MS, false)),
+  );
+  return {
+    members,
+    joinRecord: await readJoinRecord(endpoints, probe),
+    closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
+    endpoints: await recheckLagging(endpoints, probe),
+  };
+}
+
+async function queryEndpoint(url: string, probe: ServerProbe): Promise<EndpointFacts> {
+  const connection = await probe.connect(url);
+  const facts = {
+    url,
+    connection,
+    status: undefined,
+    reason: "",
+    laterIndex: undefined,
+    metrics: new Map(),
+    clock: undefined,
+  };
+  if (connection.type !== "connected") return facts;
+  const status = await probe.call(url, rpc.Maintenance.Status, {});
+  if (status instanceof RpcError)
+    return { ...facts, reason: status.message, other: await identifyServer(url, probe) };
+  const startedAt = Date.now();
+  const response = await probe.get(url, "/metrics");
+  const clock = readClock(response?.headers["date"] ?? "", startedAt, Date.now());
+  const samples = [...(response?.body ?? "").matchAll(/^([a-z_]+) (\S+)$/gm)];
+  return {
+    ...facts,
+    status,
+    clock,
+    metrics: new Map(samples.map(([, name = "", value]) => [name, Number(value)])),
+  };
+}
+
+/** Returns the local member list of the first endpoint that responds. A linearizable read would need a leader. */
+async function listMembers(
+  endpoints: readonly EndpointFacts[],
+  probe: ServerProbe,
+): Promise<readonly rpc.Member[]> {
+  for (const { url } of endpoints.filter(({ status }) => status !== undefined)) {
+    const list = await probe.call(url, rpc.Cluster.MemberList, { linearizable: false });
+    // `etcd grpc-proxy` lists itself instead of the members, without an ID.
+    if (!(list instanceof RpcError) && list.members.some(({ id }) => id !== 0n)) return list.members;
+  }
+  return [];
+}
+
+async function readJoinRecord(
+  endpoints: readonly EndpointFacts[],
+  probe: ServerProbe,
+): Promise<HealthFacts["joinRecord"]> {
+  const voter = endpoints.find(({ status }) => status?.isLearner === false);
+  const request = rpc.newRangeRequest({ key: utf8Encode(JOIN_RECORD_KEY), serializable: true });
+  const range = voter && (await probe.call(voter.url, rpc.KV.Range, request));
+  if (range === undefined || range instanceof RpcError) return "unreadable";
+  const pair = decoded(range.kvs[0]);
+  return pair && parseJoinRecord(utf8Decode(pair.value));
+}
+
+/**
+ * Estimates how far the endpoint's clock is ahead of this machine's.
+ * @param date A `Date` header, which has whole seconds.
+ * @param from,to The local times of request and response.
+ */
+function readClock(date: string, from: number, to: number): EndpointFacts["clock"] {
+  const second = Date.parse(date);
+  if (Number.isNaN(second)) return undefined;
+  return { aheadMs: second + 500 - (from + to) / 2, uncertainMs: 500 + (to - from) / 2 };
+}
+
+/** Queries lagging members again. In a busy cluster, a member can seem to lag only because it was queried earlier. */
+async function recheckLagging(
+  endpoints: readonly EndpointFacts[],
+  probe: ServerProbe,
+): Promise<readonly EndpointFacts[]> {
+  const newest = Math.max(...endpoints.map(({ status }) => status?.raftIndex ?? 0));
+  const isBehind = ({ status }: EndpointFacts): boolean =>
+    status !== undefined && (status.raftIndex < newest || status.raftAppliedIndex < newest);
+  if (!endpoints.some(isBehind)) return endpoints;
+  await pause(CATCH_UP_MS);
+  return Promise.all(
+    endpoints.map(async (endpoint) => {
+      if (!isBehind(endpoint)) return endpoint;
+      const later = await probe.call(endpoint.url, rpc.Maintenance.Status, {});
+      return later instanceof RpcError ? endpoint : { ...endpoint, laterIndex: later.raftAppliedIndex };
+    }),
+  );
+}

@@ -1,0 +1,73 @@
+/**
+ * Queries a discovery service for its health and for a token's record of refusals. Services other than quorate's may
+ * offer neither.
+ */
+
+import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
+import { send, type TokenService } from "#client/http/token-service.ts";
+import { requestStatus } from "#client/http/token-status.ts";
+import { matchesSchema } from "#lib/schema.ts";
+import { UnreachableError } from "#wire/client/http-client.ts";
+import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import type { ServiceFacts } from "../assess/service.ts";
+import { requireExpectedError } from "../node-messages.ts";
+
+/** Longer texts, such as a proxy's error page, are cut to this length. */
+const REASON_LENGTH_MAX = 300;
+
+/**
+ * Requests the service's health and the token's status.
+ * @param spelling The token exactly as the member has it, which is hashed into every member ID.
+ */
+export async function queryServiceFacts(token: TokenService, spelling: string): Promise<ServiceFacts> {
+  const healthUrl = token.url.origin + token.url.pathname.replace(/\/v2\/keys\/.*|\/[^/]*\/*$/, "/health");
+  try {
+    const [health, parsed] = await Promise.all([
+      send({ ...token, url: new ZonedUrl(healthUrl, token.url) }, { method: "GET" }),
+      requestStatus(token).catch((failure: unknown) => {
+        if (requireExpectedError(failure) instanceof UnreachableError) throw failure;
+        return undefined;
+      }),
+    ]);
+    const status = matchesSchema(TOKEN_STATUS, parsed) ? parsed : undefined;
+    const members = status?.members ?? [];
+    const founders = members
+      .filter(({ role }) => role === "member")
+      .map(({ id, name, peer_urls }) => ({ id, name, peerUrls: peer_urls }));
+    let state: ServiceFacts["state"] = "ok";
+    if (health.status >= 500) state = "failing";
+    else if (parsed !== undefined && health.status !== 200) state = "unknown";
+    return {
+      healthUrl,
+      state,
+      reason: `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`,
+      fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
+      label: status?.label ?? "",
+      founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
+      refusals: status === undefined ? [] : listOpenRefusals(status),
+      // A declared member that has not started yet has no `from`, and its ID is provisional.
+      otherSpelling: members
+        .filter(({ from, id, peer_urls }) => from && id !== formatId(computeMemberId(peer_urls, spelling)))
+        .map(({ name }) => name),
+    };
+  } catch (failure) {
+    if (!(failure instanceof UnreachableError)) throw failure;
+    return { healthUrl, state: "unknown", reason: failure.message, refusals: [], otherSpelling: [] };
+  }
+}
+
+/**
+ * Returns the refusals that still matter. A refusal is left out if the same name has registered since, or if the
+ * cluster has completed or reported since.
+ */
+function listOpenRefusals({ members, state, signed, refusals }: TokenStatus): readonly StatusRefusal[] {
+  const completedAt =
+    state === "complete" ? members.findLast(({ role }) => role === "member")?.registered_at : "";
+  return refusals.filter(
+    ({ time, name }) =>
+      time >= (signed?.reported_at ?? completedAt ?? "") &&
+      !members.some((member) => member.name === name && (member.registered_at ?? "") > time),
+  );
+}

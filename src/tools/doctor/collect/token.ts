@@ -1,0 +1,130 @@
+/** Reads a token from a discovery service without registering. */
+
+import { createTokenService, type TokenService } from "#client/http/token-service.ts";
+import { extractToken } from "#client/http/token-url.ts";
+import { readV2 } from "#client/v2/requests.ts";
+import { V2_ERROR, type V2Failure } from "#client/v2/response.ts";
+import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import { listTokenHttpUrls, readV3 } from "#client/v3/registry.ts";
+import { RefusedError } from "#lib/errors.ts";
+import type { Environment } from "#wire/client/choose-proxy.ts";
+import { HttpClient } from "#wire/client/http-client.ts";
+import { probeConnection } from "#wire/client/probe-connection.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
+import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import type { ServiceFacts } from "../assess/service.ts";
+import type { SignedFacts } from "../assess/signed-token.ts";
+import type { ServiceObstacle, TokenFacts } from "../assess/token.ts";
+import { requireExpectedError } from "../node-messages.ts";
+import { withPort } from "./outside.ts";
+import { queryServiceFacts } from "./service.ts";
+import { querySignedToken } from "./signed-token.ts";
+
+/**
+ * Reads an open or signed token by its URL.
+ * @param proxy The value of `--discovery-proxy`.
+ * @param environment Supplies the proxy variables. The default is doctor's own environment.
+ */
+export async function queryToken(
+  tokenUrl: string,
+  tls: TlsFiles,
+  timeoutMs: number,
+  proxy = "",
+  environment?: Environment,
+): Promise<TokenFacts | SignedFacts> {
+  let token: TokenService;
+  try {
+    token = { ...createTokenService(tokenUrl, tls, proxy, environment), timeoutMs };
+  } catch (failure) {
+    return { type: "invalid", reason: requireExpectedError(failure).message };
+  }
+  if (/^\/new\/?$/.test(token.url.pathname))
+    return { type: "invalid", reason: `${tokenUrl} creates tokens and is not a discovery URL` };
+  const name = extractToken(tokenUrl);
+  if (SIGNED_TOKEN.test(name))
+    return querySignedToken(token, name).catch(async (failure: unknown) => ({
+      type: "unreachable",
+      reason: requireExpectedError(failure).message,
+      obstacle: await findTlsObstacle(token.url, tls, timeoutMs),
+    }));
+  const response = await readV2(token);
+  if (response.type === "listing") {
+    const values = response.members.map(({ value }) => value);
+    return { type: "found", size: response.size, values, service: await queryServiceFacts(token, tokenUrl) };
+  }
+  if (response.type !== "unavailable") return classifyV2Failure(response);
+  const obstacle = response.error && (await findTlsObstacle(token.url, tls, timeoutMs));
+  return { type: "unreachable", reason: response.reason, obstacle };
+}
+
+function classifyV2Failure(response: Exclude<V2Failure, { readonly type: "unavailable" }>): TokenFacts {
+  switch (response.type) {
+    case "quiet":
+      return { type: "foreign", reason: "empty response" };
+    case "foreign":
+      // This is how discovery.etcd.io reports an unknown token.
+      return /unable to GET token/i.test(response.reason)
+        ? { type: "unknown" }
+        : { type: "foreign", reason: response.reason };
+    case "rejected":
+      return response.errorCode === V2_ERROR.keyNotFound
+        ? { type: "unknown" }
+        : { type: "foreign", reason: response.message };
+    default:
+      return response satisfies never;
+  }
+}
+
+/** Reads a `--discovery-token` with the node's own v3 discovery client. */
+export async function queryTokenV3(config: DiscoveryV3Config, timeoutMs: number): Promise<TokenFacts> {
+  try {
+    const found = await readV3({ ...config, dialTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs });
+    if (found === undefined) return { type: "unknown" };
+    const values = found.members.map(({ value }) => value);
+    return { type: "found", size: found.size, values, service: await queryV3Service(config, timeoutMs) };
+  } catch (failure) {
+    if (failure instanceof RpcError) return classifyRpcFailure(failure, config, timeoutMs);
+    const reason = requireExpectedError(failure).message;
+    return failure instanceof RefusedError ? { type: "refused", reason } : { type: "unreachable", reason };
+  }
+}
+
+async function queryV3Service(
+  config: DiscoveryV3Config,
+  timeoutMs: number,
+): Promise<ServiceFacts | undefined> {
+  const [url] = listTokenHttpUrls(config);
+  // Bypass any proxy, to find out whether the proxy is the only problem.
+  const http = HttpClient.fromFiles(config, { environment: {} });
+  return url && (await queryServiceFacts({ url, http, timeoutMs }, config.token));
+}
+
+async function classifyRpcFailure(
+  { code, message: reason }: RpcError,
+  config: DiscoveryV3Config,
+  timeoutMs: number,
+): Promise<TokenFacts> {
+  if (code === Code.notFound) return { type: "unknown" };
+  if (code === Code.unimplemented) return { type: "foreign", reason };
+  if (code !== Code.unavailable && code !== Code.deadlineExceeded) return { type: "refused", reason };
+  const [url] = listTokenHttpUrls(config);
+  const obstacle = url && (await findTlsObstacle(url, config, timeoutMs));
+  const isProxied =
+    Boolean(process.env["HTTPS_PROXY"] || process.env["https_proxy"]) &&
+    (await queryV3Service(config, timeoutMs))?.state === "ok";
+  return { type: "unreachable", reason, obstacle: obstacle ?? (isProxied ? "proxy" : undefined) };
+}
+
+/** Looks for a TLS problem that explains why a listening service does not respond. */
+async function findTlsObstacle(
+  url: URL,
+  tls: TlsFiles,
+  timeoutMs: number,
+): Promise<ServiceObstacle | undefined> {
+  const found = await probeConnection(withPort(url), openTlsFiles(tls), timeoutMs);
+  if (found.type === "tls" || found.type === "noTls" || found.type === "wantsCertificate") return found.type;
+  return found.type === "connected" && isUnknownAuthority(found.shown?.refusal) ? "authority" : undefined;
+}

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import type { JoinRecord } from "#agent/rules/join-record.ts";
+import { assessJoinProgress } from "#tools/doctor/assess/join.ts";
+import { newMember } from "#wire/proto/gen/rpc.ts";
+
+const peerUrls = ["http://d:2380"];
+const MEMBERS = {
+  absent: [],
+  unstarted: [newMember({ peerUrls, isLearner: true })],
+  learning: [newMember({ peerUrls, isLearner: true, name: "d" })],
+  voting: [newMember({ peerUrls, name: "d" })],
+};
+
+test.each<[JoinRecord["step"] | "unreadable" | undefined, keyof typeof MEMBERS, string]>([
+  ["remove", "absent", "warning step 1"],
+  ["remove", "voting", "warning step 1"],
+  ["add", "absent", "warning step 2"],
+  ["add", "unstarted", "error step 3"],
+  ["promote", "unstarted", "error step 3"],
+  ["promote", "learning", "error step 4"],
+  ["promote", "voting", ""],
+  ["promote", "absent", ""],
+  ["done", "voting", ""],
+  ["unreadable", "learning", "unchecked step 4"],
+  ["unreadable", "voting", ""],
+  [undefined, "learning", ""],
+])("doctor assesses a join at step %s, with the member %s, as %j", (step, state, expected) => {
+  const joinRecord =
+    step === undefined || step === "unreadable" ? step : { step, name: "d", peerUrls, voters: 0 };
+  const findings = [...assessJoinProgress({ joinRecord, members: MEMBERS[state] })];
+  expect(findings.map(({ severity, what }) => `${severity} ${/step \d/.exec(what)?.[0]}`).join()).toBe(
+    expected,
+  );
+});
