@@ -1,5 +1,5 @@
-// Runs a TypeScript file after setting up a fresh clone. `npm start`, `npm run up` and `npm test` call this script,
-// so it must work under Node 18.
+// Runs a TypeScript file after setting up a fresh clone. Every npm script that a user may run first, such as
+// `npm start` or `npm run package`, calls this script, so it must work under Node 18.
 "use strict";
 const { spawn } = require("node:child_process");
 const path = require("node:path");
