@@ -30,6 +30,14 @@ test("every test command on the page of claims selects a test file of its tier",
   expect(empty.map(([command]) => command)).toEqual([]);
 });
 
+test("every npm script that the README or a guide names sets up a fresh clone by itself", () => {
+  const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
+  const names = userDocs.flatMap((file) => read(file).match(/(?<=npm run )\w+(?::\w+)?/g) ?? []);
+  expect(names).toContain("package");
+  const setsUp = /^(?:exec )?node scripts\/with-node\.cjs /;
+  expect([...new Set(names)].filter((name) => !setsUp.test(scripts[name] ?? ""))).toEqual([]);
+});
+
 test("the index lists every page once", () => {
   const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
   expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
