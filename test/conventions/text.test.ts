@@ -31,6 +31,14 @@ test("no function in src is named …Of: start its name with a verb, such as get
   expect(findMatchingLines(sources, callOrDefinition)).toEqual([]);
 });
 
+test("src avoids the FileHandle methods that Yarn lacks: use syncDescriptor, syncDescriptorData or node:fs", () => {
+  const sources = code.filter((file) => file.startsWith("src/"));
+  const calls = findMatchingLines(sources, /\.(?:sync|datasync|readv|utimes)\(/);
+  // The WAL's segment file is not a FileHandle, and has a `sync` of its own.
+  const segmentSync = /^src\/etcd\/wal\/[\w-]+\.ts:.*\bthis(?:\.#file)?\.sync\(/;
+  expect(calls.filter((call) => !segmentSync.test(call))).toEqual([]);
+});
+
 test("no test is disabled by hand: a skip must be conditional and say why, and .only must not be committed", () => {
   expect(findMatchingLines(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
 });

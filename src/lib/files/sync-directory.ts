@@ -2,7 +2,10 @@ import { closeSync, fdatasync, fsync, fsyncSync, openSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { promisify } from "node:util";
 
-/** Use this instead of `FileHandle.sync`, which throws "Method not implemented" under Yarn's Plug'n'Play. */
+/**
+ * Use this instead of `FileHandle.sync`, which throws "Method not implemented" under Yarn's Plug'n'Play. Wait for it
+ * before you close the file, because `FileHandle.close` only waits for the handle's own methods.
+ */
 export const syncDescriptor = (fd: number): Promise<void> => promisify(fsync)(fd);
 /** Replaces `FileHandle.datasync`, for the same reason. */
 export const syncDescriptorData = (fd: number): Promise<void> => promisify(fdatasync)(fd);

@@ -68,17 +68,23 @@ async function writeAll(
 ): Promise<void> {
   let unsynced = 0;
   let syncing: Promise<void> | undefined;
-  for await (const chunk of joinChunks(chunks)) {
-    // Unlike `write`, `appendFile` continues after a short write.
-    await wrapWriteError(path, file.appendFile(chunk));
-    unsynced += chunk.length;
-    if (unsynced < SYNC_EVERY_BYTES) continue;
-    // Do not wait for the new sync, so that the disk can work on it while more data arrives.
-    await syncing;
-    syncing = wrapWriteError(path, syncDescriptorData(file.fd));
-    // A failure is thrown by the next wait for `syncing`, and must not count as unhandled until then.
-    syncing.catch(() => undefined);
-    unsynced = 0;
+  try {
+    for await (const chunk of joinChunks(chunks)) {
+      // Unlike `write`, `appendFile` continues after a short write.
+      await wrapWriteError(path, file.appendFile(chunk));
+      unsynced += chunk.length;
+      if (unsynced < SYNC_EVERY_BYTES) continue;
+      // Do not wait for the new sync, so that the disk can work on it while more data arrives.
+      await syncing;
+      syncing = wrapWriteError(path, syncDescriptorData(file.fd));
+      // A failure is thrown by the next wait for `syncing`, and must not count as unhandled until then.
+      syncing.catch(() => undefined);
+      unsynced = 0;
+    }
+  } catch (error) {
+    // The caller closes the file next. A sync that is still queued would then reach the next file with this descriptor.
+    await syncing?.catch(() => undefined);
+    throw error;
   }
   await syncing;
 }
