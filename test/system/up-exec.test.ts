@@ -17,6 +17,19 @@ test("--exec -- runs a program with its arguments unchanged, and exits with its 
   expect(code).toBe(3);
 });
 
+test("--exec -- waits for a program that handles SIGTERM, and exits with its code", async (context) => {
+  const [lab, sh] = openLab(context, findProgram("sh"));
+  const program = "trap 'exit 7' TERM; echo started; sleep 600 & wait";
+  const up = lab.start("up", QUORATE, [...UP, "--exec", "--", sh, "-c", program]);
+  await up.waitForOutput(/started/);
+  expect(await up.stop()).toMatchObject({ code: 7 });
+});
+
+test("--exec -- does not take the program's name for shell syntax", async (context) => {
+  const [lab] = openLab(context, findProgram("sh"));
+  expect(await lab.run(QUORATE, [...UP, "--exec", "--", "CI=1"])).toMatchObject({ code: 127 });
+});
+
 test("the sockets of the cluster, the agent and the registry work under a TMPDIR of any length", async (context) => {
   const [lab] = openLab(context, findProgram("sh"));
   const folder = join(lab.dir, "a long name ".repeat(12).trim());

@@ -119,7 +119,15 @@ export function readCommandLine(flags: FlagTable, argv: readonly string[], diale
 function takeValue(flag: Flag<unknown>, unread: string[]): string | undefined {
   if (isSwitch(flag)) return "true";
   const next = unread.shift();
-  return flag.isCommand && next === "--" ? unread.splice(0).map(quoteForShell).join(" ") : next;
+  return flag.isCommand && next === "--" ? toShellCommand(unread.splice(0)) : next;
+}
+
+/**
+ * Returns a shell command that runs a program. With `exec`, the shell does not read the program's name as an assignment
+ * or a keyword, and the program itself decides how a signal ends it.
+ */
+function toShellCommand(words: readonly string[]): string {
+  return words.length === 0 ? "" : `exec ${words.map(quoteForShell).join(" ")}`;
 }
 
 function parseFlagArgument(argument: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
