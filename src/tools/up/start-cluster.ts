@@ -13,7 +13,7 @@ export interface ClusterOptions {
   readonly extra?: number | undefined;
   /** Whether the members find each other through DNS SRV records instead of the discovery URL. */
   readonly dns?: boolean | undefined;
-  /** A real etcd, 3.4 to 3.6, to run instead of `quorate node`: a path, or a name on the PATH. */
+  /** A real etcd to run instead of `quorate node`: a path, or a name on the PATH. etcd 3.7 also needs `dns`. */
   readonly etcd?: string | undefined;
   /**
    * Additional etcd flags for every member, such as `["--quota-backend-bytes=1048576"]`. `ETCD_` variables are ignored.
