@@ -105,3 +105,12 @@ export function withAcceptedName(
     },
   };
 }
+
+/**
+ * Accepts only certificates for an SRV domain, or for a target inside it. A client that trusts the system's CAs needs
+ * this, because anybody can get a certificate for a host of their own, and name that host in a forged record.
+ */
+export function restrictToDomain(domain: string, tls: ClientTls): ClientTls {
+  const suffix = `.${domain.toLowerCase().replace(/\.$/, "")}`;
+  return withAcceptedName(domain, tls, (host) => host.toLowerCase().endsWith(suffix));
+}

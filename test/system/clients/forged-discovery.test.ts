@@ -4,6 +4,8 @@ import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/bin
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, PATIENT, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Finished, type Lab, openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { runDoctor } from "../doctor/examine.ts";
@@ -43,7 +45,8 @@ test("with a TLS flag, ctl and doctor use plain endpoints only with --insecure-d
   const { cert, key } = await authority.issue("client", ["DNS:client"]);
   const ports = { "etcd-client": impostor.clientPort, "etcd-server": impostor.peerPort };
   const nameServer = await forgeRecords(lab, dnsmasq, ports);
-  const service = await Quorate.start(lab);
+  const serviceFiles = await authority.issue("service", ["IP:127.0.0.1"]);
+  const service = await Quorate.start(lab, { tls: { ...serviceFiles, ca: authority.ca } });
   const token = await service.newToken("size=1");
   await service.curl("-X", "PUT", "-d", `value=a=${impostor.peerUrl}`, `${token}/1`);
   const put = (...flags: readonly string[]): Promise<Finished> =>
@@ -63,7 +66,11 @@ test("with a TLS flag, ctl and doctor use plain endpoints only with --insecure-d
     expect(code).toBe(2);
   }
   expect(await etcdctl(lab, etcd, [impostor.clientUrl], "3", "get", "password")).toBe("");
-  for (const flags of [[srv], [srv, cacert, "--insecure-discovery=true"]])
+  for (const flags of [
+    [srv],
+    [srv, cacert, "--insecure-discovery=true"],
+    [`--discovery=${token}`, `--discovery-cacert=${authority.ca}`],
+  ])
     expect(await put(...flags)).toMatchObject({ code: 0, output: "OK\n" });
 
   const doctor = [nameServer, cacert, DOMAIN];
@@ -90,4 +97,29 @@ test("ctl rejects an SRV target outside the domain if only the system's CAs vouc
   expect(rejected.code).toBe(1);
   for (const flag of [`--cacert=${authority.ca}`, "--insecure-discovery=true"])
     expect(await put(...identity, ...PATIENT[3], flag)).toMatchObject({ code: 0, output: "OK\n" });
+});
+
+test("the service rejects a store outside the SRV domain if only the system's CAs vouch for it", async (context) => {
+  const [lab, [[etcd, dnsmasq]]] = openLab(context, requireBoth(NEEDED, namespaces));
+  const place = await openNamespace(lab, { nameserver: "127.0.0.1", hosts: [`127.0.0.1 ${IMPOSTOR}`] });
+  const authority = await makeAuthority(lab);
+  const { cert, key } = await authority.issue("impostor", [`DNS:${IMPOSTOR}`, "IP:127.0.0.1"]);
+  const flags = ["--cert-file", cert, "--key-file", key, "--peer-auto-tls"];
+  const impostor = await startMember(lab, etcd, { name: "a", scheme: "https", flags, place });
+  await impostor.program.waitForOutput(READY);
+  const record = `--srv-host=_etcd-client-ssl._tcp.${DOMAIN},${IMPOSTOR},${impostor.clientPort}`;
+  const dnsFlags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--local=/test/", record];
+  await lab.start("dnsmasq", dnsmasq, dnsFlags, { place }).waitForOutput(/started/);
+  const store = ["--store=etcd", `--store-srv=${DOMAIN}`, `--store-cert=${cert}`, `--store-key=${key}`];
+  const serve = (...more: readonly string[]): Program =>
+    lab.start("serve", QUORATE, ["serve", "--listen-dns=", ...store, ...more], {
+      place,
+      env: { SSL_CERT_FILE: authority.ca },
+    });
+
+  const rejected = serve();
+  await rejected.waitForOutput(/ready to serve|x509/);
+  expect(rejected.output).toContain(`not ${DOMAIN}`);
+  await rejected.stop();
+  await serve(`--store-cacert=${authority.ca}`).waitForOutput(/ready to serve/);
 });

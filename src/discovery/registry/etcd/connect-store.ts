@@ -9,7 +9,7 @@ import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError, listFailures } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import { type Keyspace, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
-import { openClientTls } from "#wire/pki/client-tls.ts";
+import { openClientTls, restrictToDomain } from "#wire/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
 
 /** `serve` also accepts a cluster that is down, so that machines can start in any order. */
@@ -66,10 +66,14 @@ function createClient(options: EtcdStoreOptions, logger: Logger): EtcdClient {
   const { endpoints, srvDomain, prefix, caFile, keyPair, user } = options;
   const allowed = { commonNames: [], hostnames: [] };
   const needsTls = caFile !== undefined || keyPair !== undefined;
+  const tls = openClientTls(
+    { files: keyPair, trustedCaFile: caFile, skipVerification: false, allowed },
+    logger,
+  );
   return new EtcdClient({
     endpoints: srvDomain === undefined ? endpoints : () => lookUpEndpoints(srvDomain, needsTls),
     probeKey: prefix,
-    tls: openClientTls({ files: keyPair, trustedCaFile: caFile, skipVerification: false, allowed }, logger),
+    tls: srvDomain !== undefined && needsTls && caFile === undefined ? restrictToDomain(srvDomain, tls) : tls,
     user: user && { name: user.name, password: user.password || readPassword(user.passwordFile) },
   });
 }

@@ -3,7 +3,7 @@
 import { isExpectedError, toProblem, UsageError } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import { withAcceptedName } from "#wire/pki/client-tls.ts";
+import { restrictToDomain, withAcceptedName } from "#wire/pki/client-tls.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { CtlError, ExitCode, formatCtlError, rejectArguments } from "../exit.ts";
@@ -92,16 +92,10 @@ function openTls(values: GlobalValues): ClientTls {
   try {
     const tls = openTlsFiles({ caFile: cacert, certFile: cert, keyFile: key }, values.insecureSkipTlsVerify);
     if (values.insecureDiscovery || discoverySrv === "") return tls;
-    // Anybody can get a certificate for a host of their own from the system's CAs, and name that host in a forged record.
-    const isTrustedHost = (host: string): boolean => cacert !== "" || isInDomain(host, discoverySrv);
-    return withAcceptedName(discoverySrv, tls, isTrustedHost);
+    return cacert === "" ? restrictToDomain(discoverySrv, tls) : withAcceptedName(discoverySrv, tls);
   } catch (error) {
     return rejectArguments(formatCtlError(error));
   }
-}
-
-function isInDomain(host: string, domain: string): boolean {
-  return host.toLowerCase().endsWith(`.${domain.toLowerCase().replace(/\.$/, "")}`);
 }
 
 /**

@@ -13,18 +13,11 @@ export const ALLOW_PLAIN =
 /** Whether plain endpoints are accepted. Unlike in etcdctl, any TLS flag changes the default to false. */
 export function allowsInsecureDiscovery({ values, given }: CtlInvocation): boolean {
   if (given.has("insecure-discovery")) return values.insecureDiscovery;
-  return !hasTlsFlags(values) || mayBeForService(values);
+  return !hasTlsFlags(values);
 }
 
 function hasTlsFlags({ cacert, cert, key, insecureTransport, insecureSkipTlsVerify }: GlobalValues): boolean {
   return [cacert, cert, key].some((file) => file !== "") || !insecureTransport || insecureSkipTlsVerify;
-}
-
-/** Without TLS flags of its own, an https discovery service uses the members' flags, which then say nothing about them. */
-function mayBeForService(values: GlobalValues): boolean {
-  const { discovery, discoverySrv, discoveryCacert, discoveryCert, insecureTransport } = values;
-  const hasOwnFlags = discoveryCacert !== "" || discoveryCert !== "";
-  return discovery.startsWith("https:") && discoverySrv === "" && !hasOwnFlags && insecureTransport;
 }
 
 /**
@@ -37,7 +30,7 @@ export function keepSecureEndpoints(
   source: string,
   hint: string,
 ): readonly string[] {
-  const secure = urls.filter((url) => url.startsWith("https:"));
+  const secure = urls.filter((url) => url.startsWith("https://"));
   for (const url of urls.filter((each) => !secure.includes(each)))
     process.stderr.write(`ignoring discovered insecure endpoint ${goQuote(url)}\n`);
   if (secure.length > 0) return secure;
