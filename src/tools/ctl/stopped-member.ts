@@ -1,6 +1,6 @@
 /** Guards the directories of the commands that work on the files of a stopped member. */
-import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, lstatSync, readdirSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { RefusedError } from "#lib/errors.ts";
 
@@ -43,8 +43,12 @@ export function checkDirectoryIsEmpty(
   directory: string,
   ignored: readonly string[] = [],
 ): void {
+  // Callers build paths with `join`, for which `missing/../used` is `used`, although the kernel finds nothing there.
+  const path = resolve(directory);
   try {
-    if (!existsSync(directory) || readdirSync(directory).every((name) => ignored.includes(name))) return;
+    // A dangling link is not missing: it may lead to a volume that is not mounted.
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+    if (readdirSync(path).every((name) => ignored.includes(name))) return;
   } catch {
     // The message below covers this case.
   }

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
 import { boolean, type FlagValues, integer, text, toVariableName } from "#lib/flags/flags.ts";
@@ -34,6 +34,8 @@ const DISCOVERY_VARIABLES = [
   "ETCD_DISCOVERY",
   "ETCD_DISCOVERY_SRV",
   "ETCD_DISCOVERY_TOKEN",
+  "QUORATE_DISCOVERY",
+  "QUORATE_SECRET_FILE",
   JOIN_URL_VARIABLE,
 ];
 
@@ -89,9 +91,11 @@ export const snapshotRestore = command({
         `wal-dir ${JSON.stringify(walDir)} is the root of a volume`,
         `use a folder inside it, such as --wal-dir=${join(walDir, "wal")}, for the restore and for the member`,
       );
-    const created = [dataDir, walDir].filter((each) => !existsSync(each));
+    if (!skipHashCheck) await checkSnapshotHash(path);
+    // Hashing a large file takes long enough for a service manager to start the member in the meantime.
+    checkDirectoryIsEmpty("data-dir", dataDir, [LOST_AND_FOUND]);
+    const created = [resolve(dataDir), resolve(walDir)].filter((each) => !existsSync(each));
     try {
-      if (!skipHashCheck) await checkSnapshotHash(path);
       const revision = await restoreMember({ path, founded, name, dataDir, walDir, bumpTo });
       write(`restored ${path} as member ${name} in ${dataDir}, at revision ${revision}\n`);
       if (flags.walDir !== "") process.stderr.write(`hint: start the member with --wal-dir=${walDir}\n`);
@@ -119,9 +123,11 @@ function withMemberVariables(
   if (given.size === 0) return flags;
   const variables = [...given.keys()].map((name) => toVariableName(name, ETCD_PREFIX));
   process.stderr.write(`using ${variables.join(", ")} from the environment\n`);
-  if (given.has("initial-cluster-token"))
+  // The same peer URLs and the same token, even the default one, result in the same cluster ID.
+  const mayRepeatId = given.has("initial-cluster-token") || given.has("initial-cluster");
+  if (mayRepeatId && !typed.has("initial-cluster-token"))
     process.stderr.write(
-      "warning: if the old cluster had the same ETCD_INITIAL_CLUSTER_TOKEN, a member with old data can join the " +
+      "warning: if the old cluster was started with the same variables, a member with old data can join the " +
         "new one; keep such members stopped, or restore with a new --initial-cluster-token\n",
     );
   const used = Object.fromEntries(unset.filter(([name]) => given.has(name)));
@@ -136,6 +142,9 @@ function withMemberVariables(
       `the member uses ${discovery}, so its variables do not list the members of the new cluster`,
       `list them all in --initial-cluster, which is ${alone} for a cluster of one`,
     );
+  process.stderr.write(
+    `ETCD_INITIAL_CLUSTER is not set, so ${values.name} becomes a cluster of one; for more members, set --initial-cluster\n`,
+  );
   return { ...values, initialCluster: alone };
 }
 

@@ -5,11 +5,13 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
@@ -175,6 +177,39 @@ test("snapshot restore rejects a data or WAL directory that is not empty", async
   expect(readdirSync(dataDir)).toEqual(["mine"]);
   const walled = await restore(snapshot, "--data-dir", newDir(), "--wal-dir", dataDir);
   expect(walled.stderr).toContain(`wal-dir "${dataDir}" not empty or could not be read`);
+});
+
+test("a failed restore deletes nothing that was there before, however the path is spelled", async () => {
+  const used = newDir();
+  mkdirSync(join(used, "member/mine"), { recursive: true });
+  const detour = `${all}/missing/../${basename(used)}`;
+  expect((await restore(bare, "--data-dir", detour)).stderr).toContain("not empty");
+  expect(readdirSync(join(used, "member"))).toEqual(["mine"]);
+
+  const link = newDir();
+  symlinkSync(join(all, "not-mounted"), link);
+  expect((await restore(bare, "--data-dir", link)).code).toBe(1);
+  expect(readlinkSync(link)).toBe(join(all, "not-mounted"));
+
+  const volume = newDir();
+  mkdirSync(join(volume, "lost+found/mine"), { recursive: true });
+  expect((await restore(join(all, "none"), "--skip-hash-check", "--data-dir", volume)).code).toBe(1);
+  expect(readdirSync(volume, { recursive: true })).toEqual(["lost+found", "lost+found/mine"]);
+});
+
+test("snapshot restore warns if the variables repeat the old cluster's ID with the default token", async () => {
+  vi.stubEnv("ETCD_INITIAL_CLUSTER", "default=http://localhost:2380");
+  const warning = "restore with a new --initial-cluster-token";
+  expect((await restore(snapshot, "--data-dir", newDir())).stderr).toContain(warning);
+  const renewed = await restore(snapshot, "--data-dir", newDir(), "--initial-cluster-token", "new");
+  expect(renewed.stderr).not.toContain(warning);
+});
+
+test("snapshot restore says when the variables lead to a cluster of one", async () => {
+  vi.stubEnv("ETCD_NAME", "x");
+  expect((await restore(snapshot, "--data-dir", newDir())).stderr).toContain("x becomes a cluster of one");
+  vi.stubEnv("QUORATE_SECRET_FILE", join(all, "join-url"));
+  expect((await restore(snapshot, "--data-dir", newDir())).stderr).toContain("uses QUORATE_SECRET_FILE");
 });
 
 test("snapshot restore asks for a folder inside a volume as --wal-dir", async () => {
