@@ -1,5 +1,5 @@
 /** A program that runs as one user, on data that root has restored, says which `chown` cures that. */
-import { chmodSync, chownSync, mkdirSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd35, type Found, findProgram, QUORATE, requireBoth } from "../support/lab/binaries.ts";
@@ -28,7 +28,7 @@ async function followAdvice(lab: Lab, args: readonly string[], ready: RegExp): P
   expect(failed.output).toContain("belongs to root, but this process runs as nobody");
   expect(failed.output).not.toContain("discovery failed");
   const [, chownArguments = ""] = /`sudo chown (.*?)`/.exec(failed.output) ?? [];
-  await lab.ok("chown", chownArguments.split(" "));
+  await lab.ok("sh", ["-c", `chown ${chownArguments}`]);
   const program = startAsNobody(lab, args);
   await program.waitForOutput(ready);
   return program;
@@ -72,9 +72,11 @@ test.for([
   },
 );
 
-test("quorate serve advises chown for a registry that root has created", async (context) => {
+test("quorate serve advises chown for root's registry, even behind a link and with a space in its path", async (context) => {
   const [lab] = openLab(context, setpriv);
   const url = `http://127.0.0.1:${await getFreePort()}`;
+  mkdirSync(join(lab.dir, "second disk"), 0o700);
+  symlinkSync("second disk", join(lab.dir, "registry"));
   const args = ["serve", `--listen-http=${url}`, "--listen-dns=", `--data-dir=${lab.dir}/registry`];
   const asRoot = lab.start("serve", QUORATE, args);
   await asRoot.waitForOutput(/ready to serve/);

@@ -1,8 +1,9 @@
 /** Explains data that belongs to another user, as it does after root has restored or copied it. */
-import { closeSync, mkdtempSync, openSync, readdirSync, rmdirSync, statSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readdirSync, realpathSync, rmdirSync, statSync } from "node:fs";
 import { userInfo } from "node:os";
-import { join, resolve } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { EnvironmentError, getErrorCode } from "../errors.ts";
+import { quoteForShell } from "../quote-for-shell.ts";
 
 /**
  * Checks that this process can use the paths that belong to another user. It tries each one, because groups, ACLs and
@@ -46,9 +47,23 @@ function tryAccess(root: string, path: string, use: (isFolder: boolean) => unkno
     throw new EnvironmentError(
       "data_dir",
       `cannot access data directory: ${resolve(path)} belongs to ${ownerName}, but this process runs as ${user}`,
-      { advice: `run \`sudo chown -R ${user} ${resolve(root)}\`, and start again`, cause },
+      { advice: adviseChown(user, root, path), cause },
     );
   }
+}
+
+/**
+ * Names the real location, because `chown -R` follows no links. The advice is conditional, because the directory may be
+ * a shared one such as /var/lib, and this process may not be able to look inside.
+ */
+function adviseChown(user: string, root: string, path: string): string {
+  const realRoot = realpathSync(root);
+  const realPath = realpathSync(path);
+  const target = quoteForShell(realPath.startsWith(realRoot + sep) ? realRoot : realPath);
+  return (
+    `if nothing else uses ${target}, run \`sudo chown -R ${quoteForShell(user)} ${target}\` and start again; ` +
+    "otherwise, give the data a directory of its own"
+  );
 }
 
 /** Returns undefined if the user has no entry in /etc/passwd, which is common in containers. */
