@@ -1,4 +1,5 @@
 /** Extracts the lines from a process's log that explain why it exited, or what it is waiting for. Pure. */
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 
 const LINES = 3;
@@ -18,7 +19,7 @@ export function extractExitReason(log: string): readonly string[] {
   const lines = help > 0 ? all.slice(0, help) : all;
   const crash = lines.findLast((line) => CRASH.test(line));
   const severe = crash === undefined ? lines.flatMap(extractSevereMessage).slice(-LINES) : [crash];
-  return severe.map((line) => line.slice(0, COLUMNS));
+  return severe.map(toExcerpt);
 }
 
 /**
@@ -29,10 +30,15 @@ export function describeLogEnd(log: string): string {
   const last = log.split("\n").findLast((line) => line.trim() !== "");
   if (last === undefined) return "has logged nothing";
   const { msg = last, error, reason = error } = parseJsonObject(last) ?? {};
-  const text = (typeof reason === "string" ? `${String(msg)}: ${reason}` : String(msg)).slice(0, COLUMNS);
+  const text = toExcerpt(typeof reason === "string" ? `${String(msg)}: ${reason}` : String(msg));
   const warning = extractExitReason(log).at(-1);
   const earlier = warning === undefined || text.startsWith(warning) ? "" : ` (last warning: ${warning})`;
   return `last logged: ${text}${earlier}`;
+}
+
+/** Hides secrets first, because a secret that has been cut off can no longer be recognized. */
+function toExcerpt(line: string): string {
+  return hideSecrets(line).slice(0, COLUMNS);
 }
 
 function extractSevereMessage(line: string): readonly string[] {

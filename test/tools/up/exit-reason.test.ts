@@ -31,6 +31,14 @@ test("the exit reason of a crash is the error line, without the stack trace", ()
   ).toEqual(["Error [E_X]: no such module"]);
 });
 
+test("a quoted line has no secret, even if the line is cut off in the middle of it", () => {
+  const secret = "0123456789abcdef".repeat(4);
+  for (const log of [`bad URL quorate://${secret}@example.com`, `${"x".repeat(260)} ${secret}`]) {
+    expect(extractExitReason(log).join()).not.toContain("0123");
+    expect(describeLogEnd(log)).not.toContain("0123");
+  }
+});
+
 test.each([
   ["\n", "has logged nothing"],
   ["first\nsecond\n", "last logged: second"],
