@@ -5,14 +5,16 @@
 // ignores the first line and runs every command with Node. A shell never gets past the second line.
 const { spawn } = require("node:child_process");
 const path = require("node:path");
+const { isatty } = require("node:tty");
 
-const args = [path.join(__dirname, "quorate"), ...process.argv.slice(2)];
-// Without its third argument, execve drops the whole environment under Node 22.
-process.execve?.("/bin/sh", ["/bin/sh", ...args], process.env);
+// A terminal sends Ctrl-C to the child too, and a second SIGINT would make the child skip its graceful stop.
+const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
+process.on("SIGINT", () => {
+  if (!hasTerminal) child.kill("SIGINT");
+});
+for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
 
-// Node 18 and 20 cannot replace themselves, so they stay as the parent and pass on the signals and the exit code.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
-const child = spawn("/bin/sh", args, { stdio: "inherit" });
+const child = spawn("/bin/sh", [path.join(__dirname, "quorate"), ...process.argv.slice(2)], { stdio: "inherit" });
 child.on("exit", (code, signal) => {
   if (signal === null) process.exit(code);
   process.removeAllListeners(signal);
