@@ -1,11 +1,11 @@
 /**
- * Accepts a peer certificate for either the host or the `--discovery-srv` domain. Without a trusted CA file etcd
- * expects the domain, so existing certificates may name nothing else.
+ * Without a trusted CA file, a peer's certificate must be valid for the `--discovery-srv` domain, as in etcd, or for a
+ * host inside that domain. The system's CAs vouch for anybody's own host, which a forged SRV record could name.
  * Source: etcd `server/embed/config.go` (PeerURLsMapAndToken).
  */
 
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { withAcceptedName } from "#wire/pki/client-tls.ts";
+import { restrictToDomain } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 
 export function withDiscoveryDomain(
@@ -13,5 +13,5 @@ export function withDiscoveryDomain(
   { discoverySrv: domain, peerTls }: Pick<NodeConfig, "discoverySrv" | "peerTls">,
 ): ClientTls["options"] {
   if (domain === "" || peerTls.trustedCaFile !== "") return options;
-  return withAcceptedName(domain, { options }).options;
+  return restrictToDomain(domain, { options }).options;
 }

@@ -29,6 +29,11 @@ test("with --discovery-srv, a peer's certificate may name its host or the discov
   expect(check("a.d.test", fakeCertificate("b.d.test"), SRV)).toBe("not for a.d.test");
 });
 
+test("with the system's CAs, a forged SRV target outside the domain cannot use a certificate of its own", () => {
+  expect(check("evil.test", fakeCertificate("evil.test"), SRV)).toBe("not for d.test");
+  expect(check("other.test", fakeCertificate("d.test"), SRV)).toBeUndefined();
+});
+
 test.each([
   ["without --discovery-srv", []],
   ["with --peer-trusted-ca-file", [SRV, "--peer-trusted-ca-file=ca"]],
