@@ -22,8 +22,8 @@ export function pinToken(settings: AgentSettings): AgentSettings {
     if (!hasCode(error, "bad_secret")) throw error;
     const state = readStateFile(member.dataDir);
     const last = state.token === undefined ? readPortRecord(member.dataDir) : state;
-    // The member runs with the certificates from its last start, so if those trusted the previous secret, they still
-    // do.
+    // Keep the previous token too. The member runs with the certificates from its last start, which may still trust the
+    // previous secret.
     return { ...settings, token: { ...token, name: last?.token ?? "", previousName: last?.previousToken } };
   }
 }

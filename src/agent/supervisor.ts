@@ -67,7 +67,7 @@ export type AgentOutcome =
   | { readonly type: "exit"; readonly code: number }
   | Extract<MemberStart, { type: "full" }>;
 
-/** A peers' verdict is the input for choosing the next step. Undefined means to choose without one. */
+/** An outcome ends the agent. Anything else becomes the `peers` input for choosing the next step. */
 type StepResult = AgentOutcome | PeersVerdict | undefined;
 
 export class Supervisor implements AgentApi {
@@ -86,7 +86,7 @@ export class Supervisor implements AgentApi {
   #driving: Promise<void> = Promise.resolve();
   readonly #stopping = new AbortController();
 
-  /** No other agent or member may be using the disk. @throws the errors of `Disk`. */
+  /** The caller must make sure that no other agent or member uses the disk. @throws the errors of `Disk`. */
   constructor(machine: Machine, token: TokenReader, upkeep: Upkeep) {
     const { signal } = this.#lifetime;
     setMaxListeners(0, signal);
@@ -166,7 +166,7 @@ export class Supervisor implements AgentApi {
     const now = this.#machine.clock(signal).date();
     store.update((state) => holdBackup(recordAttempt(state, { ...attempt, isOwn: false }), attempt, now));
     this.#reviewStep();
-    // If the attempt ends meanwhile, its driver notices that when it asks again.
+    // Stop waiting if the attempt ends meanwhile. Its driver notices that when it inspects this machine again.
     const isOpen = (): boolean => store.current.attempts.some(({ id }) => id === attempt.id);
     while (this.#current?.step.type !== "freeze" && isOpen())
       await this.#machine.clock(signal).sleep(FREEZE_POLL_MS);
@@ -192,7 +192,10 @@ export class Supervisor implements AgentApi {
     this.#driving = this.#driving.then(() => driver.run(this.#stopping.signal));
   }
 
-  /** Announces the exit, or the token would show this machine as joining for minutes. The reason is public. */
+  /**
+   * Announces that this machine has exited, because the token would otherwise show it as joining for minutes. The
+   * announcement is public, so it only quotes an `incompatible` error.
+   */
   async #announceExit({ code, problem }: RefusedError): Promise<void> {
     const local = this.#local;
     if (local.activity.type !== "waiting" || local.data !== undefined) return;
@@ -239,7 +242,7 @@ export class Supervisor implements AgentApi {
 
   #takeStep(stop: AbortSignal): Promise<StepResult> {
     const step = this.#chooseStep();
-    // Keep a verdict, so that `chooseNextStep` returns this step for as long as the member runs.
+    // Set a verdict if there is none, so that `chooseNextStep` returns this step for as long as the member runs.
     if (step.type === "run") this.#peers ??= START;
     const peers = this.#peers;
     return withScope(stop, async (signal, interrupt) => {
@@ -332,7 +335,8 @@ export class Supervisor implements AgentApi {
     const { introduction } = this.#greeter;
     if (introduction === undefined || current?.step.type !== "run") return;
     const own = introduction.members.find(({ id }) => id === this.#local.data?.memberId);
-    // Stop a moved learner, which has no vote. The check would mistake it for its own copy while it runs.
+    // Stop a learner that has moved. It has no vote, and while it runs, the check would mistake it for a copy of
+    // itself.
     if (isMovedLearner(own, this.#machine.contact)) return current.interrupt();
     const decision = await this.#check(true, this.#lifetime.signal);
     // `id_taken` is harmless here, because the "copy" that the check has found is the running member itself.
@@ -370,7 +374,8 @@ export class Supervisor implements AgentApi {
       const start = await joinCluster(this.#local, getTarget, this.#joinLogger, signal);
       return start.type === "full" ? start : { ...start, clusterId: target.clusterId };
     } catch (error) {
-      // In a recovery, keep trying: the operator's command shows the error, and the next recovery may need us.
+      // During a recovery, keep trying instead of exiting. The operator's command shows the error, and the next
+      // recovery may need this machine.
       if (!isRecovering || !isExpectedError(error)) throw error;
       return this.#pause(error.message, signal);
     }
@@ -415,11 +420,14 @@ export class Supervisor implements AgentApi {
     return exit && this.#afterExit(exit, stop);
   }
 
-  /** The agent exits with its member, unless a recovery may need its status or the machine can rejoin. */
+  /**
+   * Decides what follows the member's exit. The agent exits too, unless a recovery may need its status or the machine
+   * can rejoin.
+   */
   async #afterExit({ code, log }: MemberExit, stop: AbortSignal): Promise<StepResult> {
     const local = this.#local;
     const outcome = { type: "exit", code } as const;
-    // The checks below can change the next step. Clear this so that no interruption hides the exit code.
+    // Clear the current step. The checks below can change the next step, and an interruption would hide the exit code.
     this.#current = undefined;
     try {
       if (local.store.current.founding === "start" && code !== 0) {
@@ -434,7 +442,8 @@ export class Supervisor implements AgentApi {
       const decision = await this.#check(true, stop);
       const { members, memberId } = local.data;
       const hasLoggedRemoval = code === 0 && members.length > 0 && !members.some(({ id }) => id === memberId);
-      // Wait instead: a removed member exits after every start, and a restarting agent invalidates every plan.
+      // Wait instead of exiting. A removed member exits after every start, and each restart of its agent would
+      // invalidate a recovery's plan.
       if (decision.type === "start" && (decision.isUnlisted || hasLoggedRemoval))
         return {
           type: "wait",

@@ -15,7 +15,7 @@ import { Announcer } from "./token/announcer.ts";
 /** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */
 const ROUND_MS = { min: 1000, max: 5000 };
 const TOKEN_AGE_MS = { min: 2000, max: 30_000 };
-/** Without a leader, both grow by one second for every this many seconds without a change. */
+/** Without a leader, both values are the time since the machine's state last changed, divided by this number. */
 const SLOWDOWN = 30;
 /** One machine cannot tell a lost quorum from its own isolation, so it never advises a recovery. */
 const LEADERLESS =

@@ -119,8 +119,8 @@ export class AgentPort {
     this.#releaseLocalPath();
     try {
       makeDirectory(dirname(path));
-      // Only the folder's mode protects the socket, and copying the folder or setting a volume's group may have widened
-      // it.
+      // Reset the folder's mode, which is all that protects the socket. Copying the folder, or setting a volume's
+      // group, may have widened the mode.
       chmodSync(dirname(path), 0o700);
       this.#localPath = shortenSocketPath(path);
     } catch (cause) {

@@ -49,7 +49,8 @@ const BACKUPS_MAX = 100_000;
 /** A longer name, URL or path is rejected. */
 const NAME_LENGTH_MAX = 4096;
 /**
- * A longer text is truncated and not rejected, because a long error message must not make a machine look unreachable.
+ * A longer text is truncated instead of rejected, because a long error message must not make a machine look
+ * unreachable.
  */
 const PROSE_LENGTH_MAX = 65_536;
 /** Above generation 9,007, the revisions would no longer be safe integers. */
@@ -75,7 +76,7 @@ const TIME = v.pipe(v.number(), v.minValue(-TIME_MS_MAX), v.maxValue(TIME_MS_MAX
 const SIZE = defineInteger(0, LIST_LENGTH_MAX);
 const GENERATION = defineInteger(0, GENERATION_MAX);
 /**
- * A generation copied from a report or a backup's name. It is capped and not rejected, so that a forged value cannot
+ * A generation copied from a report or a backup's name. It is capped instead of rejected, so that a forged value cannot
  * make a whole status or state invalid.
  */
 const CAPPED_GENERATION = v.pipe(COUNT, v.integer(), v.toMaxValue(GENERATION_MAX));

@@ -103,8 +103,8 @@ export class BackupSchedule {
   }
 
   /**
-   * Implements `AgentApi.backUp`. A failure goes to the caller and not to `onFailure`, because it would stay on record
-   * until the next backup, and none may be due for a long time.
+   * Implements `AgentApi.backUp`. A failure is thrown to the caller. It is not passed to `onFailure`, because the
+   * machine's status would then show it until the next backup, which may not be due for a long time.
    */
   async takeNow({ taken }: BackupRequest): Promise<ListedBackup> {
     const { now, sleep } = this.#options.clock;

@@ -44,8 +44,8 @@ export function selectExpired<Backup extends BackupInfo & { readonly name: strin
     saved,
     ...evidence,
     ...history.filter(({ name }) => heldNames.includes(name)),
-    // Always keep the newest. Otherwise two machines that each keep only one backup would remove each other's, and
-    // leave none.
+    // Always keep the newest backup. Otherwise two machines that each keep only one backup would remove each other's,
+    // and leave none.
     history[0],
     ...[saved, ...history.filter((backup) => backup !== saved)].slice(0, last),
     ...selectPerPeriod(history, saved.time, HOUR_MS, hourly),

@@ -119,7 +119,7 @@ function warnOfMistakes(
   logger: Logger,
 ): void {
   const lastToken = previousRun.hasData ? previousRun.record?.token : undefined;
-  // A machine that had two secrets may go back to the previous one.
+  // Accept the previous token too: a machine that ran with two secrets may go back to the older one.
   const lastTokens = [lastToken, ...Object.keys(previousRun.record?.domains ?? {})];
   if (key !== undefined && lastToken !== undefined && !key.matchesAny(lastTokens))
     logger.warn(

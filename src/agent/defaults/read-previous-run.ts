@@ -27,8 +27,8 @@ export function readPreviousRun(location: DataLocation): PreviousRun {
   const record = readDefaultsRecord(location.dataDir);
   const hasData = existsSync(paths.snapshots);
   if (record !== undefined || !hasData) {
-    // A founding member must keep its name once it has registered it. From then on it has this folder, even before it
-    // has data.
+    // Keep the recorded name if the member's folder exists. A founder creates that folder when it registers, before it
+    // has any data, and must not change its name after that.
     const name = existsSync(paths.member) ? record?.name : undefined;
     return { hasData, record, name, address: hasData ? record : undefined, isPlain: false };
   }

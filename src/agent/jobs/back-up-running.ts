@@ -20,8 +20,8 @@ export interface RunningBackupInput extends BackupStoreAccess {
   readonly settings: AgentSettings;
   readonly identity: MemberIdentity;
   /**
-   * Comes from a linearizable read just before the job. The snapshot supplies the index, and may have a higher
-   * revision.
+   * The cluster's position, from a linearizable read just before the job. The job takes the log index from the
+   * snapshot, and also the revision if the snapshot's is higher.
    */
   readonly info: BackupInfo;
   /** The caller removes this folder, because the job's process may be killed. */

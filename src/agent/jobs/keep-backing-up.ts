@@ -77,7 +77,8 @@ class MemberBackups implements BackupPort {
   async inTurn<T>(work: (turn: BackupTurn) => Promise<T>, isLate: boolean): Promise<T | undefined> {
     try {
       const generation = this.#context.generation();
-      // A new cluster soon gets its first report.
+      // The generation is unknown until the cluster has a report. A new cluster gets one soon, so throw an error that
+      // makes the schedule wait.
       if (generation === undefined)
         throw new EnvironmentError(
           "cluster_unavailable",

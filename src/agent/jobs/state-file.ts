@@ -41,7 +41,7 @@ export function writeStateFile(dataDir: string, state: AgentState): void {
   const temporary = join(folder, `${FILE}.tmp`);
   withDiskErrors("store the agent's state", () => {
     makeDirectory(folder);
-    // The folder itself may be new.
+    // Sync the data directory too, because the agent's folder may have just been created in it.
     syncPath(dataDir);
     writeFileSync(temporary, `${JSON.stringify(state, undefined, 2)}\n`, { mode: 0o600, flush: true });
     moveDurably(temporary, join(folder, FILE));

@@ -21,7 +21,7 @@ export interface DiscoveryChoice {
    */
   readonly text: string | undefined;
   /**
-   * Also true for a damaged join URL. Treated as an open token, it would let the service alone decide to found a
+   * Also true for a damaged join URL. If that were treated as an open token, the service alone could decide to found a
    * cluster.
    */
   readonly hasJoinUrl: boolean;

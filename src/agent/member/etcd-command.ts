@@ -150,9 +150,9 @@ export class EtcdCommand {
   }
 
   /**
-   * Returns the command line for a member that has data. etcd then ignores any discovery settings in its configuration
-   * file. So the file is only copied if it has a secret, which etcd would log, or a setting that the member must not
-   * get, or if the agent has supplied settings.
+   * Returns the command line for a member that has data. Such a member ignores any discovery settings in its
+   * configuration file, so the file can usually be used as it is. It is only copied if it holds the secret, which etcd
+   * would log, if it has a setting that the member must not get, or if the agent has supplied settings.
    * @param folder Receives the copy. If its disk is full, the copy goes to a temporary folder, so that the member still
    * starts.
    */

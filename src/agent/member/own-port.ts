@@ -76,7 +76,8 @@ export class OwnPort {
       const { url, keyPair } = route;
       try {
         if (keyPair !== undefined) route.tls ??= openTlsFiles({ ...keyPair, caFile: "" }, true);
-        // Add a margin, because a timer can fire a millisecond early, and the timeout would then look like a rejection.
+        // Add a margin, because a timer can fire a millisecond early, and the timeout would then be reported as a
+        // failed request.
         const leftMs = Math.max(0, deadline - performance.now()) + 10;
         const value = await send(url, {
           tls: route.tls?.options,

@@ -107,8 +107,8 @@ function toCredentials(values: JoinValues): MemberCredentials {
 }
 
 /**
- * Throws if a flag needs a join URL. These flags do, because only a signed report says which cluster to join, and the
- * keys for backups and for the agent's port come from the secret.
+ * Throws if a flag is set that only works with a join URL. These flags need one because only a signed report says which
+ * cluster to join, and because the keys for backups and for the agent's port come from the secret.
  */
 function assertNoSignedOnlyFlags(
   { policy, agentPort }: AgentSettings,

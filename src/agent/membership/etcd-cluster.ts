@@ -115,8 +115,8 @@ export class EtcdCluster implements OpenCluster {
     for (const voter of voters) {
       const other = await readHash(voter, own.revision);
       if (other?.type === "hash" && other.hash === own.hash) return false;
-      // A voter that is lagging or has compacted the revision counts as differing for now. A later attempt gets past
-      // that.
+      // A voter that is lagging, or has compacted the revision, counts as differing for now. The next attempt compares
+      // the hashes again.
       isCompared ||= other !== undefined;
     }
     return isCompared;

@@ -15,7 +15,7 @@ import { type AccessFailure, explainAccessFailure } from "../rules/explain-acces
 
 /** The maximum number of URLs to contact from one list. */
 const URLS_MAX = 64;
-/** Together, these polls cover several heartbeats. */
+/** How often to read the traffic counters, and the pause in between. Together, the polls span several heartbeats. */
 const TRAFFIC_POLLING = { polls: 10, pauseMs: 200 };
 
 export interface MemberSearch {

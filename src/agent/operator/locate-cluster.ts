@@ -31,7 +31,9 @@ export interface ClusterSearch {
   /** How long to wait for founders that have not formed their cluster yet. */
   readonly waitMs: number;
   readonly note: (text: string) => void;
-  /** Called before each step with whom it asks, so that the caller can explain its own timeout. */
+  /**
+   * Called before each step with a description of who is being asked, so that the caller can explain its own timeout.
+   */
   readonly onAsk?: (whom: string) => void;
   /** If the report fails this check, the agents are asked for a newer member list. */
   readonly isCurrent?: (reported: LocatedCluster) => Promise<boolean>;

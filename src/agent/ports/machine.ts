@@ -1,4 +1,7 @@
-/** Everything outside the agent's own logic. agent.ts connects it to a real machine, and the simulator to a simulated one. */
+/**
+ * Everything outside the agent's own logic. real-machine.ts implements it with a real machine, and the simulator with a
+ * simulated one.
+ */
 
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { Logger } from "#lib/log/logger.ts";

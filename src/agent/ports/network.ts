@@ -35,7 +35,7 @@ export interface MemberNetwork {
 
 export interface ClusterLocation {
   readonly id: bigint;
-  /** One running member is enough. */
+  /** The peer URLs at which to look for the cluster. It is enough if one of them leads to a running member. */
   readonly peerUrls: readonly string[];
   /** Returns the newest peer URLs that this machine has heard of. */
   readonly listed?: () => Promise<readonly string[]>;

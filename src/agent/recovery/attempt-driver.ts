@@ -26,7 +26,7 @@ import { findMachines } from "./find-machines.ts";
  */
 const SELF = "self";
 const RETRY_MS = 1000;
-/** How to wait for the other agents to call back. They normally do so at once, and within `limitMs` at the latest. */
+/** The polling interval and the timeout while waiting for the other agents to call back. They normally call at once. */
 const CALL_BACK = { pauseMs: 100, limitMs: 12_000 };
 const AGAIN = "run the command again";
 const WITHOUT_SERVICE =
@@ -301,7 +301,7 @@ export class AttemptDriver {
       const isAborted = tryTo("record that the recovery has ended", () =>
         store.update((state) => abortAttempt(state, this.attempt.id, why)),
       );
-      // On a full disk, this makes room for the next try.
+      // Remove the staged data even if the write has failed. On a full disk, that makes room for the next try.
       tryTo("remove the data that the recovery has staged", () => machine.disk.discard());
       if (isAborted || stopping.aborted) break;
       await machine

@@ -1,4 +1,4 @@
-/** Formats the plan that the operator reads before an irreversible step: a short table, and three sentences. Pure. */
+/** Formats the plan that the operator reads before an irreversible step: a short table, and a few sentences. Pure. */
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";

@@ -143,7 +143,7 @@ export function commitAttempt(state: AgentState, id: string, lineage: Lineage): 
   return { ...state, attempts: [], lineage, mayFence: true, founding: "install" };
 }
 
-/** Notes what a member that has a leader says about its cluster. */
+/** Records the member's cluster and member list. Call it only while the member has a leader. */
 export function rememberMember(
   state: AgentState,
   seen: Pick<RememberedMember, "clusterId" | "memberId" | "members">,

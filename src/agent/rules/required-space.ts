@@ -4,9 +4,9 @@ import type { MachineStatus } from "./machine-status.ts";
 /** A member keeps one log segment of 64 MB open, and a second one ready. */
 const LOG_BYTES = 128_000_000;
 /**
- * How many times the database's size must be free. At most two copies exist beside the original: first a working copy
- * to which the log is applied and its export, and then that export and the new database. The third allows for SQLite's
- * own log, and for the different sizes of the two formats.
+ * How many times the database's size must be free. At most two copies exist beside the original. At first they are a
+ * working copy, to which the log is applied, and its export. Later they are that export and the new database. The room
+ * for a third copy allows for SQLite's own log, and for the different sizes of the two formats.
  */
 const COPIES = 3;
 /** The minimum applies if the source's size is unknown, for example if the member is down because its disk is full. */

@@ -1,7 +1,7 @@
-/** Keeps an agent behind a firewall, or on a dead machine, from delaying every round of questions. Pure. */
+/** Keeps an agent behind a firewall, or on a dead machine, from delaying every round of status queries. Pure. */
 import type { JoinClock } from "./wait-log.ts";
 
-/** How long an agent that was silent last time is waited for. A later answer still counts for the next round. */
+/** How long to wait for an agent that was silent last time. A later response still counts for the next round. */
 const SILENT_TIMEOUT_MS = 300;
 /** With more silent agents than this, all are forgotten. */
 const SILENT_MAX = 64;

@@ -19,9 +19,12 @@ import {
   summarizeBackups,
 } from "../rules/backups/summarize-backups.ts";
 
-/** How often the members are checked, by the member that watches them. */
+/** How often the watching member checks the members' health. */
 const CHECK_MS = 6000;
-/** A member without a quorum waits this long, so that an election ends, or a majority elsewhere reports first. */
+/**
+ * A member without a quorum waits this long before it reports an outage, so that an election can end, or a majority
+ * elsewhere can report first.
+ */
 const OUTAGE_MS = 14_000;
 /**
  * The rate limit for reports of health changes. A member may send this many in a row, which covers two rolling restarts

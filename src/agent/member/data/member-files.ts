@@ -15,9 +15,12 @@ import { readDatabaseFile } from "./database-file.ts";
 import { StoredLog } from "./stored-log.ts";
 
 export interface MemberFiles {
-  /** The index is 0 if the log is complete. The file may be missing. */
+  /**
+   * The snapshot from which the member would start. Its index is 0 if the member would replay the log from the first
+   * entry. Its file may be missing.
+   */
   readonly snapshot: { readonly index: number; readonly path: string };
-  /** It can be absent only while the log is complete. */
+  /** Undefined if there is no database yet, which is only allowed while the snapshot's index is 0. */
   readonly database: DatabaseHead | undefined;
   /** The database lacks the entries above this index. */
   readonly appliedIndex: number;

@@ -35,7 +35,8 @@ export class ChildMember implements MemberProcess {
   readonly #settings: AgentSettings;
   readonly #onDescendants: () => void;
   /**
-   * If the child is a script without `exec`, the real member is among these, and signals to the child do not reach it.
+   * The processes that the child has started. If the child is a script without `exec`, the real member is one of them,
+   * and signals to the child do not reach it.
    */
   #descendants: readonly ProcessIdentity[] = [];
   #log = "";

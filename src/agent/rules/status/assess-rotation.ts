@@ -139,8 +139,8 @@ function checkCommand(holding: Holding): readonly StatusFinding[] {
 }
 
 /**
- * Reports the machines with wrong join URLs. The advice is always to set both URLs, because such a machine works with
- * all the others.
+ * Reports the machines with wrong join URLs. The advice is always to set both URLs, because a machine that has both
+ * works with all the others.
  */
 function checkMachines(holders: Holders): readonly StatusFinding[] {
   const report = (holding: Holding, code: StatusFinding["code"], problem: string): readonly StatusFinding[] =>

@@ -12,8 +12,8 @@ const SWITCH_ON =
   "restart `quorate join` with --backup-to and its destination; if you want no backups, use `--backup-to none`";
 
 /**
- * Checks each member's backups from its own status. The report is only needed to notice that backups have stopped after
- * all machines were replaced, so that is all that the service could hide.
+ * Checks each member's backups from its own status. The report is only needed to notice that the backups have stopped
+ * after all machines were replaced, so a hostile service can hide nothing else.
  */
 export function checkBackups(view: ClusterStatusView, { report }: TokenHints): readonly StatusFinding[] {
   // The finding about the quorum already explains why there are no backups.

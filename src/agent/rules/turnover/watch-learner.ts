@@ -80,8 +80,8 @@ export function getVacancyBackoffMs(failures: number): number {
 }
 
 /**
- * Returns why the learner counts as unreachable, or undefined if it does not. A single voter may have a fault of its
- * own, so a majority of those that reported decides.
+ * Returns why the learner counts as unreachable, or undefined if more than half of the voters that reported can reach
+ * it. It does not require all of them, because a single voter may have a fault of its own.
  */
 function explainUnreached(calls: readonly VoterProbeResult[]): string | undefined {
   const failed = calls.filter(({ failure }) => failure !== undefined);
