@@ -380,8 +380,8 @@ export class DiscoveryClient {
       throw new UsageError("missing token", {
         advice: "give its hash, its discovery URL or the token itself",
       });
-    // Do not send what looks like a secret. A custom token may also end with a long hash, but it has a folder before
-    // that.
+    // Do not send text that looks like a secret. A custom token may end with a long hash too, but then a folder and a
+    // slash come before the hash.
     if (hideSecrets(token) !== token && !/.\/./.test(token))
       throw new UsageError("this looks like the secret of a join URL, so it was not sent", {
         advice: "give the whole join URL, or the token's hash",

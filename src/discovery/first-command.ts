@@ -1,4 +1,4 @@
-/** Writes the `curl` command that creates a token at a service with these settings. */
+/** Builds the `curl` command that creates a token at a service with the given settings. */
 import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -151,7 +151,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
   return dns;
 }
 
-/** The two protocols share their ports and their limits. */
+/** Starts HTTP and gRPC, which share their ports and their limits. */
 function startHttpAndGrpc(
   core: Core,
   dns: DnsServer | undefined,

@@ -14,7 +14,7 @@ export interface TokenService {
   readonly http: Pick<HttpClient, "request">;
   /** An access key or an owner key. */
   readonly key?: string | undefined;
-  /** The limit for each request; 10 s by default. */
+  /** The timeout for each request; 10 s by default. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }

@@ -1,4 +1,4 @@
-/** The addresses of tokens, and of the proxy that leads to them. */
+/** Parses and builds discovery URLs, and parses `--discovery-proxy`. */
 import { unescape as decode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";

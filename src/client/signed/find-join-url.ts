@@ -13,8 +13,8 @@ export interface JoinUrlFlags {
 }
 
 /**
- * Takes the first of `--discovery`, `--secret-file`, QUORATE_JOIN_URL, ETCD_DISCOVERY and the packaged unit's settings.
- * An empty QUORATE_JOIN_URL switches the last source off.
+ * Returns the first of these that is set: `--discovery`, `--secret-file`, QUORATE_JOIN_URL, ETCD_DISCOVERY and the
+ * packaged unit's settings. An empty QUORATE_JOIN_URL switches the last source off.
  * @returns text for `readJoinUrl`, which may be damaged or name an open token.
  * @throws RefusedError bad_secret if `--secret-file` is unreadable or holds no join URL.
  */

@@ -80,8 +80,8 @@ function keepAgentPort(member: ReportedMember, last: Report | undefined): Report
 }
 
 /**
- * Whether `next` is unnecessary, because the service shows the directly preceding report, and that has the same
- * content.
+ * Whether `next` is unnecessary, because the service shows the report directly before it, with the same settings and
+ * members.
  */
 export function isCurrent(shown: Report | undefined, next: ReportContent): boolean {
   const same = [

@@ -26,8 +26,8 @@ const CHALLENGE = /^[\w-]{1,64}$/;
 const CHECK_AGE_MS_MAX = 60_000;
 
 /**
- * Each request can throw an EnvironmentError if a retry may help, or a RefusedError: `token_unknown`, `token_deleted`
- * (deleted), `bad_signature`, `not_a_service`, and for a change also `key_required`, `report_stale` or `refused_by_service`.
+ * Each request can throw an EnvironmentError if a retry may help, or a RefusedError: `token_unknown`, `token_deleted`,
+ * `bad_signature`, `not_a_service`, and for a change also `key_required`, `report_stale` or `refused_by_service`.
  */
 export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey> {
   readonly key: Key;
@@ -42,7 +42,7 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
   /** The time of the health check in the last report that the service has shown. */
   #shownCheckTime: number | undefined;
 
-  /** `service` has the token's URL. If it has a key, that is an access key for creating tokens. */
+  /** @param service Points to the token's URL. Its `key`, if any, is an access key for creating tokens. */
   constructor(service: TokenService, key: Key) {
     this.#service = service;
     this.key = key;

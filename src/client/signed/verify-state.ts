@@ -1,4 +1,4 @@
-/** Turns the service's response into messages that the token's own key has signed. */
+/** Verifies that the token's own key has signed each message in the service's response. */
 import { RefusedError } from "#lib/errors.ts";
 import type { JsonObject } from "#lib/json-object.ts";
 import {

@@ -76,9 +76,9 @@ export class V2Registration {
   #nodes: readonly TokenNode[] = [];
   /** The index of the registration that this process made. */
   #registeredIndex: number | undefined;
-  /** A registration got no response, so it may have been stored. */
+  /** True if an attempt to register got no response, so the service may have stored it. */
   #mayHaveRegistered = false;
-  /** The list showed our registration before this process made one. */
+  /** True if the member list showed our registration before this process made one. */
   #before = false;
   #pauses = 0;
 

@@ -55,7 +55,10 @@ const FINAL: readonly number[] = [
   Code.failedPrecondition,
   Code.notFound,
 ];
-/** The prefix of etcd's own errors. These are retried, because a missing permission may still be granted. */
+/**
+ * The prefix of etcd's own errors. These are retried whatever their code, because a missing permission may still be
+ * granted.
+ */
 const ETCD_TEXT = /^(?:etcdserver|auth): /;
 
 export function createV3Protocol(config: DiscoveryV3Config): TokenProtocol {

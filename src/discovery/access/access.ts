@@ -55,8 +55,8 @@ export class Access {
   readonly #events: KeyEvents;
   readonly #wrongAdminKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
   /**
-   * Counts wrong keys at an open `/new` separately. Clients send other programs' credentials there by mistake, and that
-   * must not lock them out of the admin API.
+   * Counts wrong keys at `/new` separately if anybody may create tokens. Clients send other programs' credentials there
+   * by mistake, and that must not lock them out of the admin API.
    */
   readonly #strayKeys = new ClientBuckets(WRONG_ADMIN_KEYS);
   readonly #seenSessions = new LRUCache<string, true>({

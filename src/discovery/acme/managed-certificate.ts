@@ -178,7 +178,7 @@ export class ManagedCertificate implements ServerTls {
     try {
       this.#store(this.#retry);
     } catch {
-      // The next attempt reports the error.
+      // The next attempt writes this file again, and reports the error if that fails too.
     }
   }
 

@@ -1,7 +1,7 @@
 /** Decides when to renew a certificate and when to retry. All times are in ms. Pure. */
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 
-/** A certificate's notBefore and notAfter, since 1970. */
+/** A certificate's notBefore and notAfter, in ms since 1970. */
 export interface Validity {
   readonly fromMs: number;
   readonly toMs: number;
@@ -14,7 +14,10 @@ const RETRY_MS_MIN = 1000;
 /** Caps the retry delay, so that the last third of a certificate's lifetime has room for at least ten attempts. */
 const RETRIES_PER_LIFETIME = 30;
 
-/** A certificate is renewed after two thirds of its lifetime, however short that is. */
+/**
+ * Returns when to renew a certificate: after two thirds of its lifetime, however short that is, or at once if there is
+ * none.
+ */
 export function computeRenewalTime(validity: Validity | undefined): number {
   return validity === undefined ? 0 : validity.toMs - (validity.toMs - validity.fromMs) / 3;
 }

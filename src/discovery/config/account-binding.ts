@@ -8,7 +8,7 @@ import { readPkiFile } from "#wire/pki/reloading.ts";
 export interface AccountBinding {
   readonly kid: string;
   /**
-   * This is a function so that code that prints the options cannot leak the secret.
+   * Reads the HMAC key. This is a function, so that code that prints the options cannot leak the secret.
    * @throws EnvironmentError
    */
   readonly readHmacKey: () => string;

@@ -379,7 +379,10 @@ function checkFlags(
   }
 }
 
-/** A repeated address would fail with "the port is in use", which wrongly suggests another program. */
+/**
+ * Throws if an address is listed twice. Binding it would fail with "the port is in use", which wrongly suggests another
+ * program.
+ */
 function checkNoDuplicates(flag: string, addresses: readonly HostPort[]): void {
   const seen = new Set<string>();
   for (const { host, port } of addresses) {

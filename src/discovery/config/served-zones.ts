@@ -3,7 +3,7 @@ import type { ServedZone } from "#wire/discovery/about.ts";
 import { isWithin } from "../rules/domain-name.ts";
 import type { ServeOptions } from "./serve-flags.ts";
 
-/** Includes the domains that tokens may claim. Empty if DNS is disabled. */
+/** Lists the zones, including the domains that tokens may claim. The list is empty if DNS is disabled. */
 export function listServedZones(options: ServeOptions): readonly ServedZone[] {
   const { dnsNameServers: servers } = options;
   const names = options.listenDns.length === 0 ? [] : [...options.dnsZones, ...options.dnsAllowedDomains];

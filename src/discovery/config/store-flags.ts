@@ -113,8 +113,8 @@ function parseStoreUser(access: StoreAccessFlags): EtcdStoreOptions["user"] {
 }
 
 /**
- * This is not used as the flag's parser, because the flag parser's error quotes the value, which could contain a
- * password.
+ * Validates an endpoint. It is not the flag's own parser, because errors from flag parsers quote the value, which could
+ * contain a password.
  */
 function parseEndpoint(given: string): string {
   if (given.includes("@"))

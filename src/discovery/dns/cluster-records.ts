@@ -40,7 +40,7 @@ const SERVICES = ["_etcd-server", "_etcd-server-ssl", "_etcd-client", "_etcd-cli
 const CONFD_SERVICES = ["_etcd", "_etcdv3"] as const;
 const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
-/** `new URL` would change the case of the host, and peers compare URLs as text. */
+/** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
 
 interface Endpoint {
@@ -139,7 +139,10 @@ function addSrv(services: Services, service: string, peers: readonly Endpoint[],
   }
 }
 
-/** Returns where a member serves clients. Without a client URL that other machines can use, its peer hosts are assumed. */
+/**
+ * Returns the endpoints at which a member serves clients. If it has no client URL that other machines can use, the
+ * hosts of its peer URLs are used instead.
+ */
 function listClientEndpoints(
   member: ReportedMember,
   servers: readonly Endpoint[],

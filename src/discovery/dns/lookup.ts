@@ -1,4 +1,4 @@
-/** Finds the answer to a question among the records of a part of the tree (RFC 1034 §4.3.2, RFC 4592 §2.2.2). Pure. */
+/** Finds the answer to a question among the records of one part of a zone (RFC 1034 §4.3.2, RFC 4592 §2.2.2). Pure. */
 
 import type { RRset } from "../rules/dns-records.ts";
 import { isBelow } from "./name.ts";

@@ -90,7 +90,7 @@ export class MessageWriter {
       this.#writeUint8(byte >= 65 && byte <= 90 && at < questionEnd - 4 ? byte + 32 : byte);
     }
     this.#setUint16(4, 1);
-    // Register each suffix without an unusable label as a compression target.
+    // Later names may point to any suffix of the question's name, unless that suffix contains an unusable label.
     for (let i = labels.length - 1; i >= 0 && labels[i] !== UNUSABLE_LABEL; i--) {
       this.#names.set(labels.slice(i).join("."), starts[i] ?? 0);
     }

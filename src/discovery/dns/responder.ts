@@ -292,8 +292,8 @@ export class Responder {
   }
 
   /**
-   * A zone that holds custom domains is a single scope, because there are few domains, and one domain can affect the
-   * names of another.
+   * Returns the cache scope of a name. A zone that holds custom domains is a single scope, because there are few
+   * domains, and one domain can affect the names of another.
    */
   #getScope(zone: Zone, label: string | undefined): number {
     if (zone.holdsDomains) return this.#answers.getScope(zone.name);

@@ -6,8 +6,9 @@ import { isHostLabel } from "../rules/domain-name.ts";
 const SET_RECORDS_MAX = 100;
 
 /**
- * BIND's `check-names` requires an SRV target to be a host name, which excludes underscores. A set is either sent whole
- * or left out, because members that saw only some of their peers would bootstrap the wrong cluster.
+ * Whether secondaries will accept the set. BIND's `check-names` requires an SRV target to be a host name, which
+ * excludes underscores. A set is either sent whole or left out, because members that saw only some of their peers would
+ * bootstrap the wrong cluster.
  */
 export function isTransferable(set: RRset): boolean {
   if (set.data.length > SET_RECORDS_MAX) return false;

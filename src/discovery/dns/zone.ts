@@ -8,7 +8,7 @@ import { isBelow, isName } from "./name.ts";
 export interface Zone {
   /** Lower case, no trailing dot. */
   readonly name: string;
-  /** Whether every cluster is published here, below its `getDnsLabel` (`--dns-zone`). */
+  /** Whether every cluster is published here, below the label that `getDnsLabel` gives it (`--dns-zone`). */
   readonly holdsTokens: boolean;
   /** Whether clusters may own this domain or its subdomains (`--dns-allow-domain`). */
   readonly holdsDomains: boolean;

@@ -9,7 +9,10 @@ import { parseKeyNames } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 import { getV2ErrorStatus, plainTextError, toV2ErrorName, V2Rejection } from "./v2-error.ts";
 
-/** A Basic challenge would make a browser remember the key, and then send it with the requests of other sites. */
+/**
+ * Asks for a bearer token. A Basic challenge would make a browser remember the key, and then send it with requests that
+ * other sites cause.
+ */
 const CHALLENGE = { "WWW-Authenticate": 'Bearer realm="quorate"' };
 
 /** Converts any error on a token path to a V2Rejection, and logs it if the service is at fault. */

@@ -7,7 +7,7 @@ import { parseKeyNames } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 
 /**
- * This wraps a handler instead of being a middleware, because each middleware adds several promises to every request.
+ * Wraps a handler. This is not a middleware, because each middleware adds several promises to every request.
  * @param fail Turns the errors of `handle` into responses, so that they are counted too.
  */
 export function observeRequests(

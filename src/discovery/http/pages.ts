@@ -43,7 +43,10 @@ export function handleReadiness(discovery: Pick<Discovery, "checkReady">): HttpH
   };
 }
 
-/** With `--private-metrics`, a request from another machine or through a proxy needs an admin key. */
+/**
+ * Serves the Prometheus metrics. With `--private-metrics`, a request from another machine or through a proxy needs an
+ * admin key.
+ */
 export function handleMetrics(services: HttpServices): HttpHandler {
   const { registry } = services.metrics;
   return async (c) => {

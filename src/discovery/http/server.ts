@@ -230,7 +230,7 @@ function createRequestHandler(
   options: HttpServerOptions,
 ): (incoming: NodeBindings["incoming"], outgoing: NodeBindings["outgoing"]) => Promise<void> {
   const { app, hsts } = options;
-  // Without an https address of its own, the service is behind a load balancer that has one.
+  // If the service has no https address of its own, a load balancer in front of it terminates TLS.
   const isBehindBalancer = options.tls === undefined;
   const fetch = (request: Request, env: NodeBindings): Response | Promise<Response> =>
     request.method === "HEAD" ? fetchHead(app, request, env) : app.fetch(request, env);

@@ -38,7 +38,10 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
 }
 
 export interface TokenProblem {
-  /** A `fault` is a machine that could not become a member, or an unhealthy cluster. An `unused` token has no members yet. */
+  /**
+   * `fault` means that a machine could not become a member, or that the cluster is unhealthy. `incomplete` means that
+   * some members are missing, and `unused` that none has registered yet.
+   */
   readonly kind: "fault" | "incomplete" | "unused";
   readonly text: string;
   readonly advice?: string | undefined;

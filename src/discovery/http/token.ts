@@ -81,7 +81,9 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
   return (c) => (c.req.url.includes("wait=") ? read(c) : readWithinLimit(c));
 }
 
-/** Chooses the form of the response to a GET. `handleKeyError` handles the errors of this and the other handlers. */
+/**
+ * Handles a GET, and chooses the form of its response. Errors from this handler and the others go to `handleKeyError`.
+ */
 export function handleReadKey(
   services: HttpServices,
   browser: BrowserPages,
@@ -141,8 +143,8 @@ async function getKey(
   const { key, cluster, index } = requireLive(await lookUp(services, c, names));
   if (parseBooleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Rejection("keyNotFound", formatFullKey(key));
-    // The cached token may lack a member that registered at another front end, so fail now if this one is not ready. A
-    // load balancer can retry a 503, but not a poll that is already open.
+    // The cached token may lack a member that registered at another front end, so fail now if this front end is not
+    // ready. A load balancer can retry a 503, but not a poll that is already open.
     const awaited = key.node;
     if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
       services.discovery.checkReady();

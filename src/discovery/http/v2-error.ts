@@ -21,7 +21,10 @@ export const DISCOVERY_V2_ERRORS = {
   needsHttps: { status: 403, errorCode: 0, message: "HTTPS Required" },
   methodNotAllowed: { status: 405, errorCode: 0, message: "Method Not Allowed" },
   tooManyRequests: { status: 429, errorCode: 0, message: "Too Many Requests" },
-  /** A registration that could not be stored: a 5xx would make etcd exit without printing why. */
+  /**
+   * A registration that could not be stored. The status is not a 5xx, because etcd would then exit without printing
+   * why.
+   */
   notStored: { status: 403, errorCode: 300, message: "Raft Internal Error" },
   /** A read that failed temporarily. etcd retries it with backoff. */
   unavailable: { status: 503, errorCode: 300, message: "Raft Internal Error" },

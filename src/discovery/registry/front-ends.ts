@@ -63,7 +63,10 @@ export class FrontEnds {
     return [...this.#peers.values()];
   }
 
-  /** Warns once about each difference. @param announced Another front end's `own`, which older versions do not send. */
+  /**
+   * Records another front end's description, and warns once if its access flags differ from ours.
+   * @param announced The other front end's `own`, which older versions do not send.
+   */
   receive(announced: unknown): void {
     if (!isJsonObject(announced)) return;
     const { name, access } = announced;

@@ -106,7 +106,7 @@ export class LocalRegistry implements Registry {
     }
   }
 
-  /** A minted token needs no cache entry, because no client knows it before it is acknowledged. */
+  /** Stages a newly minted token. It needs no cache entry, because no client knows it before it is acknowledged. */
   async #stageNew(cluster: TokenCluster): Promise<TokenCluster> {
     await this.#commits.stage(
       { token: cluster.token, before: undefined, after: cluster },
@@ -228,7 +228,7 @@ export class LocalRegistry implements Registry {
     return this.#store.changeActivity(name, change);
   }
 
-  /** An open store can always be read, and no other front end could take its traffic. */
+  /** Does nothing, because an open store can always be read, and no other front end could take over the traffic. */
   checkReady(): void {}
 
   checkWritable(): Promise<void> {

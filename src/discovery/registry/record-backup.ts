@@ -34,7 +34,10 @@ export async function recordBackup(registry: string | EtcdStoreOptions, time: nu
   }
 }
 
-/** Opening the file as a store would migrate it, but a backup before an upgrade must leave the schema alone. */
+/**
+ * Writes to the file directly. Opening it as a store would migrate it, but a backup before an upgrade must leave the
+ * schema alone.
+ */
 function recordInFile(registry: string, time: number): void {
   const db = new Database(registry, { fileMustExist: true });
   try {

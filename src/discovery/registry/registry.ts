@@ -54,7 +54,7 @@ export interface Updated<T> {
   readonly index: number;
 }
 
-/** The times are in milliseconds since 1970. */
+/** The operations that housekeeping needs. The times are in milliseconds since 1970. */
 export interface ExpiredTokens {
   /** Returns up to `limit` clusters with `expiresAt <= now`, oldest first. Only an empty result marks the end. */
   listExpired(now: number, limit: number): Promise<readonly TokenCluster[]>;

@@ -49,7 +49,7 @@ export class TokenCache {
     return entry;
   }
 
-  /** Settles with the token's last staged change. Undefined if no change is staged. */
+  /** Returns a promise that settles with the token's last staged change, or undefined if no change is staged. */
   pendingCommit(token: Token): Promise<void> | undefined {
     return this.#staged.get(token)?.stored;
   }
@@ -77,7 +77,9 @@ export class TokenCache {
     this.#insert(entry);
   }
 
-  /** Enforces the count limit itself, because lru-cache's `max` would allocate every slot at start-up. */
+  /**
+   * Caches an entry. The count limit is enforced here, because lru-cache's `max` would allocate every slot at startup.
+   */
   #insert(entry: MutableEntry): void {
     this.#cache.set(entry.token, entry);
     if (this.#cache.size > CACHED_CLUSTERS_MAX) this.#cache.pop();

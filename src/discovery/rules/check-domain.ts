@@ -16,7 +16,8 @@ export function checkDomain(allowedDomains: readonly string[], text: string): st
         advice: /[^ -~]/.test(text) ? "write an international name in its ASCII form, with xn--" : undefined,
       },
     );
-  // In a zone that holds both tokens and domains, such a domain would add records to another cluster's name.
+  // In a zone that holds both tokens and domains, a domain with a hashed label would add records to another cluster's
+  // name.
   if (domain.split(".").some(isHashedLabel))
     rejectRequest("bad_domain", `${domain} has the form of a token's own DNS name: choose another domain`);
   if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;

@@ -203,7 +203,7 @@ export function registerMember(
     (member) => getIdForProtocol(request.protocol, cluster.token, member) === request.id,
   );
   const existing = cluster.members[rank];
-  // A v2 member has another id in v3, so the search above can miss the member that is stored under this id.
+  // A v2 member has a different ID in v3, so the search above can miss the member that is stored under this ID.
   const holder = cluster.members.find((member) => member.id === request.id && member !== existing);
   if (holder !== undefined) rejectTakenId(request.id, holder);
   return existing === undefined
@@ -370,7 +370,7 @@ export function markResponseSent(
 // ---- deleting and expiring
 
 /**
- * A token has expired at exactly its `expiresAt`.
+ * Whether a token has expired. It expires at exactly its `expiresAt`.
  * @param now Milliseconds since 1970.
  */
 export function isExpired(cluster: TokenCluster, now: number): boolean {

@@ -38,8 +38,8 @@ export function checkConflicts(newMember: NewMember, members: readonly TokenMemb
 }
 
 /**
- * The two protocols compute different IDs, so mixing them creates two clusters that reject each other. A declared
- * member may use either protocol for its first registration.
+ * Rejects a member whose protocol differs from the others'. The two protocols compute different IDs, so mixing them
+ * creates two clusters that reject each other. A declared member may use either protocol for its first registration.
  * @throws RefusedError protocol_mismatch.
  */
 export function checkSameProtocol(
@@ -82,8 +82,9 @@ function checkUrlsAreFree(newMember: NewMember, member: TokenMember, theirs: rea
 }
 
 /**
- * A loopback peer URL works only if all members share a machine. They evidently do not if another member registers from
- * a different address, or advertises an external address. A host name proves nothing, since it may resolve to loopback.
+ * Rejects a loopback peer URL if the members are on different machines. That is evident if they register from different
+ * addresses, or if one of them advertises an external address. A host name proves nothing, since it may resolve to
+ * loopback.
  */
 function checkLoopback(newMember: NewMember, member: TokenMember, theirs: readonly PeerUrl[]): void {
   const ours = newMember.peerUrls.find(isLocalOnly);

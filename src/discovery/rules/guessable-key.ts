@@ -18,7 +18,9 @@ export function isGuessable(key: string): boolean {
   );
 }
 
-/** A UUID can also look like a list of words, so a letter after `f` is required. */
+/**
+ * Whether the key is a list of words. A UUID can look like such a list too, so the key must contain a letter after `f`.
+ */
 function isMadeOfWords(key: string): boolean {
   const parts = key.split(/[_.:/-]+/);
   return parts.length >= WORDS_MIN && parts.every((part) => WORD.test(part)) && /[g-z]/.test(key);

@@ -14,7 +14,9 @@ import type { CreateRequest } from "./requests.ts";
 
 export interface Idempotency {
   readonly hashes: Pick<TokenCluster, "idempotencyHash" | "parametersHash">;
-  /** A repeated request must return the same owner key, which is never stored. */
+  /**
+   * The owner key. It is derived, because a repeated request must return the same one, and owner keys are never stored.
+   */
   readonly ownerKey: string;
   /**
    * A guessable key cannot create a token. It still finds a token that an earlier version created, so that existing

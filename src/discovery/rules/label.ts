@@ -9,7 +9,7 @@ export function isLabel(text: string): boolean {
   return /^[A-Za-z0-9][\w./-]{0,62}$/.test(text);
 }
 
-/** An empty label means none. @throws RefusedError bad_label. */
+/** Validates a label. Returns undefined if it is absent or empty. @throws RefusedError bad_label. */
 export function checkLabel(given: string | undefined): string | undefined {
   if (given === undefined || given === "") return undefined;
   if (isLabel(given)) return given;
@@ -19,8 +19,8 @@ export function checkLabel(given: string | undefined): string | undefined {
 }
 
 /**
- * Returns the name in lower case. It must fit into a DNS label after `_etcd-client-ssl-`. The name `ssl` would turn the
- * records for http into those for https.
+ * Validates an SRV name, and returns it in lower case. It must fit into a DNS label after `_etcd-client-ssl-`. The name
+ * `ssl` is not allowed, because it would turn the records for http into those for https.
  * @throws RefusedError bad_srv_name.
  */
 export function checkSrvName(given: string): string {

@@ -57,7 +57,10 @@ export function withRefusal(list: Refusals, refusal: RefusedRegistration): Refus
     .slice(-PER_TOKEN_MAX);
 }
 
-/** Returns each member's latest refusal, newest first, unless it has since registered or the cluster has completed. */
+/**
+ * Returns each member's latest refusal, newest first. It omits a refusal if the member has registered since, or if the
+ * cluster has since completed or reported.
+ */
 export function listOpenRefusals(cluster: TokenCluster): Refusals {
   const { refusals, members, size } = cluster;
   if (refusals === undefined) return [];

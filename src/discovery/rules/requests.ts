@@ -66,7 +66,10 @@ export interface TokenQuery {
   readonly newerThanMs?: number | undefined;
   /** A result of `parseSearch`. */
   readonly words?: readonly string[] | undefined;
-  /** Only SQLite keeps its tokens by age. etcd ignores this, and uses the order of its keys. */
+  /**
+   * Lists the newest tokens first. Only SQLite orders its tokens by age; etcd ignores this, and uses the order of its
+   * keys.
+   */
   readonly isNewestFirst?: boolean | undefined;
   /** The maximum number of tokens in one page. A page may have fewer even if more tokens match. */
   readonly limit: number;

@@ -65,7 +65,7 @@ export class ActivityRecorder {
 
   /**
    * Records an outage if the previous heartbeat is too old. Call this after storing the time.
-   * @param previous The time that any front end stored before.
+   * @param previous The time that was stored last, by any front end.
    */
   async recordHeartbeat(previous: number | undefined): Promise<void> {
     // This front end's own last write also counts, because another front end's clock may be behind.

@@ -23,7 +23,7 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly allowedDomains?: readonly string[];
   /** How often to delete expired tokens. 0 disables it, and eviction too. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
-  /** How many tokens one step of that deletion takes. Default: 50. */
+  /** How many expired tokens are deleted in one batch. Default: 50. */
   readonly gcBatchSize?: number;
   readonly logger?: Logger;
 }

@@ -50,7 +50,7 @@ export interface TokenChange extends Pick<RuleOutcome, "plan"> {
   readonly before: TokenCluster | undefined;
   /** Undefined after a deletion. */
   readonly after: TokenCluster | undefined;
-  /** The expired cluster that the new one has replaced. */
+  /** If the request created the token again, the expired cluster that the new one has replaced. */
   readonly ended: TokenCluster | undefined;
 }
 
@@ -153,7 +153,7 @@ export class EventLog {
     this.logRefusal("key refused", undefined, caller, { reason });
   }
 
-  /** Logs the error if it is a refusal, and throws it. */
+  /** Logs the error if it is a RefusedError, and then throws it in any case. */
   logAndRethrow(
     event: RefusalEvent,
     token: Token | undefined,

@@ -10,7 +10,7 @@ import type { ExpiredTokens, Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 
-/** The number of clusters or tombstones per batch. Each takes well under a millisecond. */
+/** The number of clusters or tombstones per batch. Deleting one takes well under a millisecond. */
 const BATCH_SIZE = 50;
 
 export interface CollectorOptions {

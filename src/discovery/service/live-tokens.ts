@@ -38,7 +38,10 @@ export class LiveTokens {
     this.clock = clock;
   }
 
-  /** The position of the whole registry, and its SOA serial. It grows with every change. Clients must not wait from it. */
+  /**
+   * The position of the whole registry, which is also its SOA serial. It grows with every change. Never give it to a
+   * client as the index for a long poll.
+   */
   get index(): number {
     return this.registry.index;
   }
@@ -135,7 +138,7 @@ export class LiveTokens {
     this.registry.checkReady();
   }
 
-  /** Includes expired tokens until they are swept. */
+  /** Returns the registry's counts, which include expired tokens until they are swept. */
   stats(): Promise<StoreStats> {
     return this.registry.stats();
   }

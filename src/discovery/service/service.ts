@@ -138,7 +138,7 @@ export class Discovery extends LiveTokens {
     this.#storage.countRejection(from);
   }
 
-  /** Includes expired tokens until they are swept. */
+  /** The number of clusters in each state of health. It includes expired tokens until they are swept. */
   get health(): HealthCounts {
     return this.registry.usage.health.getCountsAt(this.systemNow());
   }
@@ -287,7 +287,10 @@ export class Discovery extends LiveTokens {
     });
   }
 
-  /** Deletes a member. `index` is that of the deletion. @throws RefusedError like `removeMember` and `rejectMissingToken`. */
+  /**
+   * Deletes a member, and returns it with the index of the deletion.
+   * @throws RefusedError like `removeMember` and `rejectMissingToken`.
+   */
   async deleteMember(
     token: Token,
     id: MemberId,
@@ -354,7 +357,10 @@ export class Discovery extends LiveTokens {
     return result;
   }
 
-  /** Deletes a token before it expires. `index` is that of the deletion. @throws RefusedError like `rejectMissingToken`. */
+  /**
+   * Deletes a token before it expires, and returns its cluster with the index of the deletion.
+   * @throws RefusedError like `rejectMissingToken`.
+   */
   async deleteToken(token: Token, caller?: Caller): Promise<{ cluster: TokenCluster; index: number }> {
     const { result } = await this.#change(token, caller, (state, { now, nextIndex }) => {
       const cluster = requireLive(state, caller);

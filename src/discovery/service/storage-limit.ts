@@ -34,8 +34,8 @@ import {
 
 const MIB = 1024 * 1024;
 /**
- * The maximum size of a token. Only prepaid changes can go beyond it, and they still fit in etcd's request limit of 1.5
- * MiB.
+ * The maximum size of a token. Only prepaid changes can go beyond it, and the token then still fits in etcd's request
+ * limit of 1.5 MiB.
  */
 const TOKEN_BYTES_MAX = MIB;
 /** The default limit is half of the store's capacity, up to this size. */
@@ -55,8 +55,8 @@ const KEYED_UNTIL = 0.8;
  */
 const HEAVY_HISTORY_FRACTION = 1 / 512;
 /**
- * Beyond NEW_DATA_UNTIL, they are also rejected for a token that exceeds this multiple of its prepaid size, because
- * nobody is charged for rewriting the excess.
+ * Beyond NEW_DATA_UNTIL, prepaid changes are also rejected for a token that exceeds this multiple of its prepaid size,
+ * because nobody is charged for rewriting the excess.
  */
 const HEAVY_TOKEN_FACTOR = 2;
 /**
@@ -324,8 +324,8 @@ export class StorageLimit {
     readonly limit: number;
     readonly free: number;
     /**
-     * Like `free`, for clients with a key. History does not count against the limit here, because clients without a key
-     * can exceed the limit with it.
+     * Like `free`, but for clients with a key. History does not count against the limit here, because clients without a
+     * key can exceed the limit with their history, and that must not lock out clients with a key.
      */
     readonly keyedFree: number;
     /** The part of `free` that is reserved for clients with a key. */

@@ -14,8 +14,8 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   readonly #evict: (waiter: Waiter) => void;
 
   /**
-   * @param evict Gets the oldest waiter of a full token, or of the heaviest client if the total is exceeded. It must
-   * `delete` the waiter and make its client retry.
+   * @param evict Called with the oldest waiter of a token that has too many, or with the oldest waiter of the heaviest
+   * client if the total is exceeded. It must `delete` the waiter and make its client retry.
    */
   constructor(evict: (waiter: Waiter) => void) {
     this.#evict = evict;

@@ -35,7 +35,10 @@ export class RegistryKv {
     this.#services = services;
   }
 
-  /** A missing or signed token has no keys, but the first request for its size fails with an explanation (first-request.ts). */
+  /**
+   * Serves a Range. A missing or signed token has no keys, but the first request for its size fails with an explanation
+   * (first-request.ts).
+   */
   async range(request: RangeRequest, call: ServerCall): Promise<RangeResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     const range = parseTokenRange(request.key, request.rangeEnd);

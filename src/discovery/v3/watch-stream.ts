@@ -86,7 +86,7 @@ export class TokenWatchStream {
     this.#allWatches = allWatches;
   }
 
-  /** The stream counts towards `--client-limit`. */
+  /** Starts serving the stream, which counts towards `--client-limit`. */
   start(): void {
     const stream = this.#stream;
     const { clients, polls } = this.#services;

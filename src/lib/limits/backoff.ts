@@ -7,8 +7,8 @@ export interface Backoff {
 }
 
 /**
- * Returns how long to wait before the next attempt. The pause doubles with each failure until it reaches `maxMs`, which
- * also applies if it is below `minMs`. A caller that needs jitter adds it.
+ * Returns how long to wait before the next attempt. The pause doubles with each failure, and never exceeds `maxMs`,
+ * even if that is below `minMs`. A caller that needs jitter adds it.
  * @param failures The number of failures in a row, including the latest one. Without a failure there is no pause.
  */
 export function computeBackoffMs(failures: number, { minMs, maxMs }: Backoff): number {

@@ -43,7 +43,8 @@ export class FairQueue<T extends FairUser> {
   constructor({ trustsNewcomers = false } = {}) {
     this.#trustsNewcomers = trustsNewcomers;
     this.#creditMs = trustsNewcomers ? TRUSTED_CREDIT_MS : CREDIT_MS;
-    // Otherwise a new user gets half of the credit, so that a client cannot overtake a light user by reconnecting.
+    // Without `trustsNewcomers`, a new user gets only half of the credit, so that a client cannot overtake a light user
+    // by reconnecting.
     this.#newcomerCreditMs = trustsNewcomers ? TRUSTED_CREDIT_MS : CREDIT_MS / 2;
   }
 
@@ -100,7 +101,8 @@ export class FairQueue<T extends FairUser> {
     user.usedMs = this.#getPosition(user) + ms;
     if (isWaiting) this.#waiting.set(user);
     if (user.usedMs >= this.#clockMs) this.#withCredit.delete(user);
-    // Users that all began with full credit would keep it forever if the clock advanced as fast as they do.
+    // With `trustsNewcomers`, the clock follows the user that has used the least. If it advanced by each user's fair
+    // share instead, users that all began with full credit would keep that credit forever.
     if (this.#trustsNewcomers)
       this.#clockMs = Math.max(this.#clockMs, Math.min(user.usedMs, this.next?.usedMs ?? user.usedMs));
     else this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));

@@ -16,7 +16,7 @@ const ACTIVE_MS = 40;
 const REST_FACTOR = 2;
 const REST_MS_MAX = 500;
 
-/** Time that may be used without becoming heavy. */
+/** The time that a client may use without becoming heavy. */
 class Allowance {
   isSpent = false;
   readonly #burstMs: number;
@@ -102,7 +102,7 @@ export class LightClientPriority {
   }
 
   /**
-   * Records time that the client has probably caused. It extends the rest of heavy clients, but is not taken from the
+   * Records time that the client has probably caused. It makes heavy clients rest longer, but is not taken from the
    * allowance, because an estimate must not make a client heavy.
    */
   recordOverhead(client: AddressUsage, now: number, ms: number): void {

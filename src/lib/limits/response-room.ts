@@ -122,13 +122,13 @@ export class ResponseRoom {
   }
 
   /**
-   * Whether a response fits into the room. Unlike `canAdmit`, it ignores the queue, so it also serves for a response
-   * whose turn has come.
+   * Whether a response fits into the room. Unlike `canAdmit`, it ignores the queue, so it is also the check for a
+   * waiting response whose turn has come.
    */
   hasRoomFor({ client, heldBytes }: RoomHolder, bytes: number): boolean {
     const { total } = this.#held;
     if (bytes < SMALL_BYTES) return heldBytes < SMALL_BYTES || total < this.#roomBytes * SMALL_SHARE;
-    // The largest responses would otherwise wait until nobody holds anything.
+    // Count at most half of the room, because the largest responses would otherwise wait until nobody holds anything.
     const needed = Math.min(bytes, this.#roomBytes / 2);
     return total + this.#getSpareBytes(this.#held, client, heldBytes) + needed <= this.#roomBytes;
   }

@@ -22,8 +22,8 @@ const SHORT_TURN_MS = 0.25;
 /** A heavy client skips at most this many turns in a row for new connections. */
 const ACCEPT_TURNS_MAX = 32;
 /**
- * The most that one measurement is charged. A longer one probably includes a wait or a pause of the process, which is
- * not the client's fault.
+ * The most that a client is charged for one measurement. A longer measurement probably includes a wait or a pause of
+ * the process, which is not the client's fault.
  */
 export const CHARGE_MS_MAX = 100;
 /**
@@ -56,7 +56,10 @@ class Scheduler {
   #hasAccepted = false;
   /** The number of turns in a row that have given way to new connections. */
   #acceptTurns = 0;
-  /** Whether every turn has accepted a connection for longer than ACCEPT_TURNS_MAX, so the kernel's queue may be long. */
+  /**
+   * Whether more than ACCEPT_TURNS_MAX turns in a row have each accepted a connection, so that the kernel's queue may
+   * be long.
+   */
   #isFlooded = false;
   #restTimer: NodeJS.Timeout | undefined;
 

@@ -7,7 +7,10 @@ import type { Client } from "./client.ts";
 import { FairQueue, FairUser } from "./fair-queue.ts";
 import { AddressUsage, NetworkUsage } from "./light-client-priority.ts";
 
-/** When this many addresses are remembered, those without waiting work are forgotten. The same goes for networks. */
+/**
+ * Once this many addresses are remembered, those without waiting work are forgotten. The same limit applies to
+ * networks.
+ */
 const REMEMBERED_MAX = 10_000;
 /**
  * A network with more waiting connections than this loses its credit. Otherwise, a flood from a new network would have

@@ -65,7 +65,10 @@ const PAST_REASON_LENGTH_MAX = 300;
 /** The maximum number of refusals in the banner. */
 const REFUSALS_MAX = 3;
 
-/** A complete token is green because discovery has succeeded, so the page has to say that this is not a health check. */
+/**
+ * A complete token is shown in green because discovery has succeeded, so the page has to say that this is not a health
+ * check.
+ */
 const HEALTH_UNKNOWN = "This service does not know whether the members are running.";
 
 export function renderClusterPage(view: ClusterPageData): PageContent {
@@ -151,7 +154,10 @@ function formatRowText(member: Pick<TokenMember, "name" | "peerUrls">): string {
   return member.name + formatPeerUrls(member);
 }
 
-/** An empty section is hidden instead of omitted, so that a live update does not shift the other sections. */
+/**
+ * Renders a section. An empty section is hidden instead of omitted, so that a live update does not shift the other
+ * sections.
+ */
 function section(id: string, heading: string, content: Markup | undefined): Markup {
   if (content === undefined) return html`<section id="${id}" hidden></section>`;
   return html`<section id="${id}" aria-labelledby="${id}-heading"><h2 id="${id}-heading">${heading}</h2>${content}</section>`;
@@ -311,7 +317,7 @@ ${copyable(command, "Copy the doctor command")}
 }
 
 function renderRemovalCommands({ cluster, discoveryUrl, isProtected }: ClusterPageData): Markup | undefined {
-  // `removeMember` rejects deletions once a v3 member is waiting.
+  // `removeMember` rejects deletions once a member has registered over v3.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;
   const items = sortByName(takeFitting(cluster.members, ({ name }) => name + discoveryUrl)).map(

@@ -99,6 +99,7 @@ export function renderMemberHealth(cluster: TokenCluster, verdict: HealthVerdict
 }
 
 /**
- * Applied only to known first words, because a problem can also start with a member's name, which must keep its case.
+ * Used only for a few known first words, because a problem can also start with a member's name, which must keep its
+ * case.
  */
 const capitalize = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);

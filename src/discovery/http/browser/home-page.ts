@@ -125,8 +125,8 @@ function renderSizeField({ maxSize }: ServeOptions, rejected: RejectedForm | und
 }
 
 /**
- * The key is never filled in again after an error. The hidden user name is there for password managers, which expect
- * one.
+ * Renders the field for an access key. The key is never filled in again after an error. The hidden user name is there
+ * for password managers, which expect one.
  */
 function renderKeyField(rejected: RejectedForm | undefined): Markup {
   return html`<div class="fields">

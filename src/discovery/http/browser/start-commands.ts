@@ -53,7 +53,7 @@ export interface CommandContext {
   readonly needsKey?: boolean | undefined;
 }
 
-/** A program and its discovery flags, one entry for each line. */
+/** A program and its discovery flags. Each entry of `flags` is printed on its own line. */
 interface Launch {
   readonly program: string;
   readonly flags: readonly string[];
@@ -185,8 +185,8 @@ function listUrlLaunches(
 }
 
 /**
- * Members that start through DNS compute different IDs than members that register, so this method is offered only until
- * the first registration.
+ * Builds the method that uses DNS SRV. Members that start through DNS compute different IDs than members that register,
+ * so it is offered only until the first registration.
  */
 function buildDnsMethod(
   cluster: TokenCluster,
@@ -245,7 +245,10 @@ function formatCommand(program: string, quorate: string): string {
   return program === NODE ? `${quorate} node` : "etcd";
 }
 
-/** `quorate node` comes first, because it works without an installed etcd. */
+/**
+ * Builds a script for each program that starts all members on this machine. `quorate node` comes first, because it
+ * works without an installed etcd.
+ */
 function buildLocalCommands(
   launches: readonly Launch[],
   members: readonly PlannedMember[],

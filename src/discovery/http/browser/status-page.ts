@@ -1,4 +1,7 @@
-/** The public page `/status`. It shows neither refusals nor storage, which would tell an attacker how far a flood has got. */
+/**
+ * The public page `/status`. It shows neither rejected requests nor storage, which would tell an attacker how far a
+ * flood has got.
+ */
 import { html, raw } from "hono/html";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -7,7 +10,7 @@ import type { Markup, PageContent } from "#wire/web/page.ts";
 import { verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 
-/** The totals are read from the registry and rendered once per this interval, for all visitors. */
+/** All visitors share the totals, which are read from the registry and rendered at most once in this interval. */
 const CACHE_MS = 10_000;
 
 /** Returns a function that renders the page from the health check's result. */

@@ -139,8 +139,8 @@ export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Serv
 }
 
 /**
- * Clusters that were created without a key are mentioned but raise no warning, because a public service always has some
- * broken clusters that its operator cannot repair.
+ * Reports the clusters that need attention. On a public service, clusters that were created without a key are mentioned
+ * but raise no warning, because there are always some broken ones that the operator cannot repair.
  */
 export function checkClusters({ count, ownCount, isReading }: AttentionResult): ServiceCheck {
   const link: Link = ["Clusters", "admin/list?filter=attention"];

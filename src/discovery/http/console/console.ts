@@ -55,7 +55,8 @@ export function createConsole(services: HttpServices): App {
     return app.all("*", (c) => serveConsolePage(c, renderDisabledPage(getRootPath(c)), { status: 403 }));
 
   const scan = new AttentionScan(discovery, logger, { isPublic: options.publicHost !== undefined });
-  // The key may be removed from its file during the request. A random secret then takes its place.
+  // Links are encrypted with the caller's key. If that key is removed from its file during the request, a random secret
+  // takes its place.
   const getLinks = (c: HttpContext): TokenLinks =>
     new TokenLinks(keys.listKeyDigests(c.get("caller").keyName ?? "")[0] ?? randomBytes(32));
   /** Wraps a handler that needs the token named in the URL. */
@@ -184,7 +185,10 @@ async function loadListView(
   };
 }
 
-/** The search is a POST, so that a pasted token or discovery URL becomes a hash before it can reach a proxy's log. */
+/**
+ * Handles the search form, and redirects to the results. The search is a POST, so that a pasted token or discovery URL
+ * becomes a hash before it can reach a proxy's log.
+ */
 async function handleSearch(
   { discovery }: HttpServices,
   c: HttpContext,

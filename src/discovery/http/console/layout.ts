@@ -21,7 +21,7 @@ export function serveConsolePage(
   content: PageContent,
   more: Partial<Page> = {},
 ): Promise<Response> {
-  // The caller is absent before the sign-in, despite the type.
+  // Despite its type, `caller` is undefined until the visitor has signed in.
   const keyName = (c.get("caller") as HttpEnv["Variables"]["caller"] | undefined)?.keyName;
   return renderPageResponse({
     ...content,

@@ -1,4 +1,4 @@
-/** The networks that use the storage, and the deletion of their tokens in bulk after a preview. */
+/** The page that lists the networks by their use of storage, and deletes their tokens in bulk after a preview. */
 import { html } from "hono/html";
 import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
 import type { Caller } from "#discovery/rules/requests.ts";

@@ -19,8 +19,8 @@ export interface ListQuery {
 export interface TokenSelection {
   readonly clusters: readonly TokenCluster[];
   /**
-   * The position of the next page, or undefined on the last page. A page that is not full can have one if its search
-   * ran out of time.
+   * The position of the next page, or undefined on the last page. Even a page that is not full can have a next page, if
+   * its search ran out of time.
    */
   readonly next: string | undefined;
 }

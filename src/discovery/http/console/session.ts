@@ -67,8 +67,9 @@ function deriveSigningSecret(digest: Buffer): string {
 }
 
 /**
- * The form's Origin header shows whether the browser uses https, even behind a proxy. The prefix `__Host-` sets Secure.
- * It also stops hosts in the DNS zone, whose addresses anybody can choose, from replacing the cookie.
+ * Returns the cookie's attributes. The form's Origin header shows whether the browser uses https, even behind a proxy.
+ * The prefix `__Host-` sets Secure. It also stops hosts in the DNS zone, whose addresses anybody can choose, from
+ * replacing the cookie.
  */
 function buildCookieAttributes(
   origin: string | undefined,

@@ -50,7 +50,8 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
 }
 
 /**
- * Always redirects, even for a used link, so that no page has the code in its address or passes it on as a referrer.
+ * Redeems a sign-in link. It always redirects, even for a used link, so that no page has the code in its address or
+ * passes it on as a referrer.
  */
 function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): HttpHandler {
   return async (c) => {

@@ -44,7 +44,9 @@ export class TokenLinks {
     return found?.type === "live" && formatCreation(found.cluster) === creation ? found.cluster : undefined;
   }
 
-  /** The nonce is derived from the text, so that a token's page keeps its URL. */
+  /**
+   * Encrypts the text, and returns it as hex. The nonce is derived from the text, so that a token's page keeps its URL.
+   */
   encrypt(text: string): string {
     const nonce = this.#derive(`nonce ${text}`).subarray(0, NONCE_BYTES);
     const cipher = createCipheriv(CIPHER, this.#derive("key"), nonce);

@@ -20,7 +20,7 @@ export type RegistryAddress =
 
 /**
  * Copies a registry between two addresses.
- * @param files Packed into an SQLite target.
+ * @param files The files to pack into the target, if that is an SQLite file.
  * @throws RefusedError or EnvironmentError
  */
 export async function copyBetween(

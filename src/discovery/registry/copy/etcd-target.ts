@@ -28,7 +28,7 @@ export class EtcdTarget implements CopyTarget {
   /** The last known revisions of the keys `meta` and `updated`. */
   #revisions = { meta: 0, updated: 0 };
 
-  /** Deletes the remains of an unfinished copy. @throws RefusedError target_not_empty */
+  /** Claims the prefix, and deletes the remains of any unfinished copy. @throws RefusedError target_not_empty */
   static async open(etcd: EtcdLocation, batchOperationsMax = BATCH_OPERATIONS_MAX): Promise<EtcdTarget> {
     const target = new EtcdTarget(etcd, batchOperationsMax);
     await target.#claim();
@@ -81,7 +81,7 @@ export class EtcdTarget implements CopyTarget {
     const [meta] = (await this.#etcd.range({ key: layout.meta })).pairs;
     this.#revisions = { meta: meta?.modRevision ?? 0, updated: updated?.modRevision ?? 0 };
     if (parseJsonObject(meta?.value ?? "{}")?.["unfinishedCopy"] === undefined) {
-      // This rejects the key of another program or a newer quorate.
+      // This throws if `meta` was written by another program or by a newer quorate.
       parseMeta(meta);
       await this.#checkEmpty();
     }
@@ -90,8 +90,8 @@ export class EtcdTarget implements CopyTarget {
   }
 
   /**
-   * Rejects a prefix that is in use. It ignores the keys that a front end writes even without tokens. Only version 0.2
-   * writes `counts`.
+   * Throws if the prefix is in use. It ignores the keys that a front end writes even without tokens, including
+   * `counts`, which only version 0.2 writes.
    */
   async #checkEmpty(): Promise<void> {
     const { prefix, activity, lock, meta, probe, updated, wallClock } = this.#etcd.layout;

@@ -61,7 +61,8 @@ export class SqliteTarget implements CopyTarget {
   async add({ state, index }: CopiedToken): Promise<void> {
     const { token } = state;
     const cluster = isCluster(state) ? state : buildPlaceholder(state);
-    // This index is the key of the row, but in etcd every minted token is created at the same index.
+    // SQLite uses this index as the row's key, so it must be unique. In etcd, every minted token is created at the same
+    // index.
     this.#createdIndex = Math.max(this.#createdIndex + 1, cluster.createdIndex);
     this.#lastIndex = Math.max(this.#lastIndex, this.#createdIndex, index);
     const created = { ...cluster, createdIndex: this.#createdIndex };

@@ -12,7 +12,7 @@ import { backOff } from "./timers.ts";
  * feed stops.
  */
 const SILENT_PROBES_MAX = 2;
-/** The maximum time that a response waits for the watch to deliver the response's own change. */
+/** The maximum time that a request waits for the watch to deliver the change that the request has made. */
 const CATCH_UP_MS = 500;
 
 export class ChangeFeed {

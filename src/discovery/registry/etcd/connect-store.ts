@@ -12,7 +12,10 @@ import { type Keyspace, prefixSpan, type TxnOperation } from "#wire/etcd/keyspac
 import { openClientTls, restrictToDomain } from "#wire/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
 
-/** `serve` also accepts a cluster that is down, so that machines can start in any order. */
+/**
+ * The purpose of the connection. With `serve`, a cluster that is down is accepted too, so that machines can start in
+ * any order.
+ */
 export type StoreUse = "read" | "write" | "serve";
 
 type Permission = "read" | "readwrite";

@@ -54,7 +54,7 @@ export const STALE_MS_MAX = 15 * 60_000;
  * dropped.
  */
 const CACHED_DOMAINS_MAX = 10_000;
-/** How long the tombstone of an abandoned token keeps a delayed write from creating it. */
+/** An abandoned token gets a tombstone for this long, so that a delayed write cannot still create the token. */
 const ABANDONED_MS = 24 * 3_600_000;
 
 export interface EtcdRegistryOptions {
@@ -79,12 +79,18 @@ export class EtcdRegistry implements Registry {
   readonly #domains = new LRUCache<string, { readonly owner: Token | undefined }>({
     max: CACHED_DOMAINS_MAX,
   });
-  /** Tokens that may hold a domain although `/new` failed. No client knows them, and they would never expire. */
+  /**
+   * Tokens that may have been stored, and so hold a domain, although `/new` failed. No client knows them and they would
+   * never expire, so the next probe deletes them.
+   */
   readonly #abandoned: TokenCluster[] = [];
   #serialBase = 0;
   /** The revision of the last delivered batch of changes. */
   #updated = 0;
-  /** The serial that was published before the cluster was restored from a backup, until a higher one is stored. */
+  /**
+   * The serial that was published before the cluster was restored from a backup. It is cleared once a higher serial is
+   * stored.
+   */
   #lostSerial: number | undefined;
   /** When the caches were last known to be current. */
   #currentAt = Number.NEGATIVE_INFINITY;
@@ -92,7 +98,7 @@ export class EtcdRegistry implements Registry {
   #isClosed = false;
 
   /**
-   * Also succeeds if the cluster is unreachable, so that machines can start in any order.
+   * Opens the registry. This also succeeds if the cluster is unreachable, so that machines can start in any order.
    * @throws StoreError registry_rejected, registry_newer, registry_foreign.
    */
   static async open(options: EtcdRegistryOptions): Promise<EtcdRegistry> {
@@ -156,7 +162,7 @@ export class EtcdRegistry implements Registry {
     const cached = this.#getCachedCluster(token);
     if (freshness === "watched" && cached !== undefined) return cached;
     try {
-      // Even a complete token is read, because it still gains proxies and can be deleted.
+      // Read even a complete token again, because it can still gain proxies or be deleted.
       return await this.#reader.read(token, freshness === "watched" ? "dns" : "members");
     } catch (error) {
       const last = this.#getCachedCluster(token);

@@ -59,7 +59,7 @@ export class EtcdUsage extends Usage {
     return this.#stats.bytes;
   }
 
-  /** Makes no call to etcd, so that metrics work during an outage. */
+  /** Returns the counted figures. It makes no call to etcd, so that metrics work during an outage. */
   async stats(): Promise<StoreStats> {
     const { promise: late, resolve } = Promise.withResolvers<void>();
     await Promise.race([this.#counting, late]).finally(this.#link.timers.after(COUNT_WAIT_MS, resolve));
@@ -71,8 +71,8 @@ export class EtcdUsage extends Usage {
   }
 
   /**
-   * A record does not name the client that wrote it, so each front end assumes that the client writes as much through
-   * all other front ends.
+   * Charges a client for a write. A record does not name the client that wrote it, so each front end assumes that the
+   * client writes as much through every other front end.
    */
   override recordWrite(address: string, bytes: number): void {
     const everywhere = bytes * this.#clocks.frontEnds;

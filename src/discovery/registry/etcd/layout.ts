@@ -13,7 +13,7 @@ export type Schedule = "expire" | "forget";
 
 /** Enough for every time that a Date can hold. */
 const TIME_DIGITS = 16;
-/** Quotes inside JSON strings are escaped, so a client's text cannot match. */
+/** Finds the token in a record's JSON. Quotes inside JSON strings are escaped, so a client's text cannot match. */
 const TOKEN_FIELD = /"token":"([0-9a-f]+)"/;
 
 export class Layout {

@@ -1,4 +1,7 @@
-/** The values that concern a whole registry. They rarely change, and a new registry has no such key. */
+/**
+ * The key `meta`, with the values that concern the whole registry. They rarely change, and a new registry does not have
+ * the key yet.
+ */
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { KeyspacePair } from "#wire/etcd/keyspace.ts";
 import { StoreError } from "../store.ts";

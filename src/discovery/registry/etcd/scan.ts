@@ -8,8 +8,8 @@ import { parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
 /**
- * The page size for a retry. A full page of the largest tokens has 200 MB and can time out, but this many always fit in
- * one call.
+ * The page size for a retry. A full page of the largest tokens has 200 MB and can time out, but this many tokens always
+ * fit in one call.
  */
 const SMALL_PAGE_TOKENS = 8;
 /** etcd counts all keys of a span for each page. A larger registry is read in 256 spans, to avoid quadratic work. */
@@ -51,7 +51,10 @@ export async function* scanTokens(
   }
 }
 
-/** Reads at the current revision, so that a cursor works at every front end and after a compaction. */
+/**
+ * Reads one page of tokens. It reads at the current revision, so that a cursor works at every front end and after a
+ * compaction.
+ */
 export async function readPage(
   range: (query: RangeQuery) => Promise<RangeResult>,
   layout: Layout,
@@ -81,7 +84,10 @@ function readSome(
   return range({ ...query, limit: PAGE_TOKENS }).catch(() => range({ ...query, limit: SMALL_PAGE_TOKENS }));
 }
 
-/** A cursor is a slash and the lowest key in `tokens` that is still to be read. */
+/**
+ * Returns the cursor that continues after `key`. A cursor is a slash, followed by the lowest key in `tokens` that is
+ * still to be read.
+ */
 export function getCursorAfterKey({ tokens }: Layout, key: string): string {
   return `/${key.slice(tokens.key.length)}\0`;
 }

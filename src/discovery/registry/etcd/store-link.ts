@@ -63,7 +63,10 @@ export class StoreLink {
     this.#onRewind = options.onRewind;
   }
 
-  /** During an outage, all calls except probes fail here, so that requests do not pile up. @throws StoreError */
+  /**
+   * Throws during an outage. All calls except probes fail here, so that requests do not pile up.
+   * @throws StoreError
+   */
   checkUp(): void {
     if (this.#outage !== undefined) throw this.#outage.createError;
   }

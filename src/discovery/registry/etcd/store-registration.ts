@@ -1,7 +1,8 @@
 /**
- * Stores a registration in two writes. A complete token rejects a voting member that has already received its response,
- * but a front end can die between the commit and that response. The first write therefore stores the response as lost,
- * which lets the member retry at another front end. The second write corrects that once the response is on its way.
+ * Stores a registration in two writes. A complete token rejects the retry of a voting member that has already received
+ * its response, but a front end can die between the commit and that response. The first write therefore marks the
+ * response as lost, which lets the member retry at another front end. The second write marks it as sent once it is on
+ * its way.
  */
 import type { Token } from "#discovery/rules/cluster.ts";
 import {

@@ -96,7 +96,10 @@ export class EtcdTokenReader {
     });
   }
 
-  /** A token never moves between its two possible keys, so the reads need not share a revision. */
+  /**
+   * Reads the token's hashed key, and then the key that older versions used. A token never moves between the two, so
+   * the reads need not share a revision.
+   */
   async #find(token: Token, lane: ReadLane): Promise<RangeResult> {
     const { layout } = this.#link;
     const hashed = await this.range({ key: layout.tokenKey(token) }, lane);

@@ -117,7 +117,8 @@ export class TokenSwapper {
     const success = layout.buildOperations(token, base.record, record);
     const value = success[0]?.type === "put" ? success[0].value : "";
     const valueBytes = Buffer.byteLength(value);
-    // A new token's texts may be slices of a large request, which the cache must not keep alive.
+    // Do not keep the record of a new token. Its strings may be slices of a large request, which the cache would keep
+    // alive.
     if (base.record !== undefined) this.#reader.noteSentValue(token, value, record);
     const movesDomain = before?.domain !== after?.domain;
     const claim = movesDomain ? after?.domain : undefined;
@@ -137,7 +138,10 @@ export class TokenSwapper {
     };
   }
 
-  /** One batch must not write a hash twice, so a concurrent request with the same key gets a batch of its own. */
+  /**
+   * Sends a swap that claims an idempotency hash. One batch must not write a hash twice, so a concurrent request with
+   * the same key gets a batch of its own.
+   */
   #sendWithHash(swap: Swap, txn: Txn, weight: number, hash: string): Promise<SendResult> {
     if (this.#batchedHashes.has(hash)) return this.#send(swap, txn, BATCH_BYTES_MAX);
     this.#batchedHashes.add(hash);
@@ -185,8 +189,8 @@ export class TokenSwapper {
 }
 
 /**
- * For a write on top of `base` that `current` does not list, returns whether it is certain that the write was never
- * applied and never can be.
+ * Returns whether it is certain that a write on top of `base` was never applied, and never can be. The caller has
+ * already checked that `current` does not list the write.
  */
 function wasNeverApplied(base: TokenVersion, current: TokenVersion): boolean {
   // The token is unchanged, so another key failed the comparison. A delayed copy could still succeed once the domain is

@@ -31,7 +31,10 @@ export function getBackupSocketPath(registry: string): string {
   return join(dirname(registry), "backup.sock");
 }
 
-/** If the socket cannot be created, this logs a warning and the service runs without online backups. */
+/**
+ * Listens for backups. If the socket cannot be created, this logs a warning and the service runs without online
+ * backups.
+ */
 export async function openBackupSocket(
   store: Pick<SqliteStore, "holdFile" | "changeActivity">,
   registry: string,

@@ -30,7 +30,7 @@ export function readMigrations(folder = MIGRATIONS): readonly Migration[] {
 }
 
 /**
- * Rejects the database of another program or a newer quorate, without modifying it.
+ * Throws if the database belongs to another program or a newer quorate. It does not modify the file.
  * @throws EnvironmentError registry_newer, registry_foreign.
  */
 export function checkRegistryFormat(

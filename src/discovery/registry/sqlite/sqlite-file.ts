@@ -22,8 +22,8 @@ import { getPartialPath } from "./partial-file.ts";
 /** How long to wait for a previous process to release the lock. */
 const LOCK_WAIT_MS = 3000;
 /**
- * The WAL length, in 4 KiB pages, that triggers a checkpoint, which blocks the event loop. With 1,000 scattered pages,
- * it takes 15 ms of CPU time instead of 8 (measured while deleting from 600,000 tokens).
+ * The WAL length, in 4 KiB pages, that triggers a checkpoint. It is small, because a checkpoint blocks the event loop:
+ * with 1,000 scattered pages, it takes 15 ms of CPU time instead of 8 (measured while deleting from 600,000 tokens).
  */
 const WAL_PAGES = 250;
 /** The preallocated WAL size. The commit that reaches WAL_PAGES may add as many pages again. */
@@ -45,7 +45,7 @@ export function openRegistryFile(path: string, logger: Logger): Database.Databas
   prepareFile(path);
   const db = new Database(path, { timeout: LOCK_WAIT_MS });
   try {
-    // The exclusive lock rejects a second quorate process, and lets the WAL index work without shared memory.
+    // The exclusive lock keeps a second quorate process out, and lets the WAL index work without shared memory.
     db.pragma("locking_mode = EXCLUSIVE");
     // Check before configuring, because WAL mode is persistent and the file may belong to another program.
     checkRegistryFormat(db, path);
@@ -119,7 +119,7 @@ export function preallocateWal(path: string): void {
     for (let at = 0; at < zeros.length; ) at += writeSync(log, zeros, at, undefined, size + at);
     fsyncSync(log);
   } catch {
-    // The disk may still have room for registrations, and preallocation only affects speed.
+    // Ignore the error. Preallocation only affects speed, and the disk may still have room for registrations.
     ftruncateSync(log, size);
   } finally {
     closeSync(log);

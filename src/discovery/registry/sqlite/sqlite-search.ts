@@ -21,7 +21,10 @@ const WALK_ROWS = 50;
 const SEARCHED_FIELDS =
   "ifnull(' label:' || label, '') || ifnull(' key:' || created_by, '') || ifnull(' from:' || created_from, '') || ' '";
 
-/** `after` is 0 at the start, in either direction. `until` is the last examined index, or undefined at the end of the table. */
+/**
+ * Searches the rows after the creation index `after`, which is 0 at the start, in either direction. `until` is the last
+ * examined index, or undefined at the end of the table.
+ */
 export type SqliteSearch = (
   after: number,
   query: Partial<TokenQuery>,

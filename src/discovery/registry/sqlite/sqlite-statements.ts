@@ -55,7 +55,10 @@ export function prepareStatements(db: Database.Database) {
     setRefusals: prepare<[string, number]>("UPDATE clusters SET refusals = ? WHERE created_index = ?"),
     setSigned: prepare<[string, number]>("UPDATE clusters SET signed = ? WHERE created_index = ?"),
     deleteCluster: prepare<[number]>("DELETE FROM clusters WHERE created_index = ?"),
-    /** Takes a JSON list of clusters, and keeps its order. Sorting a cluster's rows would cost SQLite ten times as much. */
+    /**
+     * Reads the members of a JSON list of clusters, in the order of that list. The caller sorts each cluster's rows,
+     * which would cost SQLite ten times as much.
+     */
     members: prepare<[string], MemberRow>(
       "SELECT m.* FROM json_each(?) AS j CROSS JOIN members AS m ON m.cluster = j.value",
     ),

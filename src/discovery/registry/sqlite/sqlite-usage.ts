@@ -38,7 +38,7 @@ export class SqliteUsage extends Usage {
       const used = (pages - read("freelist_count")) * pageBytes;
       this.#space = { capacity: pages * pageBytes + bavail * bsize, used };
     } catch {
-      // The write that follows reports a failing disk.
+      // Keep the last measurement. If the disk is failing, the write that follows reports it.
     }
     return this.#space;
   }

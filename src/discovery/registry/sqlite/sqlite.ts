@@ -99,7 +99,7 @@ export class SqliteStore {
     this.#lastIndex = counts?.last_index ?? 1;
   }
 
-  /** The first call starts to count the stored tokens. */
+  /** Returns the store's usage. The first call starts to count the stored tokens. */
   getUsage(): SqliteUsage {
     this.#usage ??= new SqliteUsage(this.#db, (row) => toTombstone(row) ?? this.#loadCluster(row));
     return this.#usage;

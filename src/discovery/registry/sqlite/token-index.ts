@@ -1,7 +1,7 @@
 /**
- * Maps tokens to cluster rows. Tokens are random, so inserting each into a large index dirties its own page, at four
- * times the cost of the cluster's row. New minted tokens therefore stay in memory, and later commits flush them in
- * sorted buckets. A restart recovers unflushed tokens from the cluster rows.
+ * Maps tokens to cluster rows. Tokens are random, so each insert into a large index dirties a different page, and costs
+ * four times as much as inserting the cluster's row. New minted tokens therefore stay in memory, and later commits
+ * flush them in sorted buckets. A restart recovers unflushed tokens from the cluster rows.
  */
 import type Database from "better-sqlite3";
 import { labelToKey, tokenToKey } from "../token-key.ts";

@@ -18,7 +18,7 @@ import { readStoredMessage } from "./stored-messages.ts";
 const AHEAD_MS_MAX = 60_000;
 /** A message with more characters is rejected. An ordinary one has about 400. */
 const MESSAGE_LENGTH_MAX = 2048;
-/** In this time, a token regains one free write per slot. It can save up at most two free writes per slot. */
+/** A token regains one free write per slot in this time. It can save up at most two free writes per slot. */
 const REFILL_MS = 60_000;
 
 /** @throws RefusedError wrong_clock, value_malformed, too_many_members. */
@@ -80,7 +80,10 @@ function identifyMachine({ name, peerUrls }: Announcement): string {
   return JSON.stringify([name, peerUrls.toSorted()]);
 }
 
-/** Half of the slots are reserved for members, so that many waiting spare machines cannot crowd them out. */
+/**
+ * Whether the announcement can have a slot. Half of the slots are reserved for members, so that many waiting spare
+ * machines cannot crowd them out.
+ */
 function hasRoom(
   message: Announcement,
   earlier: Announcement | undefined,
@@ -99,8 +102,8 @@ function hasRoom(
  * Returns the slot of the oldest withdrawal if the message may take it, and otherwise -1.
  *
  * Every machine that has joined leaves a withdrawal, and these must not crowd out the machines that a recovery needs.
- * Only a message that is newer than the withdrawal may replace it. Otherwise, a replay of the announcement that it had
- * withdrawn could take the slot of the next withdrawal.
+ * Only a message that is newer than the withdrawal may replace it. Otherwise, once a withdrawal was dropped, anybody
+ * could replay the withdrawn announcement, and it would take the slot of the next withdrawal.
  */
 function findWithdrawnSlot(message: Announcement, all: readonly Announcement[], slots: number): number {
   const live = all.filter(({ kind }) => kind !== "resolved");

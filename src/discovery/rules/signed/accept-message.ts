@@ -52,7 +52,10 @@ const FREE_REPORT_MS = 3_600_000;
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
 const SPARE_MEMBERS = 2;
 
-/** Returns false for a custom token that took this name before signed tokens existed. */
+/**
+ * Whether the state is a live signed token. This is false for a custom token that took the name before signed tokens
+ * existed.
+ */
 export function isSignedCluster(state: StoredTokenState): state is SignedTokenCluster {
   return isCluster(state) && state.signed !== undefined;
 }

@@ -13,9 +13,9 @@ import { isSignedCluster } from "./accept-message.ts";
 import { getStoredDescriptor, getStoredReport } from "./stored-messages.ts";
 
 /**
- * Returns the value that a message must repeat. It is public, and all front ends of a registry agree on it.
+ * Returns the challenge that a message must repeat. It is public, and all front ends of a registry agree on it.
  * @param cluster Undefined if the token does not exist. The challenge then depends only on `--public-url`, because
- *   founders must be able to send the descriptor again after a lost registry.
+ * founders must be able to send the descriptor again after the registry was lost.
  */
 export function getChallenge(cluster: TokenCluster | undefined, publicUrl = ""): string {
   if (cluster !== undefined) return `${Math.floor(cluster.createdAt)}-${cluster.createdIndex}`;

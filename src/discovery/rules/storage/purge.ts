@@ -68,7 +68,9 @@ function isFilledBy(state: TokenCluster | Tombstone, networks: readonly string[]
   return lead > 0;
 }
 
-/** Parses networks with commas between them. An address is rejected, because it would select its neighbours too. */
+/**
+ * Parses a comma-separated list of networks. A single address is rejected, because it would select its neighbours too.
+ */
 export function parseNetworks(given: string): readonly string[] {
   return given.split(",").map((item) => {
     const [address = "", bits] = item.trim().split("/");

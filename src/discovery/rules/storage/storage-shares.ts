@@ -66,7 +66,10 @@ export function getShortage(room: number, charged: number): number {
   return free < room * EVICT_BELOW ? Math.ceil(room * EVICT_UNTIL - free) : 0;
 }
 
-/** A network whose own tokens take no more than this loses nothing to eviction. */
+/**
+ * Returns how many bytes count as ordinary use. A network whose own tokens take no more than this loses nothing to
+ * eviction.
+ */
 export function getOrdinaryBytes(room: number): number {
   return Math.max(ORDINARY_BYTES_MIN, Math.floor(room * ORDINARY_FRACTION));
 }
