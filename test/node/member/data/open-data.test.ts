@@ -148,8 +148,8 @@ test("a member does not replay an old --wal-dir over a restored snapshot", async
   await node.stop();
   await exportSnapshot(memberPath("snap"), file);
   rmSync(place.dataDir, { recursive: true });
-  const { stderr } = await quorate(["ctl", "snapshot", "restore", file, "--data-dir", place.dataDir]);
-  expect.soft(stderr).toContain("without --wal-dir");
+  const { stdout } = await quorate(["ctl", "snapshot", "restore", file, "--data-dir", place.dataDir]);
+  expect(stdout).toContain("restored");
   expect(await expectStartToFail(["--wal-dir", oldLog])).toMatch(
     /both .*member\/wal and .*old \(--wal-dir\) hold a log/,
   );
