@@ -8,7 +8,7 @@ import { createV2Protocol } from "./v2/protocol.ts";
 import { readV2 } from "./v2/requests.ts";
 import {
   createBadEndpointError,
-  EMPTY_RESPONSE,
+  EMPTY_RESPONSE_REASON,
   V2_ERROR,
   type V2Failure,
   type V2Listing,
@@ -69,7 +69,7 @@ function unwrapListing(response: V2Listing | V2Failure): V2Listing | undefined {
   if (response.type === "listing") return response;
   if (response.type === "foreign") throw createBadEndpointError(response.reason);
   if (response.type !== "rejected")
-    throw createUnavailableError(response.type === "quiet" ? EMPTY_RESPONSE : response.reason);
+    throw createUnavailableError(response.type === "quiet" ? EMPTY_RESPONSE_REASON : response.reason);
   if (response.errorCode === V2_ERROR.keyNotFound) return undefined;
   throw new RefusedError("refused_by_service", response.message);
 }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { startServing } from "#discovery/server.ts";
 import { createLogger } from "#lib/log/logger.ts";
 
@@ -45,6 +45,6 @@ test("a token never appears in the log", async () => {
   rmSync(folder, { recursive: true });
 
   // The events were logged all the same, under the token's hash.
-  expect(lines.filter((line) => line.includes(tokenHash(token))).length).toBeGreaterThan(0);
+  expect(lines.filter((line) => line.includes(hashToken(token))).length).toBeGreaterThan(0);
   expect(lines.filter((line) => line.includes(token))).toEqual([]);
 });

@@ -45,7 +45,7 @@ export const PING: AgentRequest = { path: "/v1/ping", timeoutMs: ANSWER_TIMEOUT_
 /** A longer response fails. The limit leaves room for the longest list of backups. */
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;
 const OTHER_TOKEN: ConnectionFailure = {
-  type: "stranger",
+  type: "foreign",
   text: "the agent uses another join URL",
   isOtherToken: true,
 };

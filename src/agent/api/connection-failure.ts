@@ -5,7 +5,7 @@ import type { ConnectionFailure } from "../rules/machine-survey.ts";
 
 export const TIMED_OUT: ConnectionFailure = { type: "timeout", text: "timed out" };
 export const CLOSED: ConnectionFailure = { type: "error", text: "connection closed without an answer" };
-export const OTHER_PROGRAM: ConnectionFailure = { type: "stranger", text: "another program answers" };
+export const OTHER_PROGRAM: ConnectionFailure = { type: "foreign", text: "another program answers" };
 export const CERTIFICATE_REJECTED: ConnectionFailure = {
   type: "certificate",
   text: "it rejects our certificate",

@@ -40,13 +40,13 @@ export async function keepBackingUp(
   identity: MemberIdentity,
   signal: AbortSignal,
 ): Promise<void> {
-  const port = new MemberBackups(settings, context, identity, signal);
+  const port = new MemberBackupPort(settings, context, identity, signal);
   await port.removeSnapshot();
   const { intervalMs } = settings.backup;
   await context.backups.run(port, { clusterId: formatId(identity.clusterId), intervalMs }, signal);
 }
 
-class MemberBackups implements BackupPort {
+class MemberBackupPort implements BackupPort {
   readonly #settings: AgentSettings;
   readonly #context: AgentContext;
   readonly #identity: MemberIdentity;

@@ -60,7 +60,7 @@ export class PeerProbe {
   async probeMember(
     { peerUrls }: Member,
     clusterId: bigint,
-  ): Promise<{ state: "answering" | "listening" | "gone"; readViews: readonly RemoteCluster[] }> {
+  ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly RemoteCluster[] }> {
     let pauseCheck: Promise<boolean[]> | undefined;
     const checkPaused = (): Promise<boolean[]> => {
       pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url)));
@@ -76,8 +76,8 @@ export class PeerProbe {
     clearTimeout(timer);
     // Another cluster may have been given the address of a dead machine.
     const views = all.filter((view) => view.clusterId === clusterId);
-    if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", readViews: views };
-    return { state: (await checkPaused()).includes(true) ? "listening" : "gone", readViews: views };
+    if (all.length > 0) return { state: views.length > 0 ? "answering" : "gone", views };
+    return { state: (await checkPaused()).includes(true) ? "listening" : "gone", views };
   }
 
   /**

@@ -47,7 +47,7 @@ export class EtcdCluster implements OpenCluster {
     const answering = members.filter((_, at) => reach[at]?.state === "answering");
     this.#answering = toIdSet(answering);
     const agreeing = members.filter((_, at) =>
-      reach[at]?.readViews.some((view) => isSameMemberList(view.members, members)),
+      reach[at]?.views.some((view) => isSameMemberList(view.members, members)),
     );
     const [versions, counted] = await Promise.all([
       probe.readVersions(listVoters({ members: agreeing })),

@@ -12,12 +12,12 @@ import { formatId } from "#wire/proto/member-id.ts";
 import {
   decideJoin,
   decidePromotion,
+  decideStalledRemoval,
   findJoiningLearner,
   formatMemberLabel,
   type JoinDecision,
   listVoters,
   type Newcomer,
-  removeIfStalled,
   sharesUrl,
 } from "../rules/decide-join.ts";
 import type { JoinRecord } from "../rules/join-record.ts";
@@ -155,10 +155,10 @@ export class Replacement {
 
   /** Looks at the joining learner once, and removes it if it has stalled. @throws the errors of RunningCluster. */
   async removeStalledLearner(replaceAfterMs: number): Promise<void> {
-    if (removeIfStalled(await this.#observeWithLearner(), replaceAfterMs) === undefined) return;
+    if (decideStalledRemoval(await this.#observeWithLearner(), replaceAfterMs) === undefined) return;
     await withClusterLock(this.#cluster, async (lock) => {
       const seen = await this.observe();
-      const decision = removeIfStalled(seen, replaceAfterMs);
+      const decision = decideStalledRemoval(seen, replaceAfterMs);
       if (decision === undefined) return;
       const { record } = seen;
       await lock.write(record);

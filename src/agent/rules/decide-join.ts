@@ -52,14 +52,14 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
   const learner = seen.members.find(({ isLearner }) => isLearner);
   if (learner !== undefined)
     return (
-      removeIfStalled(seen, self.replaceAfterMs) ??
-      (isAlive(learner) ? decidePromotion(learner, seen) : removeIfDead(learner, self, seen))
+      decideStalledRemoval(seen, self.replaceAfterMs) ??
+      (isAlive(learner) ? decidePromotion(learner, seen) : decideDeadRemoval(learner, self, seen))
     );
-  if (own[0] !== undefined) return removeIfDead(own[0], self, seen);
+  if (own[0] !== undefined) return decideDeadRemoval(own[0], self, seen);
   // Before etcd 3.4, a new member is added as a voter and raises the quorum before it runs, so dead voters must be
   // removed first.
   const mayAdd = hasVacancy && !isAddRejected && seen.hasLearners;
-  if (missing !== undefined && !mayAdd) return removeIfDead(missing, self, seen);
+  if (missing !== undefined && !mayAdd) return decideDeadRemoval(missing, self, seen);
   return { type: "add", reason: `the cluster has ${count}` };
 }
 
@@ -108,7 +108,7 @@ export function findJoiningLearner({
  * Decides to remove the joining learner if it has stalled. Unlike a dead learner, a stalled one may be running or
  * restarting all the time, and would occupy the only learner slot forever.
  */
-export function removeIfStalled(
+export function decideStalledRemoval(
   seen: Observation,
   replaceAfterMs: number,
 ): (JoinDecision & { readonly member: Member }) | undefined {
@@ -121,7 +121,7 @@ export function removeIfStalled(
   return { type: "remove", member, reason };
 }
 
-function removeIfDead(member: Member, self: Newcomer, seen: Observation): JoinDecision {
+function decideDeadRemoval(member: Member, self: Newcomer, seen: Observation): JoinDecision {
   // A learner with our address is left over from our own earlier attempt. It has no vote, so there is no need to wait.
   const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
   const reason = describeLiveness(member, seen);

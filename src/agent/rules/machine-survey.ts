@@ -19,10 +19,10 @@ export interface AnsweringMachine extends MachineStatus {
 
 export interface ConnectionFailure {
   /**
-   * `certificate` means that one side rejects the other's certificate. `stranger` means that another program, or the
+   * `certificate` means that one side rejects the other's certificate. `foreign` means that another program, or the
    * agent of another token, has responded.
    */
-  readonly type: "refused" | "timeout" | "certificate" | "stranger" | "error";
+  readonly type: "refused" | "timeout" | "certificate" | "foreign" | "error";
   /** A few words for a person, such as `connection refused`. */
   readonly text: string;
   /** Set if the program that responded seems to be an agent with another secret. */

@@ -147,7 +147,7 @@ function decideRecovery(
       !request.skipsBackup &&
       machine.takesBackups &&
       machine.data?.state === "intact",
-    generation: Math.min(chooseGeneration(machines, facts, request), limitGeneration(source, sources)),
+    generation: Math.min(chooseGeneration(machines, facts, request), getGenerationLimit(source, sources)),
     size: chooseSize(source, request) ?? machines.length,
     unconfirmed: uniqueBy(unconfirmed, ({ label }) => label),
   };
@@ -268,7 +268,7 @@ function chooseGeneration(
  * Returns the highest generation that the plan may use. Anybody with the secret can pose as a machine, and one forged
  * response must not use up the generations of all later recoveries.
  */
-function limitGeneration(chosen: RecoverySource, sources: readonly RecoverySource[]): number {
+function getGenerationLimit(chosen: RecoverySource, sources: readonly RecoverySource[]): number {
   const own = sources.filter(({ machine, data }) => machine === chosen.machine && data !== undefined);
   const proven = [chosen, ...own].map(({ revision }) => toGeneration(revision));
   return (

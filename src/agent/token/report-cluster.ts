@@ -2,7 +2,7 @@
 
 import {
   buildNextReport,
-  isCurrent,
+  isReportCurrent,
   type ObservedCluster,
   type ReportContent,
 } from "#client/signed/next-report.ts";
@@ -76,7 +76,7 @@ export function reportCluster(
       ...buildNextReport(cluster, memory.report, state?.report, state?.descriptor),
       ...takeover,
     };
-    const isShown = isCurrent(state?.report, next);
+    const isShown = isReportCurrent(state?.report, next);
     // Without a quorum, this machine only has the members that it remembers. They may be outdated, so they must not
     // replace a different list at the service.
     if (cluster.isOutage && !isShown)

@@ -2,7 +2,7 @@
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { AskAgent, MemberNetwork } from "../ports/network.ts";
-import { describeBackups } from "../rules/backups/summarize-backups.ts";
+import { toMemberBackups } from "../rules/backups/summarize-backups.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { skipSilentAgents } from "../support/skip-silent-agents.ts";
 import type { MemberCheck } from "./health-watch.ts";
@@ -51,7 +51,7 @@ export class MemberChecker {
       id,
       agentPort: status?.agentPort,
       protection: status?.protection,
-      backups: status && describeBackups(status),
+      backups: status && toMemberBackups(status),
       version,
       dbBytes,
       // The file's name stays out of the public report.

@@ -83,7 +83,7 @@ function keepAgentPort(member: ReportedMember, last: Report | undefined): Report
  * Whether `next` is unnecessary, because the service shows the report directly before it, with the same settings and
  * members.
  */
-export function isCurrent(shown: Report | undefined, next: ReportContent): boolean {
+export function isReportCurrent(shown: Report | undefined, next: ReportContent): boolean {
   const same = [
     "clusterId",
     "generation",

@@ -25,7 +25,7 @@ import {
 } from "../registration/rules.ts";
 import {
   createBadEndpointError,
-  EMPTY_RESPONSE,
+  EMPTY_RESPONSE_REASON,
   type NodeResponse,
   type TokenNode,
   type TokenResponse,
@@ -148,7 +148,7 @@ export class V2Registration {
 
   #onQuiet(afterMs: number, random: number): RegistrationStep {
     if (this.#pending.type !== "watchSelf" && this.#pending.type !== "watchPeers")
-      return this.#tryAgain(EMPTY_RESPONSE, random);
+      return this.#tryAgain(EMPTY_RESPONSE_REASON, random);
     if (afterMs >= QUIET_SHORTEST_MS) return this.#send(this.#pending);
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }

@@ -62,7 +62,7 @@ export const V2_ERROR = {
 } as const;
 
 /** The reason for a `quiet` response to a request that is not a long poll. */
-export const EMPTY_RESPONSE = "it sent an empty response";
+export const EMPTY_RESPONSE_REASON = "it sent an empty response";
 
 /** Combines the responses for the size key and the token's directory. Members are sorted in the order of registration. */
 export function toV2Listing(size: NodeResponse, { children, index }: NodeResponse): V2Listing {

@@ -27,7 +27,7 @@ import {
 } from "../registration/rules.ts";
 import { pause, type RegistrationMark, type TokenProtocol } from "../registration/token-protocol.ts";
 import type { DiscoveryV3Config } from "./config.ts";
-import { getRegistryFolder, isMember, readRegistry, type V3Listing } from "./registry.ts";
+import { getRegistryFolder, isMemberPair, readRegistry, type V3Listing } from "./registry.ts";
 import { type DiscoveryRpc, openDiscoveryRpc, type RegistryPair } from "./rpc.ts";
 
 export interface TokenV3Request extends Registrant {
@@ -204,7 +204,7 @@ class V3Registration {
       for await (const events of rpc.watch(key, `${this.#folder}/membert`, revision + 1, signal)) {
         for (const event of events) {
           if (event.type === "delete" && known.has(event.key)) return undefined;
-          if (isMember(this.#folder, event) && !known.has(event.key)) known.set(event.key, event);
+          if (isMemberPair(this.#folder, event) && !known.has(event.key)) known.set(event.key, event);
         }
         const found = [...known.values()];
         if (found.length > members.length) progress(toRegistrationProgress(size, found));

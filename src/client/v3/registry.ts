@@ -30,7 +30,7 @@ export async function readRegistry(
   if (size === undefined) return undefined;
   const { revision, pairs } = await rpc.range(`${folder}/members`, `${folder}/membert`);
   const members = pairs
-    .filter((pair) => isMember(folder, pair))
+    .filter((pair) => isMemberPair(folder, pair))
     .toSorted((a, b) => a.createRevision - b.createRevision);
   return { size: size.value, revision, members };
 }
@@ -39,7 +39,7 @@ export async function readRegistry(
 export const getRegistryFolder = (token: string): string => join("/_etcd/registry", token);
 
 /** Like etcd, the client skips a key that holds no `NAME=URL`. */
-export const isMember = (folder: string, { key, value }: RegistryPair): boolean =>
+export const isMemberPair = (folder: string, { key, value }: RegistryPair): boolean =>
   key.startsWith(`${folder}/members/`) && value.includes("=");
 
 /**

@@ -9,7 +9,7 @@ import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Networks } from "#lib/networks.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { tokenHash } from "../rules/token-hash.ts";
+import { hashToken } from "../rules/hash-token.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { type DnsQuery, readQuery, readQuestionLabels } from "./query.ts";
@@ -84,7 +84,7 @@ export class ZoneTransfers {
       const onDamaged = ({ token }: TokenCluster, error: unknown): void =>
         this.#logDamage("left a token with malformed data out of a zone transfer", {
           zone: zone.name,
-          "token-hash": tokenHash(token),
+          "token-hash": hashToken(token),
           error,
         });
       // A transfer starts and ends with the SOA record (RFC 5936 §2.2).

@@ -17,11 +17,6 @@ import { handlePurgeTokens, handleShowStorage } from "./admin-storage.ts";
 import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpEnv, HttpHandler } from "./context.ts";
-import { toPlainErrorResponse } from "./error-response.ts";
-import { keepGetResponse } from "./head.ts";
-import { parseUrlPath } from "./key-path.ts";
-import { handleCreateToken } from "./new.ts";
-import { observeRequests } from "./observe.ts";
 import {
   handleAbout,
   handleAsset,
@@ -33,7 +28,12 @@ import {
   handleRobotsTxt,
   handleSecurityTxt,
   handleVersion,
-} from "./pages.ts";
+} from "./endpoints.ts";
+import { toPlainErrorResponse } from "./error-response.ts";
+import { keepGetResponse } from "./head.ts";
+import { parseUrlPath } from "./key-path.ts";
+import { handleCreateToken } from "./new.ts";
+import { observeRequests } from "./observe.ts";
 import type { HttpServices } from "./services.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
 import { handleDeleteKey, handleKeyError, handlePutKey, handleReadKey, limitReads } from "./token.ts";

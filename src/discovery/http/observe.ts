@@ -1,5 +1,5 @@
 /** Counts and times the requests of an endpoint, and logs them at debug level. Only the hashes of tokens are logged. */
-import { tokenHash } from "../rules/token-hash.ts";
+import { hashToken } from "../rules/hash-token.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
 import { toPlainErrorResponse } from "./error-response.ts";
@@ -51,5 +51,5 @@ function getKeyLogFields(path: string): Readonly<Record<string, string>> {
   const name = parseKeyNames(path)?.at(-1);
   return name === undefined
     ? { path: "other" }
-    : { "token-hash": tokenHash(name.token), node: name.node.type };
+    : { "token-hash": hashToken(name.token), node: name.node.type };
 }

@@ -10,9 +10,9 @@ import {
   listRegisteredVoters,
   type TokenCluster,
 } from "../rules/cluster.ts";
+import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/refused-registrations.ts";
 import { assessTokenHealth, getWantedSize } from "../rules/signed/current-members.ts";
-import { tokenHash } from "../rules/token-hash.ts";
 import { countRegistered, toOptionalIsoTime } from "./status.ts";
 
 /** @param now Milliseconds since 1970. */
@@ -20,7 +20,7 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
   const health = assessTokenHealth(cluster, now);
   const problem = findTokenProblem(cluster, now);
   return {
-    hash: tokenHash(cluster.token),
+    hash: hashToken(cluster.token),
     token: cluster.token,
     label: cluster.label,
     created_by: cluster.createdBy,

@@ -5,6 +5,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
+import { parseGoBool } from "#lib/go/bool.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
@@ -78,7 +79,13 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
       inFlight.release(network);
     }
   };
-  return (c) => (c.req.url.includes("wait=") ? read(c) : readWithinLimit(c));
+  return (c) => (isLongPoll(c) ? read(c) : readWithinLimit(c));
+}
+
+function isLongPoll(c: HttpContext): boolean {
+  if (c.req.method !== "GET" || !c.req.url.includes("wait=") || wantsSigned(c)) return false;
+  const parameters = getQueryParameters(c);
+  return parseGoBool(parameters.get("wait") ?? "") === true && !parameters.has("domain");
 }
 
 /**

@@ -3,7 +3,7 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import type { SignedState } from "#wire/signed/messages.ts";
 
 /**
- * The name of a cluster in the registry. A token grants access to its cluster, so log only its `tokenHash`.
+ * The name of a cluster in the registry. A token grants access to its cluster, so log only its `hashToken`.
  * - A minted token comes from `/new` and has 32 lower-case hex digits. Requests may also use 40.
  * - A signed token is the hash of a public key, and has 48 lower-case hex digits.
  * - A custom token is a v2 key path chosen by the client, without the leading slash: `discovery/my-cluster`.

@@ -58,7 +58,7 @@ export interface TokenQuery {
   readonly createdBy?: string | undefined;
   readonly domain?: string | undefined;
   readonly state?: ClusterState | undefined;
-  /** A result of `tokenHash`. */
+  /** A result of `hashToken`. */
   readonly hash?: string | undefined;
   /** Selects the tokens that have an open refusal (see `listOpenRefusals`). */
   readonly refused?: boolean | undefined;

@@ -1,6 +1,6 @@
 /** The console's search, in which every word must occur in a token's hash or fields. */
 import type { TokenCluster } from "./cluster.ts";
-import { tokenHash } from "./token-hash.ts";
+import { hashToken } from "./hash-token.ts";
 
 const FIELD = /^(?:label|key|domain|from):./;
 
@@ -24,6 +24,6 @@ export function hasWords(
   const fields = Object.entries({ label, key: createdBy, domain, from: createdFrom })
     .map(([name, value]) => (value ? ` ${name}:${value.toLowerCase()}` : ""))
     .join("");
-  const text = `${tokenHash(token)}${fields} `;
+  const text = `${hashToken(token)}${fields} `;
   return words.every((word) => text.includes(word));
 }

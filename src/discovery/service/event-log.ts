@@ -10,10 +10,10 @@ import { hasSameMembers, type Purpose } from "#wire/signed/messages.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
 import { isSealed, type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
 import type { RegistrationPlan, RuleOutcome } from "../rules/cluster-rules.ts";
+import { hashToken } from "../rules/hash-token.ts";
 import type { Caller } from "../rules/requests.ts";
 import { getWantedSize } from "../rules/signed/current-members.ts";
 import { getStoredReport } from "../rules/signed/stored-messages.ts";
-import { tokenHash } from "../rules/token-hash.ts";
 
 export type TokenEvent =
   | "token created"
@@ -79,7 +79,7 @@ export class EventLog {
     fields?: LogFields,
   ): void {
     this.#logger.info(event, {
-      token: subject && tokenHash(subject.token),
+      token: subject && hashToken(subject.token),
       label: subject?.label,
       "key-name": caller?.keyName,
       "remote-addr": caller?.from,

@@ -19,7 +19,7 @@ import {
   EVICTED_KEPT_MS,
   EvictionPlan,
   toCandidate,
-  toEvicted,
+  toEvictionTombstone,
 } from "../rules/storage/eviction.ts";
 import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/storage/purge.ts";
 import { forEachCharge } from "../rules/storage/stored-size.ts";
@@ -202,7 +202,7 @@ export class Evictor {
       registry.update<TokenCluster | undefined>(seen.token, (stored) => {
         if (!isCluster(stored) || stored.createdIndex !== seen.createdIndex || !isStillChosen(stored, seen))
           return { result: undefined };
-        return { result: stored, states: [toEvicted(stored, now(), keptMs)], events: 1 };
+        return { result: stored, states: [toEvictionTombstone(stored, now(), keptMs)], events: 1 };
       }),
     );
     return [...forgotten, ...(await Promise.all(updates)).flatMap(({ result }) => result ?? [])];

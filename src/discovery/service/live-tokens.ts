@@ -11,10 +11,10 @@ import { getClusterState, type Token, type TokenCluster, type Tombstone } from "
 import { applyExpiry, isCluster, isExpired, type Rules } from "../rules/cluster-rules.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/domain-name.ts";
+import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { hasWords } from "../rules/search-words.ts";
-import { tokenHash } from "../rules/token-hash.ts";
 
 /** `index` belongs to this token. Indexes of different tokens cannot be compared. */
 export type TokenLookup =
@@ -167,6 +167,6 @@ function matchesQuery(cluster: TokenCluster, query: TokenQuery, now: number): bo
     (newerThanMs === undefined || ageMs < newerThanMs) &&
     (refused !== true || listOpenRefusals(cluster).length > 0) &&
     hasWords(cluster, query.words ?? []) &&
-    (hash === undefined || hash === tokenHash(cluster.token))
+    (hash === undefined || hash === hashToken(cluster.token))
   );
 }

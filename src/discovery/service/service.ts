@@ -30,6 +30,7 @@ import {
   toTombstoneAt,
 } from "../rules/cluster-rules.ts";
 import { extendCluster } from "../rules/extend-cluster.ts";
+import { hashToken } from "../rules/hash-token.ts";
 import { getRepeatedCluster, rejectGuessableKey } from "../rules/idempotency.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
 import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
@@ -38,7 +39,6 @@ import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest }
 import { acceptMessage, isReportDue, toRegisterRequest } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
 import { countPrepaidMembers } from "../rules/storage/stored-size.ts";
-import { tokenHash } from "../rules/token-hash.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
@@ -282,7 +282,7 @@ export class Discovery extends LiveTokens {
       return { result: undefined, states: after === undefined ? [] : [after] };
     }).catch((error: unknown) => {
       if (isOutage(error)) return;
-      const fields = { token: tokenHash(token), id, error };
+      const fields = { token: hashToken(token), id, error };
       this.#logger.warn("could not record whether a response was delivered", fields);
     });
   }

@@ -43,7 +43,7 @@ export const NOT_WRITABLE = new RpcError(
     "with ID in lower-case hex",
 );
 
-export const ONLY_DISCOVERY = new RpcError(
+export const UNSUPPORTED_METHOD = new RpcError(
   Code.permissionDenied,
   `${DISCOVERY_ONLY}; it supports only Range, Put and Watch`,
 );

@@ -9,14 +9,14 @@ import { isKey } from "../access/key-file.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import { buildV3Header } from "./keys.ts";
 import { RegistryKv } from "./kv.ts";
-import { ONLY_DISCOVERY } from "./rpc-errors.ts";
+import { UNSUPPORTED_METHOD } from "./rpc-errors.ts";
 import { TokenWatchStream, trackWatches } from "./watch-stream.ts";
 
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 const UNSUPPORTED: Method = {
   type: "unary",
   handle() {
-    throw ONLY_DISCOVERY;
+    throw UNSUPPORTED_METHOD;
   },
 };
 

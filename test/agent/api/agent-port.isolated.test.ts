@@ -149,9 +149,9 @@ describe("an agent's client", () => {
     const ssh = await listenUntilTestEnds(createServer((socket) => socket.write("SSH-2.0-OpenSSH\r\n")));
     const { address } = await openTestPort();
     expect(await readFailure(call(`127.0.0.1:${await getFreePort()}`).status())).toMatch(/^refused/);
-    expect(await readFailure(call(ssh).status())).toMatch(/^stranger: another program/);
+    expect(await readFailure(call(ssh).status())).toMatch(/^foreign: another program/);
     expect(await readFailure(call(address, undefined, OTHER_KEY).status())).toMatch(
-      /^stranger: .*another join URL/,
+      /^foreign: .*another join URL/,
     );
   });
 
@@ -261,7 +261,7 @@ describe("the agent's local socket", () => {
   it("gets no order from a command that has another join URL", async () => {
     const { api, dataDir } = await openTestPort();
     expect(await readFailure(call(getSocketPath(dataDir), undefined, OTHER_KEY).freeze(ATTEMPT))).toMatch(
-      /^stranger/,
+      /^foreign/,
     );
     expect(api.freeze).not.toHaveBeenCalled();
   });
@@ -303,7 +303,7 @@ describe.skipIf(!HAS_OPENSSL)("the port of a cluster with its own peer CA", () =
     expect(await freeze(revoked)).toBe("certificate: it rejects our certificate");
     expect(await freeze(issue("application"))).toBe("certificate: it rejects our certificate");
     expect(await freeze(issue("expired", -1))).toMatch(/^certificate: it rejects our certificate as expired/);
-    expect(await freeze(peer, OTHER_KEY)).toMatch(/^stranger/);
+    expect(await freeze(peer, OTHER_KEY)).toMatch(/^foreign/);
     expect(api.freeze).not.toHaveBeenCalled();
     await call(address, peer).freeze(ATTEMPT);
     expect(api.freeze).toHaveBeenCalledOnce();
@@ -367,8 +367,8 @@ describe.skipIf(!HAS_OPENSSL)("the port of a cluster with its own peer CA", () =
       response.setHeader(SIGNATURE_HEADER, String(headers[SIGNATURE_HEADER])).end();
     });
     const agent = call(await listenUntilTestEnds(application), peer);
-    expect(await readFailure(agent.status())).toMatch(/^stranger/);
-    expect(await readFailure(agent.recover(ORDER))).toMatch(/^stranger/);
+    expect(await readFailure(agent.status())).toMatch(/^foreign/);
+    expect(await readFailure(agent.recover(ORDER))).toMatch(/^foreign/);
     expect(methods).toEqual(["GET", "GET"]);
   });
 
@@ -390,7 +390,7 @@ describe.skipIf(!HAS_OPENSSL)("the port of a cluster with its own peer CA", () =
       expect(await port.network.connect(address, new AbortController().signal).greet(GREETING)).toEqual(
         GREETING,
       );
-      expect(await readFailure(call(await listenUntilTestEnds(relay), peer).status())).toMatch(/^stranger/);
+      expect(await readFailure(call(await listenUntilTestEnds(relay), peer).status())).toMatch(/^foreign/);
     },
   );
 });

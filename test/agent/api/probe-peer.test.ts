@@ -40,7 +40,7 @@ it("tells a member's peer port from a closed port and from other programs", asyn
         createHttpServer((_request, response) => response.end()),
       )
     ).type,
-  ).toBe("stranger");
+  ).toBe("foreign");
   expect(
     (
       await probe(
@@ -48,7 +48,7 @@ it("tells a member's peer port from a closed port and from other programs", asyn
         createServer((socket) => socket.write("SSH-2.0\r\n")),
       )
     ).type,
-  ).toBe("stranger");
+  ).toBe("foreign");
 });
 
 it.for(["http", "https"])(
@@ -95,6 +95,6 @@ it.skipIf(!HAS_OPENSSL)(
     });
     expect((await probe("https", serve(peer, answerAsMember))).type).toBe("certificate");
     expect((await probe("https", serve(peer, hangUp), tls)).type).toBe("certificate");
-    expect((await probe("https", serve(makeAuthority().issue("peer"), hangUp), tls)).type).toBe("stranger");
+    expect((await probe("https", serve(makeAuthority().issue("peer"), hangUp), tls)).type).toBe("foreign");
   },
 );

@@ -89,8 +89,8 @@ test("no step is safe during a recovery", () => {
 });
 
 test("a command with only the new secret asks for the old one if the machines reject it", () => {
-  const stranger = { agent: { type: "stranger", text: "", isOtherToken: true }, peer: RUNS } as const;
-  const survey = makeSurvey([], { 1: stranger, 2: stranger, 3: stranger });
+  const foreign = { agent: { type: "foreign", text: "", isOtherToken: true }, peer: RUNS } as const;
+  const survey = makeSurvey([], { 1: foreign, 2: foreign, 3: foreign });
   const { rotation, findings } = assessCluster(survey, { report: makeReport(), secrets: [NEW] });
   expect(rotation).toMatchObject({ step: 1, safeSteps: [], remaining: ["m1", "m2", "m3"] });
   expect(findings.filter(({ advice }) => !advice.includes("QUORATE_PREVIOUS_JOIN_URL"))).toEqual([]);

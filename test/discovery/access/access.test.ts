@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenList } from "#wire/discovery/admin-api.ts";
 import { fakeConnection, form } from "../http/harness.ts";
@@ -142,7 +142,7 @@ test("each event is logged once, without secrets", async () => {
     clock.now += hours * HOUR_MS;
     await send("PUT", `${CUSTOM}/_config/size?value=3`, TEAM);
   }
-  const token = tokenHash(path.slice(1) as Token);
+  const token = hashToken(path.slice(1) as Token);
   expect(
     logged
       .filter((line) => line.includes("discovery/service/event-log"))
@@ -209,7 +209,7 @@ test("the admin list filters tokens and shows their problems, and the metrics co
     "state=waiting",
     "refused=true",
     "newer-than=1m",
-    `hash=${tokenHash(path.slice(1) as Token)}`,
+    `hash=${hashToken(path.slice(1) as Token)}`,
   ])
     expect((await list(query)).tokens).toMatchObject(stuck);
   for (const query of ["state=complete", "older-than=1m"])

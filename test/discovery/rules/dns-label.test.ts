@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { getDnsLabel } from "#discovery/rules/dns-label.ts";
 import { isHashedLabel, plainLabelToToken } from "#discovery/rules/domain-name.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 
 const minted = "0123456789abcdef0123456789abcdef";
 
@@ -16,7 +16,7 @@ describe("DNS labels of tokens", () => {
   ])("are a fixed hash for the generated token %s", (token, label) => {
     expect(getDnsLabel({ token: token as Token })).toBe(label);
     expect(isHashedLabel(label)).toBe(true);
-    expect(label).not.toContain(tokenHash(token as Token));
+    expect(label).not.toContain(hashToken(token as Token));
   });
 
   test.each([

@@ -2,8 +2,8 @@
 import { expect, test, vi } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { LiveTokens } from "#discovery/service/live-tokens.ts";
 import { createTokenClock } from "#discovery/service/token-clock.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -37,7 +37,7 @@ test.for<[Partial<TokenQuery>, Partial<TokenQuery>]>([
   [{ olderThanMs: 1000 }, { olderThanMs: 1001 }],
   [{ newerThanMs: 1001 }, { newerThanMs: 1000 }],
   [{ refused: false }, { refused: true }],
-  [{ hash: tokenHash(TOKEN) }, { hash: "0" }],
+  [{ hash: hashToken(TOKEN) }, { hash: "0" }],
 ])("a search finds a token with %j, but not with %j", async ([matching, other]) => {
   const tokens = open(CLUSTER, 1);
   expect(await tokens.list({ limit: 10, ...matching })).toEqual({ clusters: [CLUSTER], next: undefined });

@@ -20,7 +20,7 @@ export type Firewall = (from: Computer, to: Computer, port: Port) => boolean;
 const DIAL_TIMEOUT_MS = 1000;
 const TIMED_OUT: ConnectionFailure = { type: "timeout", text: "timed out" };
 const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };
-const OTHER_PROGRAM: ConnectionFailure = { type: "stranger", text: "another program answers" };
+const OTHER_PROGRAM: ConnectionFailure = { type: "foreign", text: "another program answers" };
 const REJECTED: ConnectionFailure = { type: "certificate", text: "certificate has expired" };
 
 export class Network {

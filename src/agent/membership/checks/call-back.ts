@@ -29,7 +29,7 @@ export async function callBack(
     const answer = await agents.probePeer(url, signal);
     // The caller's member is not running yet and its agent holds the peer port, so a response from a program that is
     // not a member means success.
-    if (answer.type === "stranger" || answer.type === "listening") return undefined;
+    if (answer.type === "foreign" || answer.type === "listening") return undefined;
     return answer.type === "member" || answer.type === "certificate" ? "another member answers" : answer.text;
   };
   const [peerFailure, agentFailure] = await Promise.all([

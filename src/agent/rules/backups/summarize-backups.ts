@@ -28,7 +28,7 @@ const FAULTS = [
   { condition: "failed", phrase: "the last backup failed on" },
 ] as const;
 
-export function describeBackups(machine: MachineStatus): MemberBackups {
+export function toMemberBackups(machine: MachineStatus): MemberBackups {
   const { name, backup, secrets } = machine;
   return { name, condition: getBackupCondition(machine), lastAt: backup?.lastAt, secretId: secrets?.[0]?.id };
 }

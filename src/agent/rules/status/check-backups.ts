@@ -2,7 +2,7 @@
  * The findings about backups that are overdue or switched off. A failed backup is reported as one of the machine's
  * faults instead. Pure.
  */
-import { areBackupsForgotten, describeBackups } from "../backups/summarize-backups.ts";
+import { areBackupsForgotten, toMemberBackups } from "../backups/summarize-backups.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { formatTime } from "../recovery-request.ts";
 import { type ClusterStatusView, findMembership, type TokenHints } from "./cluster-status-view.ts";
@@ -19,7 +19,7 @@ export function checkBackups(view: ClusterStatusView, { report }: TokenHints): r
   // The finding about the quorum already explains why there are no backups.
   if (view.serving === undefined) return [];
   const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);
-  const answers = [...members.map(describeBackups), ...view.silent.map(() => undefined)];
+  const answers = [...members.map(toMemberBackups), ...view.silent.map(() => undefined)];
   if (areBackupsForgotten(answers, report?.lastBackup)) {
     const problem = `no member has taken a backup since ${formatTime(report?.lastBackup ?? 0)}, because none has --backup-to`;
     return [createFinding("backups-off", problem, SWITCH_ON)];
@@ -31,7 +31,7 @@ export function checkBackups(view: ClusterStatusView, { report }: TokenHints): r
 }
 
 function checkMember(machine: AnsweringMachine): StatusFinding | undefined {
-  const { name, condition, lastAt } = describeBackups(machine);
+  const { name, condition, lastAt } = toMemberBackups(machine);
   if (condition === "dropped")
     return createFinding("backups-off", `${name} had --backup-to, but was restarted without it`, SWITCH_ON);
   if (condition !== "overdue") return undefined;

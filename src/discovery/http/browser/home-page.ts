@@ -18,7 +18,7 @@ export interface RejectedForm {
 
 type Field = "size" | "key" | "label" | "domain" | "member" | "client-port";
 
-const FIELD_OF_CODE: Partial<Record<ErrorCode, Field>> = {
+const FIELD_BY_CODE: Partial<Record<ErrorCode, Field>> = {
   size_malformed: "size",
   size_out_of_range: "size",
   client_port_malformed: "client-port",
@@ -181,7 +181,7 @@ function renderInvalidAttributes(field: Field, rejected: RejectedForm | undefine
 }
 
 function findInvalidField(rejected: RejectedForm | undefined): Field | undefined {
-  return rejected?.code && FIELD_OF_CODE[rejected.code];
+  return rejected?.code && FIELD_BY_CODE[rejected.code];
 }
 
 function renderFieldError(field: Field, rejected: RejectedForm | undefined): Markup | "" {

@@ -9,7 +9,7 @@ import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { extendCluster } from "#discovery/rules/extend-cluster.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { seeOther } from "#wire/web/forms.ts";
@@ -208,7 +208,7 @@ async function handleSearch(
     const found = named !== undefined && typed.length === 1 ? await discovery.find(named.token) : undefined;
     if (found?.type === "live")
       return seeOther(`${getRootPath(c)}admin/token?id=${links.createId(found.cluster)}`);
-    words.push(named === undefined ? word : tokenHash(named.token));
+    words.push(named === undefined ? word : hashToken(named.token));
   }
   return seeOther(getRootPath(c) + formatListPath({ ...query, search: words.join(" ") }));
 }

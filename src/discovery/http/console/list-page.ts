@@ -2,12 +2,12 @@
 
 import { html } from "hono/html";
 import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import {
   assessTokenHealth,
   getWantedSize,
   hasFoundingEnded,
 } from "#discovery/rules/signed/current-members.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
@@ -122,7 +122,7 @@ function renderTable(view: ListView): Markup {
 
 function renderRow(cluster: TokenCluster, { root, now, links }: ListView): Markup {
   const { label, domain, createdBy, createdFrom } = cluster;
-  const hash = tokenHash(cluster.token);
+  const hash = hashToken(cluster.token);
   const name = label ?? domain;
   const reason = truncate(findTokenProblem(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
   const { state, checkedAt } = assessTokenHealth(cluster, now) ?? {};

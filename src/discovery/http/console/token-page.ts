@@ -2,12 +2,12 @@
 
 import { html } from "hono/html";
 import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import {
   assessTokenHealth,
   hasReported,
   listCurrentMembers,
 } from "#discovery/rules/signed/current-members.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -45,7 +45,7 @@ export function renderTokenPage(
       ? html`<a href="${root + formatListPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`
       : undefined;
   const facts = Object.entries({
-    Hash: tokenHash(token),
+    Hash: hashToken(token),
     Kind: kind === "minted" ? "open" : kind,
     Domain: domain,
     "Created with key": renderSearchLink("key", createdBy),
@@ -127,11 +127,11 @@ function renderConfirmation(
   const title = `${verb} ${getDisplayName(cluster)}?`;
   return {
     title,
-    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${tokenHash(cluster.token)}</code> · ${summarizeMembers(cluster, now)}</p><p>${text}</p>
+    main: html`<div class="card dialog"><h1>${title}</h1><p class="hint"><code>${hashToken(cluster.token)}</code> · ${summarizeMembers(cluster, now)}</p><p>${text}</p>
 <form method="post" action="${root}admin/${verb.toLowerCase()}?id=${id}" class="actions"><a href="${root}admin/token?id=${id}">Cancel</a>${submit}</form></div>`,
   };
 }
 
 function getDisplayName({ label, domain, token }: TokenCluster): string {
-  return label ?? domain ?? `Token ${tokenHash(token)}`;
+  return label ?? domain ?? `Token ${hashToken(token)}`;
 }

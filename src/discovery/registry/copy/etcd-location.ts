@@ -3,7 +3,7 @@
  * the registry.
  */
 
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { Keyspace, RangeQuery, RangeResult, Txn, TxnResult } from "#wire/etcd/keyspace.ts";
 import { Layout } from "../etcd/layout.ts";
@@ -44,7 +44,7 @@ export class EtcdLocation {
         throw new StoreError(
           "registry_corrupt",
           this.location,
-          `the token with the hash ${tokenHash(token)} is unreadable`,
+          `the token with the hash ${hashToken(token)} is unreadable`,
           { advice: "upgrade quorate, or delete the token's key" },
         );
       }

@@ -11,8 +11,8 @@ import {
   type Tombstone,
 } from "#discovery/rules/cluster.ts";
 import { isCluster, type RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
 import { hasCode } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
@@ -217,7 +217,7 @@ export class EtcdRegistry implements Registry {
       const cluster = getRecordCluster(record);
       if (cluster !== undefined) yield cluster;
       if (record === undefined)
-        logger.warn("skipped a token whose value is unreadable", { token: tokenHash(token) });
+        logger.warn("skipped a token whose value is unreadable", { token: hashToken(token) });
     }
   }
 

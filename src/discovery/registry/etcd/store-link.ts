@@ -48,7 +48,7 @@ export class StoreLink {
   #revision = 0;
   /** A cluster that has never answered gets only one probe before it counts as down. */
   #failedProbes = FAILED_PROBES_MAX - 1;
-  #outage: { readonly since: number; readonly createError: unknown } | undefined;
+  #outage: { readonly since: number; readonly error: unknown } | undefined;
   /**
    * The kinds of failure that were logged during this outage. Each new kind is logged, because a cluster can come back
    * in a state that needs the operator.
@@ -68,7 +68,7 @@ export class StoreLink {
    * @throws StoreError
    */
   checkUp(): void {
-    if (this.#outage !== undefined) throw this.#outage.createError;
+    if (this.#outage !== undefined) throw this.#outage.error;
   }
 
   createError(code: ErrorCode, problem: string, options?: AdviceOptions): StoreError {
@@ -146,7 +146,7 @@ export class StoreLink {
     if (!this.#logged.has(kind))
       this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
     this.#logged.add(kind);
-    this.#outage = { since: this.#outage?.since ?? this.timers.now(), createError: error };
+    this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
     this.metrics.up.set(0);
   }
 

@@ -11,7 +11,7 @@ import {
   markResponseSent,
   type RegistrationPlan,
 } from "#discovery/rules/cluster-rules.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Decide, Decision, Updated } from "../registry.ts";
 import { isOutage } from "../store.ts";
@@ -33,7 +33,7 @@ export async function storeRegistration(
   if (needsCorrection && !stopping.aborted) {
     writer.update(token, decideResponseSent(plan)).catch((error: unknown) => {
       if (isOutage(error)) return;
-      const fields = { token: tokenHash(token), id: plan.member.id, error };
+      const fields = { token: hashToken(token), id: plan.member.id, error };
       logger.warn("could not record whether a response was delivered", fields);
     });
   }

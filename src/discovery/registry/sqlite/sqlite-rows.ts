@@ -114,7 +114,7 @@ export function toMember(row: MemberRow): TokenMember {
   };
 }
 
-export function toRemoved(row: RemovedRow): RemovedMember {
+export function toRemovedMember(row: RemovedRow): RemovedMember {
   return {
     id: row.member_id as MemberId,
     createdIndex: row.created_index,

@@ -1,8 +1,8 @@
 /** Narrows a search inside SQLite, which is much cheaper than loading every cluster with its members. */
 import type Database from "better-sqlite3";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
 import type { ClusterRow } from "./sqlite-rows.ts";
 
 /**
@@ -31,7 +31,7 @@ export type SqliteSearch = (
 ) => { readonly rows: readonly ClusterRow[]; readonly until: number | undefined };
 
 export function prepareSearch(db: Database.Database): SqliteSearch {
-  db.function("token_hash", (token: Token) => tokenHash(token));
+  db.function("token_hash", (token: Token) => hashToken(token));
   const oldestFirst = prepareDirection(db, false);
   const newestFirst = prepareDirection(db, true);
   return (after, query) =>

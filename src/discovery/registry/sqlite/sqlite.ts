@@ -22,7 +22,7 @@ import {
   reverseLabels,
   toCluster,
   toMember,
-  toRemoved,
+  toRemovedMember,
   toTombstone,
 } from "./sqlite-rows.ts";
 import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
@@ -424,7 +424,7 @@ export class SqliteStore {
           .map(toMember)
           .toSorted((a, b) => a.createdIndex - b.createdIndex),
         (removed.get(row.created_index) ?? [])
-          .map(toRemoved)
+          .map(toRemovedMember)
           .toSorted((a, b) => a.removedIndex - b.removedIndex),
       ),
     );

@@ -62,7 +62,7 @@ export function classifyForEviction(state: TokenCluster | Tombstone, now: number
  * Returns the tombstone of an evicted token. The token counts as expired, so that a signed token's cluster can create
  * it again with its next report.
  */
-export function toEvicted(cluster: TokenCluster, now: number, keptMs: number): Tombstone {
+export function toEvictionTombstone(cluster: TokenCluster, now: number, keptMs: number): Tombstone {
   const { token, createdFrom, idempotencyHash } = cluster;
   return {
     token,

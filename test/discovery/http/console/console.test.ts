@@ -7,7 +7,7 @@ import { AttentionScan } from "#discovery/http/console/attention-scan.ts";
 import { startSession } from "#discovery/http/console/session.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -247,10 +247,10 @@ test("a search opens the token that a URL or DNS name gives, turns others into t
     `${computeHashedLabel(token)}.discovery.internal`,
   ])
     expect(await target(search)).toBe(`../admin/token?id=${await firstId()}`);
-  expect(await target(`pay ${token}`)).toBe(`../admin/list?search=pay+${tokenHash(token)}`);
+  expect(await target(`pay ${token}`)).toBe(`../admin/list?search=pay+${hashToken(token)}`);
   expect(await target(`quorate://${"5e".repeat(32)}@example.com`)).not.toContain("5e5e");
-  expect(await target("_etcd/registry/x")).toContain(tokenHash("_etcd/registry/x" as Token));
-  const page = await text(`list?search=${tokenHash(token)}`);
+  expect(await target("_etcd/registry/x")).toContain(hashToken("_etcd/registry/x" as Token));
+  const page = await text(`list?search=${hashToken(token)}`);
   expect([page.includes("payments</a>"), page.includes(token)]).toEqual([true, false]);
 });
 

@@ -100,13 +100,13 @@ export class V2AuthStore {
     return hashed;
   }
 
-  async createOrUpdateUser(user: V2User): Promise<{ readonly findUser: V2User; readonly created: boolean }> {
+  async createOrUpdateUser(user: V2User): Promise<{ readonly user: V2User; readonly created: boolean }> {
     const exists = await this.#fetchUser(user.user).then(
       () => true,
       () => false,
     );
-    if (exists) return { findUser: await this.updateUser(user), created: false };
-    return { findUser: await this.createUser(user), created: true };
+    if (exists) return { user: await this.updateUser(user), created: false };
+    return { user: await this.createUser(user), created: true };
   }
 
   async updateUser(change: V2User): Promise<V2User> {

@@ -165,7 +165,7 @@ export class AuthRoutes {
       return this.#jsonResponse(withoutPassword(await this.#store.updateUser(requested)));
     }
     if (hasRoles) return this.#jsonResponse(withoutPassword(await this.#store.createUser(requested)));
-    const { findUser: user, created } = await this.#store.createOrUpdateUser(requested);
+    const { user, created } = await this.#store.createOrUpdateUser(requested);
     return this.#jsonResponse(withoutPassword(user), created ? 201 : 200);
   }
 

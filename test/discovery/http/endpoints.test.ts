@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { tokenHash } from "#discovery/rules/token-hash.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -183,11 +183,15 @@ test("reads beyond the concurrency limit get 503, but long polls and registratio
   expect([shed?.status, shed?.headers.get("retry-after")]).toEqual([503, "1"]);
   expect((await harness.put(`${path}/abc`, "m1=http://10.0.0.1:2380")).status).toBe(201);
   const poll = harness.app.request(`${path}?wait=true&waitIndex=3`);
+  const lookalikes = ["wait=false", "status&xwait=true", "domain&wait=true"].map(async (query) =>
+    harness.app.request(`${path}?${query}`),
+  );
   release();
+  expect((await Promise.all(lookalikes)).map(({ status }) => status)).toEqual([503, 503, 503]);
   expect((await poll).status).toBe(200);
   const statuses = (await Promise.all(reads.slice(0, -1))).map(({ status }) => status);
   expect(new Set(statuses)).toEqual(new Set([200]));
-  expect(await (await harness.app.request("/metrics")).text()).toContain("quorate_reads_shed_total 1");
+  expect(await (await harness.app.request("/metrics")).text()).toContain("quorate_reads_shed_total 4");
 });
 
 test("no token is ever logged", async () => {
@@ -200,7 +204,7 @@ test("no token is ever logged", async () => {
   const text = logged.join("");
   expect(text).not.toContain(token);
   expect(text).not.toContain(token.toUpperCase());
-  expect(text).toContain(tokenHash(token as Token));
+  expect(text).toContain(hashToken(token as Token));
   expect(logged.filter((line) => line.includes('"msg":"request"'))).toHaveLength(5);
 });
 

@@ -2,6 +2,6 @@ import { hash } from "node:crypto";
 import type { Token } from "./cluster.ts";
 
 /** Identifies a token in logs. The token itself grants access to its cluster and must never be logged. */
-export function tokenHash(token: Token): string {
+export function hashToken(token: Token): string {
   return hash("sha256", token).slice(0, 12);
 }
