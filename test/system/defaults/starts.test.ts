@@ -53,7 +53,10 @@ test("a member starts on a full disk, with its last certificates", async (contex
   const [lab, [etcd]] = openLab(context, requireBoth(etcd35, smallDisks));
   const disk = await openSmallDisk(lab, "200m");
   const cluster = await DefaultCluster.open(lab, etcd, 1);
-  const options = { place: disk.place, etcdFlags: [`--data-dir=${disk.dir}/a`] };
+  // At its start, etcd frees and reallocates the end of its log while it preallocates the next segment. On a full
+  // disk the two compete, and etcd sometimes exits, so the log goes elsewhere.
+  const etcdFlags = [`--data-dir=${disk.dir}/a`, `--wal-dir=${join(lab.dir, "wal")}`];
+  const options = { place: disk.place, etcdFlags };
   const [a] = await cluster.found(["a"], options);
   await cluster.service.program.stop();
   await a.program.stop();
