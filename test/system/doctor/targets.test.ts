@@ -69,6 +69,18 @@ test("doctor says that a waiting founder runs and has no data", async (context) 
   const cluster = await DefaultCluster.open(lab, etcd, 3);
   const founder = cluster.start("a");
   await founder.program.waitForOutput(/waiting/);
+  // A node with the same port on another address must not be mistaken for the founder's member.
+  const neighbour = founder.address.replace(/\d+$/, "200");
+  const urls = [
+    `--listen-peer-urls=http://${neighbour}:2380`,
+    `--listen-client-urls=http://${neighbour}:2379`,
+  ];
+  const args = [
+    "node",
+    `--data-dir=${join(lab.dir, "neighbour")}`,
+    `--advertise-client-urls=http://${neighbour}:2379`,
+  ];
+  await lab.start("neighbour", QUORATE, [...args, ...urls]).waitForOutput(/ready to serve/);
   const report = await examineMachine(cluster, founder);
   expect(report).toContain(`disk: ${founder.dataDir} (no member data yet)`);
   expect(report).toContain(`listen: \`quorate join\` is running as process ${founder.program.pid},`);

@@ -48,8 +48,13 @@ export async function tryListen(
     each.holdsData ||
     (isRegistered && each.isQuorateNode) ||
     ((disk?.kind === "proxy" || disk?.kind === "both") && isEtcd(each));
+  // Processes are matched by port alone, so leave out the addresses that are free. Otherwise a member with the same port
+  // on another address would count.
+  const taken = failures.filter(({ code }) => code === "EADDRINUSE").map(({ listener }) => listener);
   const own = processes.find(
-    (each) => isMember(each) && listeners.some(({ address }) => isListeningOn(each, address)),
+    (each) =>
+      isMember(each) &&
+      (each.holdsData ? listeners : taken).some(({ address }) => isListeningOn(each, address)),
   );
   const findings = failures.flatMap(({ listener, code, message }): Finding[] => {
     const { address, namedBy } = listener;
