@@ -99,7 +99,7 @@ test("a Copy button takes a session's commands without prompts and output, and a
     return page.evaluate<string>("navigator.clipboard.readText()");
   };
   expect(await copy("apt-get install")).toMatch(
-    /^apt-get install .*\nprintf .*\nsystemctl enable .*discovery$/,
+    /^apt-get install .*\nprintf .*\nsystemctl enable .*\nsystemctl restart .*discovery$/,
   );
   expect(await copy("runuser")).toContain(
     "registry.db &&\n  rm -f discovery/registry.db-wal\nsystemctl enable",
