@@ -85,7 +85,11 @@ export function limitReads(services: HttpServices, read: HttpHandler): HttpHandl
 function isLongPoll(c: HttpContext): boolean {
   if (c.req.method !== "GET" || !c.req.url.includes("wait=") || wantsSigned(c)) return false;
   const parameters = getQueryParameters(c);
-  return parseGoBool(parameters.get("wait") ?? "") === true && !parameters.has("domain");
+  return parseGoBool(parameters.get("wait") ?? "") === true && !wantsDomain(c, parameters);
+}
+
+function wantsDomain(c: HttpContext, parameters: URLSearchParams): boolean {
+  return c.req.url.includes("domain") && parameters.has("domain");
 }
 
 /**
@@ -98,7 +102,7 @@ export function handleReadKey(
 ): Promise<Response> {
   if (wantsSigned(c)) return serveSigned(services, c);
   const parameters = getQueryParameters(c);
-  if (c.req.url.includes("domain") && parameters.has("domain")) return getDomain(services, c);
+  if (wantsDomain(c, parameters)) return getDomain(services, c);
   const isForBrowser =
     negotiateResponseKind(c.req.header("accept")) !== "data" &&
     !parameters.has("wait") &&
