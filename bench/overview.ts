@@ -20,7 +20,7 @@ text { font-size: 15px; }
 .rival { fill: var(--soft); opacity: 0.45; }`;
 
 export interface OverviewRow {
-  /** What was measured, and under which load. */
+  /** The name of the measured task. `detail` describes the load. */
   readonly label: string;
   readonly detail: string;
   /** The name of the comparison's second server, as a reader knows it. */

@@ -1,4 +1,4 @@
-/** What the real quorate 0.3 leaves behind: a registry with its signed tokens, and a cluster with its join URL. */
+/** Upgrades a registry with signed tokens and a cluster with a join URL, both created by the real quorate 0.3. */
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -20,7 +20,7 @@ export const READ_FLAGS = {
 
 export interface BackupKind {
   readonly format: BackupFormat;
-  /** Whose backups these are, for messages. For example "this cluster". */
+  /** The owner of the backups as messages name it, for example "this cluster". */
   readonly owner: string;
   /** The advice to print if the destination has no backup of this kind. */
   readonly advice: string;

@@ -19,7 +19,7 @@ export interface Caller {
   readonly authorize?: (cluster: TokenCluster) => void;
 }
 
-/** Who creates a new token, minted or custom, and how it is labelled. */
+/** The creator and the label of a new token, minted or custom. */
 export interface Ownership extends Pick<TokenCluster, "label" | "ownerKeyHash"> {
   readonly caller?: Caller;
 }

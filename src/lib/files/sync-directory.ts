@@ -3,7 +3,7 @@ import { open } from "node:fs/promises";
 import { promisify } from "node:util";
 
 /**
- * Use this instead of `FileHandle.sync`, which throws "Method not implemented" under Yarn's Plug'n'Play. Wait for it
+ * Flushes a file to disk. It replaces `FileHandle.sync`, which always throws under Yarn's Plug'n'Play. Wait for it
  * before you close the file, because `FileHandle.close` only waits for the handle's own methods.
  */
 export const syncDescriptor = (fd: number): Promise<void> => promisify(fsync)(fd);

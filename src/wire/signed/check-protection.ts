@@ -2,7 +2,7 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type Protection, type ProtectionLevel, SIDES, type Side } from "./protection.ts";
 
-/** What is known about the protection of a voter or a founder. */
+/** The protection of a voter or a founder, as far as it is known. */
 export interface MemberProtection {
   readonly name: string;
   /** A side is absent if neither the member nor its agent has revealed it. */

@@ -15,7 +15,7 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { listWrites, type MemoryEtcd } from "./memory-etcd.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** What happens to one call. If no field is set, the call succeeds. */
+/** The planned delays and faults of one call. If no field is set, the call succeeds. */
 export interface CallPlan {
   /** When etcd applies the request, even if the call has failed by then. */
   readonly arrivesMs?: number | "never";

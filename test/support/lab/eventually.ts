@@ -13,7 +13,7 @@ export const SLOW_POLL_MS = 1600;
 const OBSERVATIONS_MAX = 10;
 const OBSERVATION_LENGTH_MAX = 4000;
 
-/** What the current attempt has seen. Tests run concurrently, so a plain variable would mix up their waits. */
+/** The values seen in the current attempt. Tests run concurrently, so a plain variable would mix up their waits. */
 const observations = new AsyncLocalStorage<unknown[]>();
 
 /**

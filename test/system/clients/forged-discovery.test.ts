@@ -1,4 +1,4 @@
-/** Whoever forges DNS answers or a token must not be able to lead a client with TLS settings to another server. */
+/** A forged DNS answer or token must not lead a client with TLS settings to another server. */
 import { expect, test } from "vitest";
 import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
