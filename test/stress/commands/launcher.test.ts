@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { QUORATE, run } from "./support/command.ts";
+import { QUORATE, run } from "#test/cli/support/command.ts";
 
 const { isSupported } = createRequire(import.meta.url)("#scripts/setup/choose-node.cjs") as {
   isSupported: (version: string) => boolean;

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { getFreePort } from "../support/ports.ts";
-import { QUORATE, ROOT, run } from "./support/command.ts";
+import { QUORATE, ROOT, run } from "#test/cli/support/command.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 const NO_BCRYPT = "this member cannot hash or check passwords, because @node-rs/bcrypt did not load";
 const HIDE_ADDON = `
@@ -36,8 +36,7 @@ test("a node without the bcrypt addon serves keys, and explains why it rejects a
   });
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
-  await expect.poll(() => log.includes("ready to serve") || child.exitCode !== null).toBe(true);
-  expect(log).toContain("ready to serve");
+  await expect.poll(() => log).toContain("ready to serve");
 
   const send = (method: string, path: string, body: object): Promise<Response> =>
     fetch(url + path, { method, body: JSON.stringify(body) });

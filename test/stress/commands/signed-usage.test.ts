@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { quorate, serveHttp } from "#test/cli/support/command.ts";
+import { runHere } from "#test/cli/support/run-here.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { quorate, serveHttp } from "../support/command.ts";
-import { runHere } from "../support/run-here.ts";
 
 const KEY = new TokenKey();
 const SIGNED = `http://127.0.0.1:1/${KEY.token}`;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { quorate } from "../cli/support/command.ts";
+import { quorate } from "#test/cli/support/command.ts";
 
 test.each([
   ["gateway start", "etcd gateway"],
