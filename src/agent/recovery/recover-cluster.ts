@@ -223,14 +223,18 @@ async function confirmGone(
   request: RecoveryRequest,
 ): Promise<readonly string[]> {
   const names = plan.unconfirmed.map(({ label }) => label);
-  const gone = [...request.gone, ...names];
+  // A name that matches no silent member is probably a typo, so the advice does not repeat it.
+  const declared = request.gone.filter((name) =>
+    plan.silent.some(({ id, label }) => name === id || name === label),
+  );
+  const complete = [...declared, ...names].toSorted();
   for (const member of plan.unconfirmed) {
     if (await ports.confirmGone(member)) continue;
     throw new RecoveryBlockedError(
       plan,
       `${joinNames(names)} did not answer, and could go on as a second cluster`,
-      `bring them back, or make sure that they are switched off and add --gone ${gone.toSorted().join(",")}`,
+      `bring them back, or make sure that they are switched off and add --gone ${complete.join(",")}`,
     );
   }
-  return gone;
+  return [...request.gone, ...names];
 }

@@ -310,6 +310,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
     scenario(async ({ m2, m3, lose, fail, succeed }) => {
       await lose(m2, m3);
       expect((await fail()).message).toContain("add --gone m2,m3");
+      expect((await fail({ gone: ["m22"] })).message).toMatch(/add --gone m2,m3$/);
       await succeed(OTHERS);
     }),
   );
