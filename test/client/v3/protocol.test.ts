@@ -177,7 +177,7 @@ describe("a v3 registration retries", () => {
     registry.watches.push([]);
     registry.failures.set("watch 4", [new RpcError(1, "the watch was cancelled: history is compacted")]);
     const { cluster } = registration;
-    await expect.poll(() => registry.calls.includes("watch 4")).toBe(true);
+    await expect.poll(() => registry.calls).toContain("watch 4");
     registry.store(getMemberKey(2), getMemberValue(2));
     expect((await cluster).text).toBe([1, 2].map(getMemberValue).join(","));
   });

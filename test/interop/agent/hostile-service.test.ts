@@ -53,7 +53,7 @@ test("a hostile service can only delay a replacement, which then succeeds under 
   ]);
   await waitUntilReady([a, b, c]);
   await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "key", "before");
-  await expect.poll(() => hostile.requests.some((it) => it.includes("clusterId"))).toBe(true);
+  await expect.poll(() => hostile.requests.join("\n")).toContain("clusterId");
   const expected = await service.status(joinUrl);
   hostile.lie = () => undefined;
   const { clusterId } = await waitForReport(joinUrl, "a", "b", "c");

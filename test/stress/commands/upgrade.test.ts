@@ -32,8 +32,7 @@ async function startInstalled(args: readonly string[], line = "ready to serve"):
   });
   let log = "";
   child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
-  await expect.poll(() => log.includes(line) || child.exitCode !== null).toBe(true);
-  expect(log).toContain(line);
+  await expect.poll(() => log).toContain(line);
   return installed;
 }
 

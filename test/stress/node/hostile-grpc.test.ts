@@ -91,7 +91,7 @@ test("MadeYouReset (CVE-2025-8671): resets that the client provokes also count",
   const pair = (at: number): Buffer => Buffer.concat([call(odd(at), "Never"), windowUpdate(odd(at), 0)]);
   client.send(...Array.from({ length: 12_000 }, (_, at) => pair(at)));
   expect(await client.waitForGoAway()).toEqual(["enhanceYourCalm", "too many streams were reset"]);
-  expect(serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
+  expect(serving.begun.filter(({ isCanceled }) => !isCanceled).length).toBe(0);
   await expectServed(serving);
 });
 

@@ -2,8 +2,7 @@
  * New machines must not harm a cluster that has problems. The tests share one cluster, and each leaves it with three
  * healthy voting members.
  */
-import { existsSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, rmSync } from "node:fs";
 import { expect, type TestContext, test } from "vitest";
 import { writeStandIn } from "#test/interop/agent/under-join.ts";
 import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
@@ -203,7 +202,7 @@ test("a node that came too early and became a proxy replaces a member at its nex
   const early = await fleet.provision(node, HASTY);
   const orProxy = { QUORATE_DISCOVERY_FALLBACK: "proxy" };
   early.start(orProxy);
-  await expect.poll(() => existsSync(join(early.dataDir, "proxy"))).toBe(true);
+  await expect.poll(() => readdirSync(early.dataDir)).toContain("proxy");
   await Promise.all([early.crash(), victim.destroy()]);
   expect((await early.start(orProxy).waitForOutput(/removed a dead member|"dir-type":"proxy"/))[0]).toBe(
     "removed a dead member",

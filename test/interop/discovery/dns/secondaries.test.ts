@@ -1,7 +1,7 @@
 /** Real secondaries transfer our zones, and pick up a registration after a NOTIFY. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -156,11 +156,11 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const at = `127.0.0.1:${secondary.port}`;
     const catchUp = async (zone: string, from: number): Promise<void> => {
       // With etcd, the serial grows once more after a registration's response.
-      const isCurrent = async (): Promise<boolean> =>
-        kind
-          .serves(zone, await querySerial(lab, digBinary, service, zone))
-          .test(secondary.program.output.slice(from));
-      await expect.poll(isCurrent, { interval: 250 }).toBe(true);
+      const expectCurrent = async (): Promise<void> => {
+        const serving = kind.serves(zone, await querySerial(lab, digBinary, service, zone));
+        expect(secondary.program.output.slice(from)).toMatch(serving);
+      };
+      await vi.waitFor(expectCurrent, { interval: 250, timeout: 45_000 });
     };
     await Promise.all([catchUp(TOKENS, 0), catchUp(DOMAIN, 0)]);
     expect(await queryDns(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
