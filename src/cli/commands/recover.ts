@@ -15,8 +15,8 @@ Run the command on one of the cluster's machines, or anywhere that can reach the
 2384). \`quorate join\` must be running on the machines.
 
 If the members that do not respond could keep running as a second cluster, you must name each of
-them with --gone. The command changes nothing while the cluster has a quorum, and it is safe to
-interrupt and to repeat.
+them with --gone. Without --from, the command changes nothing while the cluster has a quorum. It is
+safe to interrupt and to repeat.
 
 Exit codes: 0 the cluster accepts writes, 1 the recovery stopped or failed, 2 bad usage.
 `;

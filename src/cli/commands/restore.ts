@@ -44,7 +44,7 @@ export const restore = defineCommand({
   help: HELP,
   examples: [
     "# Undo a mistake that was made at ten past eight\nquorate restore --time 2026-01-31T08:09:00Z",
-    '# Fill a new cluster from the backups of another\nquorate restore --time latest --from-cluster "$OLD_JOIN_URL" --backup-from s3://backups/etcd',
+    "# Fill a new cluster from the backups of another\nQUORATE_FROM_CLUSTER=$OLD_JOIN_URL quorate restore --time latest --backup-from s3://backups/etcd",
   ],
   run(values) {
     const time = parseBackupTimeFlag("--time", values.time);
