@@ -110,6 +110,9 @@ async function main(options: RunOptions): Promise<number> {
     for (const { outcome } of token.members)
       if (outcome.type === "failed") print(`  ${formatSeconds(outcome.at)}: ${outcome.message}`);
   }
+  // Only the first violations are shown in full, so list every check that has failed.
+  for (const [check, all] of Map.groupBy(violations, (violation) => violation.check))
+    print(`${all.length} violations of: ${check}`);
   print(`${violations.length} violations`);
   return violations.length === 0 && history.tokens.length > 0 ? 0 : 1;
 }
