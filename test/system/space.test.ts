@@ -110,6 +110,9 @@ test("a full database with a dead member gets room, and the member is then repla
   await d.program.waitForOutput(/the alarm NOSPACE blocks all writes/);
   await d.program.waitForOutput(SERVING);
   await waitForReport(cluster.joinUrl, "a", "b", "d");
+  // The newcomer has replayed the writes that filled the others, so it is nearly full until its turn to be defragmented.
+  for (const count of [2, 1]) await awaitNearQuotaAtMost(cluster, count);
+  await awaitHealthy(cluster);
   expect(await cluster.etcdctl(d, "put", "after", "alarm")).toBe("OK");
 });
 

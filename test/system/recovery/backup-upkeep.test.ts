@@ -32,12 +32,17 @@ test("backup --now puts the last write into every destination, with TLS and user
   const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
   const cluster = await AgentCluster.open(lab, etcd, 3, { hasTls: true, hasUsers: true });
   const own = mkdtempSync(join(lab.dir, "own-"));
-  const [a, , c] = await cluster.found(
+  const [a, b, c] = await cluster.found(
     { name: "a", env: cluster.backupEnv },
     { name: "b", env: cluster.backupEnv },
     { name: "c", kind: node, env: { QUORATE_BACKUP_TO: own } },
   );
   for (const folder of [cluster.backups, own]) await awaitBackup(folder, 1);
+  // A founder learns its generation from the first report that it reads, and takes no backup before that.
+  for (const { dataDir } of [a, b])
+    await expect
+      .poll(() => readFileSync(join(dataDir, "agent/state.json"), "utf8"))
+      .toContain('"generation": 1');
   await enableUsers(cluster, a);
   await cluster.service.program.stop("SIGKILL");
 
