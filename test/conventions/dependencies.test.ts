@@ -41,9 +41,12 @@ test("the release packages include each library that src loads with require", ()
   expect(UNBUNDLED.filter((name) => !Object.hasOwn(dependencies, name))).toEqual([]);
 });
 
-test("package.json has exact versions, so users install what was tested", () => {
+// AWS's packages ask for their newest @smithy/core. If we pinned an older one, npm would give each of them its own copy.
+// Users still run the tested version, because the build bundles it.
+test("package.json has exact versions, except for the library that AWS's packages share", () => {
   const versions = Object.entries({ ...dependencies, ...devDependencies });
-  expect(versions.filter(([, version]) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([]);
+  const ranges = versions.filter(([, version]) => !/^\d+\.\d+\.\d+$/.test(version));
+  expect(ranges.map(([name]) => name)).toEqual(["@smithy/core"]);
 });
 
 test("every entry of the lock file has a hash", () => {
