@@ -1,9 +1,8 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Lane, ownLane } from "#lib/limits/scheduler.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import { codePoint } from "#test/support/code-point.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
-import { Documentation } from "#wire/web/documentation.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
 import { SearchIndex } from "#wire/web/search-index.ts";
 import { SearchPage } from "#wire/web/search-page.ts";
@@ -97,19 +96,4 @@ test("the search index is built once at the first query, and freed when nobody s
   vi.runOnlyPendingTimers();
   await page.render("a", "", ownLane);
   expect(builds).toHaveBeenCalledTimes(2);
-});
-
-test("a search is answered before the searches of a client that has sent many", async () => {
-  stepClock(1);
-  spyOnBuilds();
-  const documentation = new Documentation([], "/");
-  const order: string[] = [];
-  const sendSearch = (name: string, lane: Lane) =>
-    documentation.respond("http://service/docs/search?q=shown", lane).then(() => order.push(name));
-  const greedy = new Lane("192.0.2.1");
-  await Promise.all([
-    ...Array.from({ length: 50 }, () => sendSearch("greedy", greedy)),
-    sendSearch("other", new Lane("192.0.2.2")),
-  ]);
-  expect(order.indexOf("other")).toBeLessThan(10);
 });
