@@ -1,6 +1,6 @@
 /** A node whose file descriptors run out. */
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
@@ -21,6 +21,14 @@ async function holdConnections(lab: Lab, port: number, count: number): Promise<v
   await Promise.all(sockets.map((socket) => once(socket, "connect")));
 }
 
+/** Other descriptors are left out, because their number depends on the node's threads and on what it has inherited. */
+function countSockets({ program }: Member): number {
+  const folder = `/proc/${program.pid}/fd`;
+  // A descriptor may be closed before it is examined.
+  const files = readdirSync(folder).map((fd) => statSync(`${folder}/${fd}`, { throwIfNoEntry: false }));
+  return files.filter((file) => file?.isSocket() === true).length;
+}
+
 /**
  * Describes the node's threads and connections for a failure report, because its log does not show whether it is
  * blocked, spins, or has dropped its connections.
@@ -35,6 +43,7 @@ test("idle connections to two ports leave a reserve of descriptors", async (cont
   const [lab, [quorate, prlimit]] = openLab(context, NEEDED);
   const limited = { ...quorate, etcd: prlimit, command: ["--nofile=400", quorate.etcd, "node"] };
   const member = await startSingleMember(lab, limited, "m");
+  const socketsBefore = countSockets(member);
   await holdConnections(lab, member.clientPort, 300);
   await member.program.waitForOutput(/too many open connections/);
   const mark = member.program.mark();
@@ -42,7 +51,8 @@ test("idle connections to two ports leave a reserve of descriptors", async (cont
   await member.program.waitForOutput(/too many open connections/, mark).catch(async (cause: unknown) => {
     throw new Error(await describeState(lab, member), { cause });
   });
-  expect(readdirSync(`/proc/${member.program.pid}/fd`).length).toBeLessThan(360);
+  // The limit of 400 leaves 225 connections for clients and 75 for peers. One more is open while it replaces another.
+  expect(countSockets(member) - socketsBefore).toBeLessThanOrEqual(225 + 75 + 1);
 });
 
 test("a node without descriptors for its database's thread keeps writing, and starts it later", async (context) => {
