@@ -1,11 +1,10 @@
 /** A node whose bcrypt addon does not load, as on a platform that has none. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { QUORATE, ROOT, run } from "#test/cli/support/command.ts";
+import { startInFolder } from "#test/cli/support/start-in-folder.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 const NO_BCRYPT = "this member cannot hash or check passwords, because @node-rs/bcrypt did not load";
@@ -27,16 +26,8 @@ test("a node without the bcrypt addon serves keys, and explains why it rejects a
     `--listen-peer-urls=${peerUrl}`,
   ];
   const env = { ...process.env, NODE_OPTIONS: "--require ./hide.cjs" };
-  const child = spawn(QUORATE, ["node", "--enable-v2", ...flags], { cwd, env });
-  const exited = once(child, "exit");
-  onTestFinished(async () => {
-    child.kill("SIGKILL");
-    await exited;
-    rmSync(cwd, { recursive: true });
-  });
-  let log = "";
-  child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
-  await expect.poll(() => log).toContain("ready to serve");
+  const readLog = startInFolder(cwd, QUORATE, ["node", "--enable-v2", ...flags], env);
+  await expect.poll(readLog).toContain("ready to serve");
 
   const send = (method: string, path: string, body: object): Promise<Response> =>
     fetch(url + path, { method, body: JSON.stringify(body) });
@@ -44,7 +35,7 @@ test("a node without the bcrypt addon serves keys, and explains why it rejects a
   expect(await v3.text()).toContain(NO_BCRYPT);
   const v2 = await send("PUT", "/v2/auth/users/a", { user: "a", password: "p" });
   expect(v2.status).toBe(500);
-  await expect.poll(() => log).toContain(`"internal-server-error":"${NO_BCRYPT}`);
+  await expect.poll(readLog).toContain(`"internal-server-error":"${NO_BCRYPT}`);
   expect((await send("POST", "/v3/kv/put", { key: "YQ==" })).status).toBe(200);
 });
 

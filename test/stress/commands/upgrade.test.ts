@@ -1,12 +1,12 @@
 /** Running processes whose installed files are replaced or removed. They are copies of `dist/`: build it first. */
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, globSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { ROOT } from "#test/cli/support/command.ts";
+import { startInFolder } from "#test/cli/support/start-in-folder.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 /** Installs the built program in a new folder and starts it there. Returns the folder of the installation. */
@@ -21,18 +21,9 @@ async function startInstalled(args: readonly string[], line = "ready to serve"):
   symlinkSync(join(ROOT, "node_modules"), join(installed, "node_modules"));
   writeFileSync(join(cwd, "secret"), "a secret for tokens");
   // With this flag, dependencies disappear together with the link.
-  const child = spawn(process.execPath, ["--preserve-symlinks", join(installed, "dist/main.js"), ...args], {
-    cwd,
-  });
-  const exited = once(child, "exit");
-  onTestFinished(async () => {
-    child.kill("SIGKILL");
-    await exited;
-    rmSync(cwd, { recursive: true });
-  });
-  let log = "";
-  child.stderr.on("data", (chunk: Buffer) => (log += chunk.toString()));
-  await expect.poll(() => log).toContain(line);
+  const nodeArgs = ["--preserve-symlinks", join(installed, "dist/main.js"), ...args];
+  const readLog = startInFolder(cwd, process.execPath, nodeArgs);
+  await expect.poll(readLog).toContain(line);
   return installed;
 }
 
