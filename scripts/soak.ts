@@ -8,7 +8,7 @@
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
-import { choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
+import { boolean, choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { createSeededRandom } from "#test/stress/torture/random.ts";
 import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
@@ -77,6 +77,7 @@ const FLAGS = {
   "The public service": {
     store: choice("Where it keeps its registry", ["sqlite", "etcd"], "sqlite"),
     "storage-limit": integer("Its storage in MiB, which the attack must be able to fill", 16, 16, 4096),
+    control: boolean("Also time the same work at a second service that is not attacked"),
   },
 } as const;
 

@@ -22,6 +22,8 @@ const BOOT_INTERVAL_MS = 10_000;
  * networks.
  */
 const REPLACEMENT_INTERVAL_MS = 30_000;
+/** The control's users start this much later, so that their work falls between that of the other users. */
+const CONTROL_OFFSET_MS = 15_000;
 const QUIET_MS_MAX = 60_000;
 /** How much longer than its median in the quiet phase a boot or a replacement may take. */
 const DELAY_MS_MAX = 2000;
@@ -39,6 +41,8 @@ type Times = Map<string, number[]>;
 
 interface SoakOptions extends SiteOptions {
   readonly minutes: number;
+  /** Also times the users of a second service, which shares the machine but is not attacked. */
+  readonly control: boolean;
 }
 
 /** Runs the soak, and returns the exit code. */
@@ -53,7 +57,8 @@ export async function soakPublic(options: SoakOptions, logs: string, print: Prin
     print(`FAILED: ${failure}`);
   };
   try {
-    await new PublicSoak(lab, await openSite(lab, etcd, options), etcd, print, fail).run(options);
+    const soak = new PublicSoak(lab, await openSite(lab, etcd, options), etcd, print, fail);
+    await soak.run(options, options.control ? await openControl(lab, etcd, options) : undefined);
   } catch (error) {
     fail(inspect(error));
   } finally {
@@ -62,6 +67,13 @@ export async function soakPublic(options: SoakOptions, logs: string, print: Prin
   }
   print(failures.length === 0 ? "Passed." : `${failures.length} failures; whole logs: ${logs}`);
   return failures.length === 0 ? 0 : 1;
+}
+
+/** Starts the control service, and returns its users. It has a lab of its own, because it uses the same names. */
+async function openControl(parent: Lab, etcd: EtcdBinaries, options: SiteOptions): Promise<Users> {
+  const lab = new Lab();
+  parent.onClose(() => lab.close());
+  return new Users(lab, (await openSite(lab, etcd, options)).hub, etcd);
 }
 
 class PublicSoak {
@@ -84,16 +96,18 @@ class PublicSoak {
     this.#fail = fail;
   }
 
-  async run({ minutes, store, storageLimit }: SoakOptions): Promise<void> {
+  async run({ minutes, store, storageLimit }: SoakOptions, control: Users | undefined): Promise<void> {
     this.#print(
       `The service has --store ${store}, --storage-limit ${storageLimit} and ${SERVICE_FILES_MAX} open files.`,
     );
     if (etcd36.type === "missing") this.#print(`No member uses v3 discovery, because ${etcd36.reason}.`);
-    await this.#users.foundSignedCluster();
-    // etcd rejects member changes in a cluster's first seconds, which would inflate the base line.
-    await this.#users.replaceMember();
+    for (const users of [this.#users, control]) {
+      await users?.foundSignedCluster();
+      // etcd rejects member changes in a cluster's first seconds, which would inflate the base line.
+      await users?.replaceMember();
+    }
     this.#print("The quiet phase has begun.");
-    const quiet = await this.#useService(Math.min(QUIET_MS_MAX, minutes * 30_000));
+    const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000));
 
     const program = [join(import.meta.dirname, "attacker-program.ts")];
     const attacker = this.#lab.start("attacker", process.execPath, program, {
@@ -101,23 +115,27 @@ class PublicSoak {
     });
     this.#print((await attacker.waitForOutput(/The attack has begun\./))[0]);
     const mark = attacker.mark();
-    const attacked = await this.#useService(minutes * 60_000);
+    const [attacked, controlled] = await Promise.all([
+      this.#useService(this.#users, minutes * 60_000),
+      control && sleep(CONTROL_OFFSET_MS).then(() => this.#useService(control, minutes * 60_000)),
+    ]);
     const { code } = await attacker.stop();
     this.#print(attacker.output.slice(mark).trimEnd());
     if (code !== 0) this.#fail("the attacker did not last until the end");
 
-    this.#compare(quiet, attacked);
+    this.#compare(quiet, attacked, controlled);
     await this.#describeService();
     await this.#cleanUp();
   }
 
   /** Boots clusters and replaces members, each at its own interval. */
-  async #useService(durationMs: number): Promise<Times> {
+  async #useService(users: Users, durationMs: number): Promise<Times> {
+    const isControl = users !== this.#users;
     const times: Times = new Map();
     const startMs = performance.now();
     const getElapsedMs = (): number => performance.now() - startMs;
     const measure = async (kind: string, act: () => Promise<number>): Promise<boolean> => {
-      const name = `the ${kind} at ${(getElapsedMs() / 1000).toFixed(0)} s`;
+      const name = `the ${isControl ? "control's " : ""}${kind} at ${(getElapsedMs() / 1000).toFixed(0)} s`;
       try {
         const tookMs = await act();
         times.set(kind, [...(times.get(kind) ?? []), tookMs]);
@@ -131,15 +149,15 @@ class PublicSoak {
     const keepReplacing = async (): Promise<void> => {
       for (let dueMs = 0; dueMs < durationMs; dueMs += REPLACEMENT_INTERVAL_MS) {
         await sleep(Math.max(0, dueMs - getElapsedMs()));
-        if (!(await measure("replacement", () => this.#users.replaceMember()))) return;
+        if (!(await measure("replacement", () => users.replaceMember()))) return;
       }
     };
     const tasks: Promise<unknown>[] = [keepReplacing()];
     for (let round = 0; round * BOOT_INTERVAL_MS < durationMs; round++) {
       const bootstrap = this.#bootstraps[round % this.#bootstraps.length] ?? this.#bootstraps[0];
-      tasks.push(measure(`${bootstrap.protocol} boot`, () => this.#users.boot(bootstrap)));
+      tasks.push(measure(`${bootstrap.protocol} boot`, () => users.boot(bootstrap)));
       await sleep(BOOT_INTERVAL_MS);
-      tasks.push(this.#sampleStorage());
+      if (!isControl) tasks.push(this.#sampleStorage());
     }
     await Promise.all(tasks);
     return times;
@@ -154,14 +172,18 @@ class PublicSoak {
     }
   }
 
-  #compare(quiet: Times, attacked: Times): void {
+  /** Only the quiet phase sets the target. The control's times explain a miss, but do not excuse it. */
+  #compare(quiet: Times, attacked: Times, controlled: Times | undefined): void {
     for (const [kind, times] of attacked) {
       const baseMs = getMedian(quiet.get(kind) ?? []);
-      const under = `median ${formatSeconds(getMedian(times))} and worst ${formatSeconds(Math.max(...times))}`;
-      this.#print(
-        `${kind}: quiet median ${formatSeconds(baseMs)}; under attack ${under}, of ${times.length}`,
-      );
-      const late = times.filter((ms) => ms > baseMs + DELAY_MS_MAX).length;
+      const countLate = (all: readonly number[]): number =>
+        all.filter((ms) => ms > baseMs + DELAY_MS_MAX).length;
+      const describe = (all: readonly number[]): string =>
+        `median ${formatSeconds(getMedian(all))} and worst ${formatSeconds(Math.max(...all))}, ${countLate(all)} of ${all.length} late`;
+      this.#print(`${kind}: quiet median ${formatSeconds(baseMs)}; under attack ${describe(times)}`);
+      const controlTimes = controlled?.get(kind);
+      if (controlTimes !== undefined) this.#print(`${kind} at the control: ${describe(controlTimes)}`);
+      const late = countLate(times);
       if (late > 0)
         this.#fail(`${kind}: ${late} of ${times.length} took over ${formatSeconds(DELAY_MS_MAX)} longer`);
     }
