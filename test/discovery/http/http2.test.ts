@@ -413,7 +413,9 @@ describe("the HTTP/2 server", () => {
     wire.socket.write(Buffer.concat([openedWith, get(1, "/")]));
     await wire.waitFor(/x{100}/);
     const server = await accepted;
-    await expect.poll(() => server.destroyed, { interval: 10 }).toBe(true);
+    await expect
+      .poll(() => server.destroyed, { interval: 10, message: "the connection is still open" })
+      .toBe(true);
     expect(readFrames(wire).at(-1)?.type).toBe(FRAME.goaway);
   });
 

@@ -86,7 +86,12 @@ test("a tunnel applies back-pressure when the member does not read", async () =>
   };
   client.on("drain", pump);
   pump();
-  await expect.poll(() => client.writableNeedDrain, { interval: 50 }).toBe(true);
+  await expect
+    .poll(() => client.writableNeedDrain, {
+      interval: 50,
+      message: "the tunnel keeps reading from the client",
+    })
+    .toBe(true);
   await new Promise((resolve) => {
     setTimeout(resolve, 200);
   });

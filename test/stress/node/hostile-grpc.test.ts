@@ -124,7 +124,11 @@ test("concurrent streams are capped at 65,536 even without a configured limit", 
   expect(await client.waitForReset(odd(65_536))).toBe("refusedStream");
   expect(serving.begun).toHaveLength(65_536);
   client.socket.destroy();
-  await expect.poll(() => serving.begun.every(({ isCanceled }) => isCanceled)).toBe(true);
+  await expect
+    .poll(() => serving.begun.filter(({ isCanceled }) => !isCanceled).length, {
+      message: "calls are still running",
+    })
+    .toBe(0);
 });
 
 test("a CONTINUATION flood (CVE-2024-27316) gets GOAWAY", async () => {

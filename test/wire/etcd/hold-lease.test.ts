@@ -30,5 +30,5 @@ test("failed renewals are retried until the cluster says that the lease is gone"
 
 test("a lease is lost when its TTL passes without a renewal", async () => {
   const { lost } = await holdLease(fakeClient(0.01, RPC_ERRORS.noLeader), 1, 1000);
-  await expect.poll(() => lost.aborted).toBe(true);
+  await expect.poll(() => lost.aborted, { message: "the lease still counts as held" }).toBe(true);
 });

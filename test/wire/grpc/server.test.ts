@@ -99,7 +99,7 @@ test("an expired deadline also cancels the call's handler", async () => {
   await expect.poll(() => never.length).toBe(1);
   vi.advanceTimersByTime(2 * HOUR_MS);
   expect(await rejected).toBe(status.DEADLINE_EXCEEDED);
-  await expect.poll(() => never[0]?.isCanceled).toBe(true);
+  await expect.poll(() => never[0]?.isCanceled, { message: "the call has not been canceled" }).toBe(true);
   expect(never[0]?.signal.aborted).toBe(true);
 });
 

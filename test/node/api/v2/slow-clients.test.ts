@@ -64,7 +64,9 @@ test("a v2 write waits for room for its previous value before it is proposed", a
   const client = connect(served.port, "127.0.0.1");
   onTestFinished(() => void client.destroy());
   client.write("DELETE /v2/keys/a HTTP/1.1\r\nHost: q\r\n\r\n");
-  await expect.poll(() => room.hasOtherWaiters(hog)).toBe(true);
+  await expect
+    .poll(() => room.hasOtherWaiters(hog), { message: "no other client waits for room" })
+    .toBe(true);
   expect(served.node.store.index).toBe(index);
   room.record(hog, -KEYSPACE_LIMITS.hardBytes);
   expect(String(await once(client, "data"))).toContain("200 OK");
