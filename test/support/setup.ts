@@ -17,11 +17,18 @@ afterAll(deleteTemporaryFolders);
 // Node would write its cache only when a worker ends, so each worker would strip the types of all sources again.
 beforeAll(() => flushCompileCache());
 
-// The next file may run in this process, and a failed test must not leave it a stopped clock.
-afterAll(() => void vi.useRealTimers());
+// The next file may run in this process, and must not inherit a stopped clock or a stubbed variable.
+afterAll(() => {
+  vi.useRealTimers();
+  vi.unstubAllEnvs();
+});
 
-// etcd and quorate warn about unknown variables that begin with ETCD_, and would inherit these.
+// These two name programs for the tests, so they must survive the deletion below.
 for (const name of ["ETCD_36", "ETCD_37"]) {
   if (name in process.env) process.env[`TEST_${name}`] = process.env[name];
-  delete process.env[name];
+}
+
+// A developer's own settings could point a test's programs at a real cluster or bucket.
+for (const name of Object.keys(process.env)) {
+  if (/^(?:ETCD|ETCDCTL|QUORATE|AWS)_/.test(name)) delete process.env[name];
 }

@@ -13,7 +13,7 @@ import { torture } from "./torture.ts";
  * The number of kills for each of the two transports; `npm run torture` makes hundreds. With etcd as the store, a kill
  * cannot tear a write, so fewer are needed.
  */
-const rounds = Number(process.env["QUORATE_TORTURE_ROUNDS"] ?? selectByStore({ sqlite: 20, etcd: 4 }));
+const rounds = Number(process.env["TEST_TORTURE_ROUNDS"] ?? selectByStore({ sqlite: 20, etcd: 4 }));
 const TIMEOUT_MS = 300_000 + 5000 * rounds;
 
 test.concurrent("SIGKILL loses no acknowledged change (direct calls)", { timeout: TIMEOUT_MS }, async () => {
