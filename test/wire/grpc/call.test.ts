@@ -1,6 +1,7 @@
 /** The requests and responses of one call, frame by frame. */
 import { gunzipSync, gzipSync } from "node:zlib";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { FrameType } from "#wire/grpc/http2/http2.ts";
 import { bidiStream, type Methods, serverStream, unary } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
@@ -103,18 +104,23 @@ test("a gRPC response has the content type of its request", async () => {
 });
 
 test("an expired deadline notifies both client and handler", async () => {
+  stopClock();
+  const hasStarted = Promise.withResolvers<void>();
   const reasons: RpcError[] = [];
   const methods: Methods = new Map([
     [
       `${ECHO}/Wait`,
       unary(same, same, (_message, circumstances) => {
         circumstances.onCancel((reason) => reasons.push(reason));
+        hasStarted.resolve();
         return new Promise<Uint8Array>(() => {});
       }),
     ],
   ]);
   const client = await connect(methods);
   client.send(headers(1, grpcHeaders("Wait", "grpc-timeout", "30m")), data(1, one));
+  await hasStarted.promise;
+  vi.advanceTimersByTime(50);
   expect(await client.waitForTrailers(1)).toMatchObject({
     "grpc-status": "4",
     "grpc-message": "context deadline exceeded",

@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway } from "#node/api/v3/gateway/gateway.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { bidiStream, type ServerCall, type ServerStream, serverStream, unary } from "#wire/grpc/service.ts";
 import {
   decodeRangeRequest,
@@ -91,6 +92,7 @@ test("the gateway cancels a call when its client disconnects", async () => {
 });
 
 test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
+  stopClock("setTimeout", "clearTimeout");
   const { methods, called, answer } = holdRange();
   const { url, counted } = await serveGateway({}, methods);
   const outgoing = fetch(`${url}/v3/kv/range`, {
@@ -98,12 +100,14 @@ test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
     body: "{}",
     headers: { "Grpc-Timeout": "20m" },
   });
+  const call = await called;
+  vi.advanceTimersByTime(20);
   const answered = await outgoing;
   expect([answered.status, await answered.text()]).toEqual([
     504,
     '{"error":"context deadline exceeded","code":4,"message":"context deadline exceeded"}',
   ]);
-  expect((await called).isCanceled).toBe(true);
+  expect(call.isCanceled).toBe(true);
   // This response comes after the deadline, and must be ignored.
   answer(newRangeResponse());
   expect(counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded]);

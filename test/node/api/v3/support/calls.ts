@@ -1,7 +1,7 @@
 /** Fake gRPC calls and streams, for calling the API without a transport. */
 
 import { getEventListeners } from "node:events";
-import { Lane } from "#lib/limits/scheduler.ts";
+import { Lane, schedulerStats } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
 import type { Decode, Encode, ServerCall, ServerStream } from "#wire/grpc/service.ts";
 import { awaitWholeMessage } from "#wire/grpc/service.ts";
@@ -209,11 +209,18 @@ export async function describeRejection(pending: Promise<unknown>): Promise<stri
   throw new Error("it was not refused");
 }
 
-/** Waits until the work that is already scheduled has run. */
+/**
+ * Waits until the work that is already scheduled has run. A turn does not count if the scheduler holds that work back,
+ * which it may do because of an earlier file's clients.
+ */
 export async function waitTurns(count = 4): Promise<void> {
-  for (let i = 0; i < count; i += 1) {
+  let turns = 0;
+  while (turns < count) {
+    const { usedMs } = schedulerStats;
     await new Promise<void>((resolve) => {
       setImmediate(resolve);
     });
+    const isHeldBack = schedulerStats.waiting > 0 && schedulerStats.usedMs === usedMs;
+    if (!isHeldBack) turns += 1;
   }
 }
