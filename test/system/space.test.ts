@@ -27,6 +27,18 @@ async function fill(
   await expect(write()).rejects.toThrow("database space exceeded");
 }
 
+/** Waits until all the history that exists now has been compacted. */
+async function awaitCompaction(cluster: DefaultCluster, machine: DefaultMachine): Promise<void> {
+  const output = await cluster.etcdctl(machine, "get", "key", "--write-out=json");
+  const { revision } = (JSON.parse(output) as { header: { revision: number } }).header;
+  const check = async (): Promise<true> => {
+    const previous = cluster.etcdctl(machine, "get", "key", `--rev=${revision - 1}`);
+    await expect(previous).rejects.toThrow("required revision has been compacted");
+    return true;
+  };
+  await eventually(`the history before revision ${revision} is compacted`, check, SLOW_POLL_MS);
+}
+
 async function readAdvice(cluster: DefaultCluster): Promise<string> {
   const { findings } = await awaitFindings(cluster, ["alarm"]);
   return findings.find(({ code }) => code === "alarm")?.advice ?? "";
@@ -64,8 +76,11 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
       await cluster.etcdctl(a, "auth", "enable");
 
       await fill(cluster, a, () => "large");
+      await awaitCompaction(cluster, a);
       await Promise.any(machines.map(({ program }) => program.waitForOutput(DISARMED)));
-      // The alarm can end before the history has expired. The members then shrink later, one after the other.
+      // The alarm can end before the history has expired. The members then shrink later, one after the other. In that
+      // case, etcd 3.4 needs a write before it counts the pages that the compaction has freed.
+      await cluster.etcdctl(a, "put", "after", "compaction");
       for (const count of [2, 1]) await awaitNearQuotaAtMost(cluster, count);
       await awaitHealthy(cluster);
       expect(await cluster.etcdctl(a, "put", "after", "alarm")).toBe("OK");
