@@ -65,7 +65,8 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     `--storage-limit=${options.storageLimit}`,
   ];
   if (options.store === "etcd") {
-    await lab.start("store", etcd.etcd, ["--auto-compaction-retention=1m"], { place }).waitForOutput(READY);
+    const storeFlags = [`--data-dir=${join(lab.dir, "store")}`, "--auto-compaction-retention=1m"];
+    await lab.start("store", etcd.etcd, storeFlags, { place }).waitForOutput(READY);
     flags.push("--store=etcd", "--store-endpoints=http://127.0.0.1:2379");
   }
   const data = join(lab.dir, "service");
