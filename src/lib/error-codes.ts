@@ -54,6 +54,7 @@ export type RejectionCode =
   /** The members that have already registered use a different discovery protocol (v2 or v3). */
   | "protocol_mismatch"
   | "too_many_members"
+  | "permanent_limit"
   // a member's deletion
   | "member_unknown"
   | "sealed"

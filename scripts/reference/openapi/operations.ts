@@ -10,6 +10,7 @@ import { STATUS_TYPE } from "#discovery/http/status.ts";
 import { JSON_TYPE, type V2RejectionName } from "#discovery/http/v2-error.ts";
 import type { FlagTable } from "#lib/flags/flags.ts";
 import { IDEMPOTENCY_HEADER, IDEMPOTENCY_KEY, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
+import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
 import { boolean, integer, ref, type Schema, text } from "./schemas.ts";
 
 export type Table = Readonly<Record<string, Schema>>;
@@ -101,6 +102,9 @@ const json = (name: string): Table => ({ [JSON_TYPE]: ref(name) });
 const variant = (description: string): Schema => ({ ...text(description), enum: ["", "true"] });
 
 const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };
+const LIFETIME = {
+  [LIFETIME_HEADER]: text("until when the token and its DNS names last, and who needs them"),
+};
 const OWNER_KEY = { [OWNER_KEY_HEADER]: text("key that deletes the token, with --require-owner-key") };
 const INDEX = {
   "X-Etcd-Index": integer("the token's current index; to wait for changes, pass this plus 1 as waitIndex"),
@@ -161,7 +165,7 @@ const TOKEN: readonly Operation[] = [
       [STATUS_TYPE]: ref("Status"),
       [PLAIN]: text("the DNS domain"),
     },
-    resultHeaders: { ...INDEX, ...WARNING, ...CHALLENGE },
+    resultHeaders: { ...INDEX, ...WARNING, ...LIFETIME, ...CHALLENGE },
     errors: [...READ_ERRORS, "deleted"],
   },
   { ...DELETE, id: "deleteToken", path: "/{token}", summary: "Delete a token" },
@@ -239,6 +243,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       },
       resultHeaders: {
         ...OWNER_KEY,
+        ...LIFETIME,
         ...WARNING,
         [REPLAYED_HEADER]: boolean("true if an earlier request with this idempotency key created the token"),
       },

@@ -89,6 +89,8 @@ const STATUS: Fields<TokenStatus> = {
   initial_cluster: optional(text("value for etcd's --initial-cluster, once complete")),
   domain: optional(text("value for etcd's --discovery-srv")),
   client_port: integer("port in the client SRV records"),
+  permanent: optional(boolean("whether the token has declared members or a domain, and so never expires")),
+  lifetime: optional(text("until when the token and its DNS names last, and who needs them, in words")),
   cluster_id: optional(text("etcd's cluster ID in hex, if known")),
   problems: optional(texts("why the cluster is not healthy, the worst first")),
   last_backup_at: optional(time("time of the newest good backup")),

@@ -27,9 +27,12 @@ const FLAGS = {
       8760 * 3_600_000,
     ),
     ...SETTING_FLAGS,
-    member: list("declare a member for DNS bootstrap; repeat for each member", {
-      placeholder: "NAME=URL",
-    }),
+    member: list(
+      "declare a member for DNS bootstrap, which makes the token permanent; repeat for each member",
+      {
+        placeholder: "NAME=URL",
+      },
+    ),
     "idempotency-key-file": text(
       "file with an idempotency key, a secret that makes repeated runs print the same URL",
       "",
@@ -101,8 +104,9 @@ export const newToken = defineCommand({
     // Ask `server` for the domain, because this machine may not reach the public address in the URL. Ignore a failure,
     // because other discovery services have no DNS.
     const token = key?.token ?? url.replace(/.*\//, "");
-    const domain = await service.domain(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
-    if (domain !== undefined) printNote(`DNS domain: ${domain}`);
+    const status = await service.status(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
+    if (status?.domain !== undefined) printNote(`DNS domain: ${status.domain}`);
+    if (key === undefined && status?.lifetime !== undefined) printNote(status.lifetime);
     return code;
   },
 });

@@ -73,6 +73,8 @@ const STATUS_FIELDS = {
   initial_cluster: OPTIONAL_TEXT,
   domain: OPTIONAL_TEXT,
   client_port: INTEGER,
+  permanent: v.optional(v.boolean()),
+  lifetime: OPTIONAL_TEXT,
   cluster_id: OPTIONAL_TEXT,
   problems: v.optional(v.array(TEXT)),
   last_backup_at: OPTIONAL_TEXT,

@@ -26,6 +26,7 @@ export function buildPublicDefaults(host: string): Readonly<Record<string, strin
     "private-metrics": "true",
     "allow-custom-tokens": "false",
     "max-size": "9",
+    "max-permanent-tokens": "50",
     "token-ttl": "24h",
     "report-ttl": "720h",
     "rate-limit": "2",

@@ -27,7 +27,7 @@ import { LOG_LEVELS } from "#lib/log/logger.ts";
 import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { normalizeDnsName } from "../rules/domain-name.ts";
-import { LIFETIME_MS_MAX } from "../rules/extend-cluster.ts";
+import { LIFETIME_MS_MAX } from "../rules/lifetime.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { BINDING_FLAGS, parseAccountBinding } from "./account-binding.ts";
 import { ADMIN_KEY_FILE, buildPublicDefaults } from "./public-defaults.ts";
@@ -148,7 +148,18 @@ export const SERVE_FLAGS = {
       0,
       1_000_000_000,
     ),
-    "token-ttl": duration("lifetime of a token, from its creation", "168h", 1000, LIFETIME_MS_MAX),
+    "max-permanent-tokens": integer(
+      "maximum tokens with declared members or a domain, which never expire, per network (/24 or /48); does not apply to clients with a key, or with --rate-limit 0",
+      1000,
+      0,
+      1_000_000,
+    ),
+    "token-ttl": duration(
+      "lifetime of a token without declared members or a domain, from its creation",
+      "168h",
+      1000,
+      LIFETIME_MS_MAX,
+    ),
     "report-ttl": duration(
       "lifetime of a signed token, from its last report; 0s is unlimited",
       "0s",
@@ -258,6 +269,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     rateLimit: values.rateLimit,
     clientLimit: values.clientLimit,
     storageBytesMax: values.storageLimit === 0 ? undefined : values.storageLimit * 1024 * 1024,
+    permanentTokensMax: values.maxPermanentTokens,
     trustsClients: values.rateLimit === 0,
     waitTimeoutMs: values.waitTimeout,
     tls:

@@ -6,9 +6,10 @@
  */
 
 import ipaddr from "ipaddr.js";
+import { EXPIRING_TXT } from "#wire/discovery/token-status.ts";
 import { listUnhealthyMembers } from "#wire/signed/assess-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { isSealed, type Scheme, type TokenCluster } from "../rules/cluster.ts";
+import { isPermanent, isSealed, type Scheme, type TokenCluster } from "../rules/cluster.ts";
 import type { RRset, Srv } from "../rules/dns-records.ts";
 import { isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, parseKnownUrls } from "../rules/peer-url.ts";
@@ -87,6 +88,9 @@ export function buildClusterRecords(cluster: TokenCluster, site: Site): readonly
         `size=${getWantedSize(cluster)}`,
         `registered=${listCurrentVoters(cluster).length}`,
         `sealed=${isSealed(cluster)}`,
+        // This lets doctor warn a member that knows only the domain. It has no date, because extending a token does not
+        // change the zone's serial. A signed token lasts as long as its cluster.
+        ...(cluster.signed === undefined && !isPermanent(cluster) ? [EXPIRING_TXT] : []),
       ],
     ],
   };

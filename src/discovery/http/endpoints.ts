@@ -116,7 +116,7 @@ const respondWithUsage = (
 
 GET /new?size=3     create a token and return its discovery URL
 GET /TOKEN?status   list the members that have registered
-GET /TOKEN?domain   print the domain for etcd --discovery-srv
+GET /TOKEN?domain   print the domain of the token's SRV records
 GET /health         check that registrations can be stored
 ${privateMetrics ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.json   describe the whole API
 
@@ -126,7 +126,10 @@ Start each member with one of:
 
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
 
-A token expires after ${formatExactDuration(tokenTtlMs)}. Open this page in a browser to see what the service stores.
+A token and its DNS names expire after ${formatExactDuration(tokenTtlMs)}. Members that boot with --discovery-srv need
+those names for life, so declare each of them with /new?member=NAME=URL. Such a token never expires.
+
+Open this page in a browser to see what the service stores.
 ${contact === undefined ? "" : `Operator: ${contact}\n`}`,
     { headers: PLAIN },
   );

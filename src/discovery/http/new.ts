@@ -5,10 +5,12 @@
 
 import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
+import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { parseAuthorizationKey, SEND_KEY } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import { deriveIdempotency } from "../rules/idempotency.ts";
+import { describeLifetime } from "../rules/lifetime.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { HttpContext, HttpHandler } from "./context.ts";
@@ -24,7 +26,10 @@ const PORT_MAX = 65_535;
 export const NEW_PARAMETERS = {
   size: { type: "integer", minimum: 1, default: DEFAULT_SIZE, description: "number of voting members" },
   label: { type: "string", description: "label that helps the operator find the token" },
-  domain: { type: "string", description: "domain for the SRV records; needs --dns-allow-domain" },
+  domain: {
+    type: "string",
+    description: "domain for the SRV records, which makes the token permanent; needs --dns-allow-domain",
+  },
   "client-port": {
     type: "integer",
     minimum: 1,
@@ -32,15 +37,17 @@ export const NEW_PARAMETERS = {
     description: "port in client SRV records",
   },
   "srv-name": { type: "string", description: "name that members and clients pass as --discovery-srv-name" },
-  member: { type: "array", items: { type: "string" }, description: "a declared member, as `NAME=PEER_URL`" },
+  member: {
+    type: "array",
+    items: { type: "string" },
+    description: "a declared member, as `NAME=PEER_URL`, which makes the token permanent",
+  },
 } as const;
 
 type Parameter = keyof typeof NEW_PARAMETERS;
 
 /** Nearly every request has this query, so it gets a fast path. */
 const ONLY_SIZE = /^size=([1-9]\d{0,8})$/;
-
-const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store" };
 
 /** Returns the handler of `/new`, which also applies `--rate-limit` and `--new-key`. */
 export function handleCreateToken(services: HttpServices): HttpHandler {
@@ -67,16 +74,14 @@ export function handleCreateToken(services: HttpServices): HttpHandler {
     // Somebody who guesses the idempotency key of an existing token must not get its owner key, which could delete the
     // token.
     const ownerKey = idempotency?.isGuessable === true ? undefined : ownKey;
-    const warnings = listTokenWarnings(cluster);
-    const headers =
-      warnings.length === 0 && ownerKey === undefined && once === undefined
-        ? HEADERS
-        : {
-            ...HEADERS,
-            ...buildWarningHeader(warnings),
-            ...(ownerKey && { [OWNER_KEY_HEADER]: ownerKey }),
-            ...(once && { [REPLAYED_HEADER]: String(!once.created) }),
-          };
+    const headers = {
+      "Content-Type": "text/plain; charset=utf-8",
+      "Cache-Control": "no-store",
+      [LIFETIME_HEADER]: describeLifetime(cluster),
+      ...buildWarningHeader(listTokenWarnings(cluster)),
+      ...(ownerKey && { [OWNER_KEY_HEADER]: ownerKey }),
+      ...(once && { [REPLAYED_HEADER]: String(!once.created) }),
+    };
     return new Response(`${baseUrl}/${cluster.token}`, { headers });
   };
 }

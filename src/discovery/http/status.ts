@@ -18,10 +18,13 @@ import type { Announcement } from "#wire/signed/messages.ts";
 import {
   getClusterState,
   getMemberRole,
+  hasRegistered,
+  isPermanent,
   isSealed,
   listRegisteredVoters,
   type TokenCluster,
 } from "../rules/cluster.ts";
+import { describeLifetime } from "../rules/lifetime.ts";
 import { formatRefusal } from "../rules/refused-registrations.ts";
 import {
   assessTokenHealth,
@@ -89,6 +92,8 @@ export function buildTokenStatus(
     client_port: cluster.clientPort ?? options.dnsClientPort,
     created_at: toIsoTime(cluster.createdAt),
     expires_at: toOptionalIsoTime(cluster.expiresAt),
+    permanent: isPermanent(cluster),
+    lifetime: describeLifetime(cluster),
     cluster_id: findClusterId(cluster),
     health: health && getHealthLabel(health),
     checked_at: toOptionalIsoTime(health?.checkedAt),
@@ -130,7 +135,7 @@ function listStatusMembers(cluster: TokenCluster, health: HealthVerdict | undefi
     peer_urls: member.peerUrls,
     rank,
     role: getMemberRole(cluster, rank),
-    registered_at: toIsoTime(member.registeredAt),
+    registered_at: hasRegistered(member) ? toIsoTime(member.registeredAt) : undefined,
     from: member.from || undefined,
   }));
 }

@@ -8,10 +8,12 @@ import { RefusedError } from "#lib/errors.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
+import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { CONNECTION_HEADER, parseConnectionName } from "../rules/connection-name.ts";
+import { describeLifetime } from "../rules/lifetime.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
@@ -48,7 +50,6 @@ const READS_IN_FLIGHT_MAX = 10_000;
 const SHORT_LIST_MEMBERS = 7;
 /** Parameters of etcd's v2 API that would change what a registration means, and are not part of discovery. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"] as const;
-const NO_STORE = { "Cache-Control": "no-store" };
 
 /** A requested key, its live cluster and the registry index at which the cluster was read. */
 interface LocatedKey {
@@ -136,7 +137,9 @@ async function getDomain(services: HttpServices, c: HttpContext): Promise<Respon
     if (services.dns === undefined)
       return plainTextError(404, "this service does not serve DNS; start it with --listen-dns");
     const domain = services.dns.getDomain(cluster);
-    return domain === undefined ? plainTextError(404, NO_DNS_NAME) : c.text(`${domain}\n`, 200, NO_STORE);
+    if (domain === undefined) return plainTextError(404, NO_DNS_NAME);
+    const headers = { "Cache-Control": "no-store", [LIFETIME_HEADER]: describeLifetime(cluster) };
+    return c.text(`${domain}\n`, 200, headers);
   } catch (error) {
     return toPlainErrorResponse(services, c, toV2Rejection(services, c, error));
   }

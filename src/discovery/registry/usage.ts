@@ -2,7 +2,7 @@
 import { type Client, type ClientLevel, identifyClient } from "#lib/limits/client.ts";
 import { ClientTally } from "#lib/limits/client-tally.ts";
 import type { StoredTokenState } from "../rules/cluster-rules.ts";
-import { forEachCharge } from "../rules/storage/stored-size.ts";
+import { forEachCharge, getPayer, isAnonymousPermanent } from "../rules/storage/stored-size.ts";
 import { HealthTally } from "./health-tally.ts";
 
 /** A store's own measurement, in bytes. */
@@ -17,6 +17,8 @@ export abstract class Usage {
   protected held = new ClientTally();
   /** The part of `held` that eviction may be unable to free. */
   protected pinned = new ClientTally();
+  /** The permanent tokens that were created without a key: their number by creator, and the sum of their charges. */
+  permanent = { tokens: new ClientTally(), bytes: 0 };
   /** The health counts are kept together with `held`, so that the metrics need not scan the registry again. */
   health = new HealthTally();
   /** Whether a change stores the whole token again, and the old version stays until a compaction. */
@@ -70,10 +72,13 @@ export abstract class Usage {
   protected count(state: StoredTokenState, sign: 1 | -1): void {
     this.health.count(state, sign);
     if (state === undefined) return;
+    const isPermanent = isAnonymousPermanent(state);
+    if (isPermanent) this.permanent.tokens.add(identifyClient(getPayer(state)), sign);
     forEachCharge(state, this.keepsHistory, (address, bytes, isPinned) => {
       const client = identifyClient(address);
       this.held.add(client, sign * bytes);
       if (isPinned) this.pinned.add(client, sign * bytes);
+      if (isPermanent) this.permanent.bytes += sign * bytes;
     });
   }
 }

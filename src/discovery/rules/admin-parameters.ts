@@ -1,6 +1,6 @@
 /** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
 import { boolean, choice, duration, type Flag, integer, text, withoutVariable } from "#lib/flags/flags.ts";
-import { LIFETIME_MS_MAX } from "./extend-cluster.ts";
+import { LIFETIME_MS_MAX } from "./lifetime.ts";
 import { parseNetworks } from "./storage/purge.ts";
 
 export const TOKEN_FILTERS = {

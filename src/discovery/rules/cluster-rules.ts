@@ -113,7 +113,7 @@ export function createCluster(
     size: request.size,
     createdIndex: moment.nextIndex,
     createdAt: moment.now,
-    expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
+    expiresAt: domain === undefined && declared.length === 0 ? moment.now + rules.tokenTtlMs : undefined,
     domain,
     clientPort: request.clientPort,
     label: checkLabel(request.label),
@@ -208,7 +208,7 @@ export function registerMember(
   if (holder !== undefined) rejectTakenId(request.id, holder);
   return existing === undefined
     ? addMember(cluster, request, parsed, moment)
-    : repeatRegistration(cluster, request, parsed, existing, rank);
+    : repeatRegistration(cluster, request, parsed, existing, rank, moment.now);
 }
 
 function addMember(
@@ -286,6 +286,7 @@ function repeatRegistration(
   parsed: MemberValue,
   existing: TokenMember,
   rank: number,
+  now: number,
 ): RegistrationPlan {
   const role = getMemberRole(cluster, rank);
   if (existing.value !== request.value) rejectTakenId(request.id, existing);
@@ -319,6 +320,7 @@ function repeatRegistration(
     ...(!hasRegistered(existing) && request.protocol === "v3"
       ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
       : {}),
+    registeredAt: hasRegistered(existing) ? existing.registeredAt : now,
     answered: true,
     connection: request.connection,
     from: existing.from === "" ? request.from : existing.from,

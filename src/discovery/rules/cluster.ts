@@ -37,7 +37,7 @@ export interface TokenMember {
   readonly peerUrls: readonly string[];
   /** The index of the event that recorded this member, at least 2. */
   readonly createdIndex: number;
-  /** Milliseconds since 1970. */
+  /** Milliseconds since 1970. Until a declared member registers, this is the time of its declaration. */
   readonly registeredAt: number;
   /** The client's normalised address (`10.0.0.1` for `::ffff:10.0.0.1`). Empty until a declared member registers. */
   readonly from: string;
@@ -105,7 +105,7 @@ export interface TokenCluster {
   readonly createdIndex: number;
   /** Milliseconds since 1970. */
   readonly createdAt: number;
-  /** Milliseconds since 1970. Undefined if the cluster owns a domain, or has reported and there is no `--report-ttl`. */
+  /** Milliseconds since 1970. Undefined if the token is permanent, or has reported and there is no `--report-ttl`. */
   readonly expiresAt: number | undefined;
   /** The DNS domain that the cluster owns. Lower case, no trailing dot. */
   readonly domain: string | undefined;
@@ -137,6 +137,15 @@ export interface TokenCluster {
 }
 
 export type SignedTokenCluster = TokenCluster & { readonly signed: SignedMessages };
+
+/**
+ * Whether the token was created with declared members or owns a domain. Members that boot with `--discovery-srv` keep
+ * its DNS names as their peer URLs for life, so it never expires and is never evicted.
+ */
+export function isPermanent({ domain, signed, expiresAt }: TokenCluster): boolean {
+  // The declared members may have been deleted since, but no other open token lacks an expiry.
+  return domain !== undefined || (signed === undefined && expiresAt === undefined);
+}
 
 export type MemberRole = "member" | "proxy";
 

@@ -27,6 +27,7 @@ const STATUSES = {
   discovery_url_mismatch: ["invalidField", Code.failedPrecondition],
   protocol_mismatch: ["invalidField", Code.failedPrecondition],
   too_many_members: ["readOnly", Code.resourceExhausted],
+  permanent_limit: ["readOnly", Code.resourceExhausted],
   too_many_requests: ["tooManyRequests", Code.resourceExhausted],
   storage_full: ["tooManyRequests", Code.resourceExhausted],
   share_used: ["tooManyRequests", Code.resourceExhausted],

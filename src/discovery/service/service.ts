@@ -29,9 +29,9 @@ import {
   toDeletionTombstone,
   toTombstoneAt,
 } from "../rules/cluster-rules.ts";
-import { extendCluster } from "../rules/extend-cluster.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { getRepeatedCluster, rejectGuessableKey } from "../rules/idempotency.ts";
+import { extendCluster } from "../rules/lifetime.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
 import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import { removeMember } from "../rules/remove-member.ts";

@@ -23,6 +23,7 @@ import {
   getShare,
   getShortage,
   KEYED_FRACTION,
+  PERMANENT_FRACTION,
 } from "../rules/storage/storage-shares.ts";
 import {
   countPrepaidMembers,
@@ -30,6 +31,7 @@ import {
   forEachCharge,
   getPayer,
   getPrepaidBytes,
+  isAnonymousPermanent,
 } from "../rules/storage/stored-size.ts";
 
 const MIB = 1024 * 1024;
@@ -77,10 +79,18 @@ export const CREATION_WRITES = 2;
 /** A voting member is charged for two more writes: recording that its response was sent, and then that it was lost. */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 
+const TOO_MANY_PERMANENT: Problem = {
+  problem:
+    "a token with declared members or a domain is permanent, and such tokens already take up half of the registry",
+  advice: "ask the operator for a key, or to delete permanent tokens or raise --storage-limit",
+};
+
 export interface StorageOptions {
   /** `--storage-limit`, in bytes. Default: derived from the store. */
   readonly storageBytesMax?: number | undefined;
-  /** Disables the shares of networks, eviction and prepaid space, so that only the measured size is limited. */
+  /** `--max-permanent-tokens`: how many permanent tokens one network may hold without a key. Default: no limit. */
+  readonly permanentTokensMax?: number | undefined;
+  /** Disables every limit per network, eviction and prepaid space, so that only the measured size is limited. */
   readonly trustsClients?: boolean;
 }
 
@@ -109,7 +119,7 @@ export interface StorageReservation {
   /**
    * Checks a change against the limits, and reserves its space. If a decision runs again, the new charge replaces the
    * earlier one.
-   * @throws RetryLaterError share_used, storage_full; RefusedError too_many_members.
+   * @throws RetryLaterError share_used, storage_full; RefusedError too_many_members, permanent_limit.
    */
   charge(before: TokenCluster | undefined, after: TokenCluster, cost?: ChangeCost): void;
   /** Releases the reservation. Call this when the change is stored or has failed. */
@@ -122,6 +132,8 @@ interface Admission {
   /** How many of those bytes are history, and the address that is charged for them. */
   readonly written: number;
   readonly writer: string;
+  /** The creator of the token, if the change adds a permanent token to that creator's network. */
+  readonly permanentFor: string | undefined;
 }
 
 /**
@@ -152,6 +164,8 @@ export class StorageLimit {
   readonly #options: StorageOptions;
   /** The admitted changes that are not stored yet. */
   readonly #pending = new ClientTally();
+  /** The number of permanent tokens among them. */
+  readonly #pendingPermanent = new ClientTally();
   readonly #rejectedCounts = { network: 0, total: 0 };
   readonly #rejections = new LRUCache<string, number>({ max: REJECTED_NETWORKS_MAX });
 
@@ -228,15 +242,19 @@ export class StorageLimit {
    */
   createReservation(from = ""): StorageReservation {
     let admitted: Admission | undefined;
+    const countPending = ({ bytes, permanentFor }: Admission, sign: 1 | -1): void => {
+      this.#pending.add(identifyClient(from), sign * bytes);
+      if (permanentFor !== undefined) this.#pendingPermanent.add(identifyClient(permanentFor), sign);
+    };
     const release = (): void => {
-      if (admitted !== undefined) this.#pending.add(identifyClient(from), -admitted.bytes);
+      if (admitted !== undefined) countPending(admitted, -1);
       admitted = undefined;
     };
     return {
       charge: (before, after, cost = {}) => {
         release();
         admitted = this.#admit(from, before, after, cost);
-        this.#pending.add(identifyClient(from), admitted.bytes);
+        countPending(admitted, 1);
       },
       close: () => {
         if (admitted !== undefined && admitted.written > 0)
@@ -258,7 +276,8 @@ export class StorageLimit {
     if (before !== undefined)
       forEachCharge(before, keepsHistory, (address, bytes, isPinned) => add(address, -bytes, isPinned));
     const size = estimateStoredBytes(after);
-    if (size > TOKEN_BYTES_MAX && [...growth.values()].some((bytes) => bytes > 0))
+    const grows = [...growth.values()].some((bytes) => bytes > 0);
+    if (size > TOKEN_BYTES_MAX && grows)
       rejectRequest(
         "too_many_members",
         `this token would take ${size} bytes, more than ${TOKEN_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
@@ -267,6 +286,11 @@ export class StorageLimit {
     const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
     const version = isPrepaid ? Math.min(size, getPrepaidBytes(after)) : size;
     const { free, keyedFree, reserve, room, isAtCeiling, hasSpareRoom } = this.#computeSpace();
+    const isLimitedPermanent = isAnonymousPermanent(after) && this.#options.trustsClients !== true;
+    const permanentFor = isLimitedPermanent && !isAnonymousPermanent(before) ? getPayer(after) : undefined;
+    if (permanentFor !== undefined) this.#checkPermanentCount(permanentFor);
+    if (isLimitedPermanent && grows && this.#usage.permanent.bytes >= room * PERMANENT_FRACTION)
+      this.#reject(from, "total", TOO_MANY_PERMANENT);
     const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
     const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
     if (!isPrepaid) add(from, written, true);
@@ -288,7 +312,25 @@ export class StorageLimit {
     }
     // Prepaid history is charged to the token's creator. Otherwise a creator could complete its tokens from another
     // network, and get its whole share back while their history still takes up space.
-    return { bytes: total, written, writer: isPrepaid ? getPayer(after) || from : from };
+    return { bytes: total, written, writer: isPrepaid ? getPayer(after) || from : from, permanentFor };
+  }
+
+  /** Waiting frees no permanent token, so unlike the other limits, this one does not ask the client to try again. */
+  #checkPermanentCount(creator: string): void {
+    const { permanentTokensMax = Number.POSITIVE_INFINITY } = this.#options;
+    const client = identifyClient(creator);
+    const count =
+      this.#usage.permanent.tokens.get(client, "network") + this.#pendingPermanent.get(client, "network");
+    if (count < permanentTokensMax) return;
+    this.#countRefusal(creator, "network");
+    rejectRequest(
+      "permanent_limit",
+      `a token with declared members or a domain is permanent, and the network ${client.network} already holds ${count} of the ${permanentTokensMax} that it may have`,
+      {
+        advice:
+          "delete one whose cluster is gone, or ask the operator for a key or a higher --max-permanent-tokens",
+      },
+    );
   }
 
   /**
@@ -367,9 +409,13 @@ export class StorageLimit {
     };
   }
 
-  #reject(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
+  #countRefusal(from: string, bound: "network" | "total"): void {
     this.#rejectedCounts[bound]++;
     this.countRejection(from);
+  }
+
+  #reject(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
+    this.#countRefusal(from, bound);
     throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", problem, RETRY_SECONDS, {
       advice,
     });

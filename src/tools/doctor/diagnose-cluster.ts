@@ -53,6 +53,7 @@ const CLIENT_URL_CODES: Partial<Record<FindingCode, FindingCode>> = {
   peer_refused: "member_down",
   peer_silent: "member_down",
   peer_mute: "endpoint_mute",
+  peer_names_gone: "peer_names_gone",
   clock_skew: "clock_skew",
   version_skew: "version_skew",
 };

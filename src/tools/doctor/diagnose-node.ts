@@ -41,7 +41,7 @@ import { type MemberState, tryListen } from "./dry-run/listen.ts";
 import { tryWildcard } from "./dry-run/wildcard.ts";
 import { type InspectedLaunch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
 import { type ReportSection, unchecked, warning } from "./finding.ts";
-import { isLoopback, parseListedMembers } from "./hosts.ts";
+import { getUrlHost, isLoopback, parseListedMembers } from "./hosts.ts";
 import type { InspectedSettings } from "./read-node.ts";
 
 const RUN_THERE =
@@ -270,13 +270,17 @@ async function diagnoseFounders(
     section.findings.some(({ code }) => code === "data_dir_old")
   )
     return found;
+  const hasNames = (data.members?.current ?? []).some(({ urls }) =>
+    urls.some((url) => domain !== "" && getUrlHost(url).endsWith(`.${domain}`)),
+  );
+  const condition = hasNames ? `, as long as the members' own names in ${domain} resolve` : "";
   const findings = section.findings.map((finding) =>
     finding.severity !== "error"
       ? finding
       : (finding.code === "token_unreachable" ? unchecked : warning)(
           finding.code,
           finding.what,
-          `none needed to restart from ${data.dataDir}; to form a new cluster, move that directory aside and run doctor again`,
+          `none needed to restart from ${data.dataDir}${condition}; to form a new cluster, move that directory aside and run doctor again`,
         ),
   );
   return { ...found, isIncomplete: false, section: { ...section, findings } };

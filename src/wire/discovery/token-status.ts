@@ -1,4 +1,10 @@
-/** The JSON of `GET /TOKEN?status`. Pure. */
+/** The JSON of `GET /TOKEN?status`, and the other places that tell a token's lifetime. Pure. */
+
+/** The responses of `/new` and `?domain` have the status's `lifetime` in this header. */
+export const LIFETIME_HEADER = "X-Quorate-Lifetime";
+
+/** The TXT record at a token's domain has this string if the token, and so its names, will expire. */
+export const EXPIRING_TXT = "expires=true";
 
 export interface StatusMember {
   readonly id: string;
@@ -9,8 +15,8 @@ export interface StatusMember {
   readonly role: "member" | "learner" | "proxy";
   /** Present for a reported member. Empty until that member has started. */
   readonly client_urls?: readonly string[];
-  /** RFC 3339. Absent for a reported member. */
-  readonly registered_at?: string;
+  /** RFC 3339. Absent for a reported member, and for a declared member that has not registered yet. */
+  readonly registered_at?: string | undefined;
   /** The client's address. Absent for a reported member, and for a declared member that has not registered yet. */
   readonly from?: string | undefined;
   /** Present for a reported member, and `unknown` while its cluster is silent. */
@@ -83,6 +89,10 @@ export interface TokenStatus {
   readonly created_at: string;
   /** RFC 3339. Absent if the token never expires. */
   readonly expires_at?: string | undefined;
+  /** Whether the token has declared members or a domain, and so never expires and is never evicted. Version 0.4 omits it. */
+  readonly permanent?: boolean | undefined;
+  /** Until when the token and its DNS names last, and who needs them, as a sentence. Version 0.4 omits it. */
+  readonly lifetime?: string | undefined;
   /** Lower-case hex. Absent until the cluster has reported or all its founders have registered. */
   readonly cluster_id?: string | undefined;
   /** Absent until the cluster has reported, like the three fields below. */

@@ -23,6 +23,7 @@ test("without flags, every option has its default", () => {
     tls: undefined,
     data: "./quorate-data",
     maxSize: 100,
+    permanentTokensMax: 1000,
     tokenTtlMs: 7 * 24 * 3_600_000,
     gcIntervalMs: 300_000,
     allowCustomTokens: true,
@@ -185,7 +186,7 @@ test("--help lists the flags by group, and skips validation", () => {
   expect(readServeOptions(["--max-size", "x", "--help"], {})).toBeUndefined();
   const text = describeFlags(SERVE_FLAGS);
   for (const heading of ["HTTP:", "TLS:", "Registry:", "DNS:", "Logging:"]) expect(text).toContain(heading);
-  expect(text).toContain("(default 168h; QUORATE_TOKEN_TTL)");
+  expect(text).toMatch(/\(default 168h;\s+QUORATE_TOKEN_TTL\)/);
 });
 
 test("--rate-limit=0 lifts the shares of networks, and the limits that --storage-limit replaced are accepted", () => {

@@ -14,6 +14,13 @@ function buildCluster(size: number, values: readonly string[]): TokenCluster {
   return cluster;
 }
 
+test("the TXT record says that the names expire, unless the token is permanent", () => {
+  const readTxt = (expiresAt: number | undefined) =>
+    buildClusterRecords({ ...buildCluster(1, []), expiresAt }, site).find(({ type }) => type === "TXT")?.data;
+  expect(readTxt(1000)).toEqual([["size=1", "registered=0", "sealed=false", "expires=true"]]);
+  expect(readTxt(undefined)).toEqual([["size=1", "registered=0", "sealed=false"]]);
+});
+
 const host = fc.oneof(
   fc.ipV4(),
   fc.ipV6().map((address) => `[${address}]`),

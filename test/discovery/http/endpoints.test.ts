@@ -229,6 +229,6 @@ test("the home page names the operator, the lifetimes and the stored addresses",
   expect(page).toContain("A token expires 90 minutes after its creation. A signed token expires 1 day after");
   expect(page).toContain("IP address for 90 minutes");
   expect(await (await app.request("/")).text()).toMatch(
-    /after 90 minutes\..*\nOperator: ops@example\.com\n$/,
+    /after 90 minutes\.[^]*member=NAME=URL[^]*\nOperator: ops@example\.com\n$/,
   );
 });

@@ -24,6 +24,8 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
     client_port: 2379,
     created_at: "2026-01-02T03:04:05.000Z",
     expires_at: "2026-01-02T04:04:05.000Z",
+    permanent: false,
+    lifetime: expect.stringContaining("expire at 2026-01-02T04:04:05.000Z"),
   });
 
   clock.now += 60_000;
@@ -110,4 +112,29 @@ test.for<[string, HarnessOptions, string, RegExp]>([
   const url = `${path.replace("TOKEN", await createToken())}?domain`;
   const response = await app.request(url, { headers: { Accept: "text/html" } });
   expect([response.status, await response.text()]).toEqual([404, expect.stringMatching(text)]);
+});
+
+test("/new, ?domain, ?status and the page all say how long a token's names last, and who needs them", async () => {
+  const { app } = await openHarness({ tokenTtlMs: 3_600_000, getDomain: () => "d.test" });
+  const read = async (query: string) => {
+    const created = await app.request(`/new?${query}`);
+    const path = new URL(await created.text()).pathname;
+    const status = (await (await app.request(path, ACCEPT)).json()) as TokenStatus;
+    for (const { headers } of [created, await app.request(`${path}?domain`)])
+      expect(headers.get("x-quorate-lifetime")).toBe(status.lifetime);
+    return { status, page: await (await app.request(path, { headers: { Accept: "text/html" } })).text() };
+  };
+
+  const expiring = await read("size=1");
+  expect(expiring.status.lifetime).toMatch(
+    /DNS names expire at 2026-01-02T04:04:05.000Z; .*--discovery-srv stops working .*member=NAME=URL never expires/,
+  );
+  expect(expiring.page).toMatch(/DNS names <b>expire <time[^]*--discovery-srv<\/code> stops working/);
+
+  const permanent = await read("size=1&member=m1=http://10.0.0.1:2380");
+  expect(permanent.status).toMatchObject({ permanent: true, members: [{ name: "m1" }] });
+  expect(permanent.status).not.toHaveProperty("expires_at");
+  expect(permanent.status.members[0]).not.toHaveProperty("registered_at");
+  expect(permanent.status.lifetime).toMatch(/never expire; .*for as long as they run/);
+  expect(permanent.page).toMatch(/DNS names <b>never expire<\/b>[^]*for as long as they run/);
 });

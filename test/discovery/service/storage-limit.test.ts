@@ -166,10 +166,12 @@ test("a restart counts the same charges, including those for tombstones", async 
 
 test("expiry returns a network's share", async () => {
   const { discovery, usage, clock } = await open({ tokenTtlMs: HOUR_MS, gcIntervalMs: 20 });
-  await create(discovery, from, 16_000);
+  const created = await create(discovery, from);
+  await discovery.register(request(1, { token: created.token, value: buildLongValue(1), from }));
+  expect(usage.heldTotal).toBeGreaterThan(8000);
   clock.now += 3 * HOUR_MS;
   // The history in etcd stays until a compaction.
-  await expect.poll(() => usage.total).toBeLessThan(usage.keepsHistory ? 36_000 : 1);
+  await expect.poll(() => usage.heldTotal).toBe(0);
 });
 
 test("a network gains no room by letting another one complete its tokens", async () => {

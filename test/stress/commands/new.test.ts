@@ -52,11 +52,26 @@ test("quorate new sends its flags as query parameters", async () => {
   ]);
 });
 
-test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS domain to standard error", async () => {
+test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS domain and its lifetime to standard error", async () => {
+  const status = {
+    state: "waiting",
+    summary: "",
+    size: 7,
+    registered: 0,
+    missing: 7,
+    client_port: 2379,
+    created_at: "",
+    members: [],
+    waiting: [],
+    warnings: [],
+    refusals: [],
+    domain: "dns1.example.com",
+    lifetime: "this token never expires",
+  };
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
     asked.push(request.url ?? "");
-    response.end(request.method === "GET" ? "dns1.example.com\n" : URL_GIVEN);
+    response.end(request.method === "GET" ? JSON.stringify(status) : URL_GIVEN);
   });
   const outcome = await quorate(["new"], {
     env: { QUORATE_SERVER: `${url}/discovery/`, QUORATE_SIZE: "7" },
@@ -65,9 +80,9 @@ test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS
   expect(outcome).toMatchObject({
     code: 0,
     stdout: `${URL_GIVEN}\n`,
-    stderr: "quorate: DNS domain: dns1.example.com\n",
+    stderr: "quorate: DNS domain: dns1.example.com\nquorate: this token never expires\n",
   });
-  expect(asked).toEqual(["/discovery/new?size=7", `/discovery${new URL(URL_GIVEN).pathname}?domain`]);
+  expect(asked).toEqual(["/discovery/new?size=7", `/discovery${new URL(URL_GIVEN).pathname}?status`]);
 });
 
 test("the service's warning goes to standard error", async () => {

@@ -45,7 +45,7 @@ export function formatTokenDetails(token: TokenDetails): string {
     ["Backup:", token.last_backup_at],
     ["Created:", token.created_at],
     ["Reported:", token.reported_at],
-    ["Expires:", token.expires_at ?? "never"],
+    ["Expires:", token.expires_at ?? (token.permanent ? "never (permanent)" : "never")],
     ...token.warnings.map((warning) => ["Warning:", warning]),
   ].filter(([, value]) => value !== undefined);
   const members = [

@@ -9,10 +9,12 @@ import { extractToken } from "#client/http/token-url.ts";
 import { findJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl, isSigned, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { EXTENSION, TOKEN_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { resize } from "./resize.ts";
 import { networks, purge } from "./storage.ts";
@@ -88,7 +90,7 @@ const remove = defineCommand({
     Token: {
       ...JOIN_URL_FLAGS,
       yes: withoutVariable(
-        boolean("delete the token of the join URL that was found, without naming it as an argument"),
+        boolean("delete a permanent token, or the token of the join URL that was found without an argument"),
       ),
     },
     ...COMMON_FLAGS,
@@ -102,6 +104,9 @@ Usage: quorate token delete JOIN_URL [FLAGS]
 Without an argument, the command looks for a join URL in the usual places, such as QUORATE_JOIN_URL.
 Because that may belong to a different cluster than you think, it only prints which token it would
 delete, unless you add --yes.
+
+A permanent token, which has declared members or a domain, also needs --yes, because a cluster that
+booted with --discovery-srv stops working without its DNS names.
 `,
   examples: [
     'quorate token delete "$QUORATE_JOIN_URL"',
@@ -122,9 +127,9 @@ delete, unless you add --yes.
       isSignedUrl && !hasKey && (isJoinUrl(name) || findReadableService(given) === undefined);
     // If the user gave only the page's URL, the error should ask for the join URL, and not for an admin key.
     if (needsSecret) requireJoinUrl(name);
-    const details = await (needsSecret
-      ? createServiceClient(values).delete(name)
-      : createAdminClient(values, given).delete(page));
+    const client = needsSecret ? createServiceClient(values) : createAdminClient(values, given);
+    if (!values.yes) rejectPermanent(await (needsSecret ? client.status(page) : client.show(page)));
+    const details = await client.delete(needsSecret ? name : page);
     print(
       values,
       details ?? { token: extractToken(page) },
@@ -133,6 +138,14 @@ delete, unless you add --yes.
     return 0;
   },
 });
+
+function rejectPermanent({ permanent, domain }: TokenStatus): void {
+  if (permanent !== true) return;
+  const token = domain === undefined ? "this token" : `the token of ${domain}`;
+  throw new UsageError(`${token} is permanent, and was not deleted: ${PERMANENT_DELETION_RISK}`, {
+    advice: "if its cluster is gone or does not use those names, add --yes",
+  });
+}
 
 export const token = defineCommandGroup("token", HELP, {
   list,

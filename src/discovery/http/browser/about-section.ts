@@ -20,7 +20,7 @@ export function renderAboutSection(options: ServeOptions): Markup {
 <dl class="about">
 ${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${contact}">${contact}</a></dd>`}
 <dt>Lifetime</dt>
-<dd>A token expires ${lifetime} after its creation. A signed token ${signed}.${dnsAllowedDomains.length > 0 ? " A token with its own domain does not expire." : ""}</dd>
+<dd>A token expires ${lifetime} after its creation. A signed token ${signed}. A token with declared members${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
 <dt>Stored</dt>
 <dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
 <dt>Visible to</dt>

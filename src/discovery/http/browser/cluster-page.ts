@@ -9,6 +9,7 @@ import {
   type TokenCluster,
   type TokenMember,
 } from "#discovery/rules/cluster.ts";
+import { describeDependents } from "#discovery/rules/lifetime.ts";
 import { listOpenRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   assessTokenHealth,
@@ -46,8 +47,6 @@ import { renderDate, renderTimeAgo } from "./time-text.ts";
 
 export interface ClusterPageData extends CommandContext {
   readonly cluster: TokenCluster;
-  /** Whether deletions need the owner key or an admin key. */
-  readonly isProtected: boolean;
   /** The relative path to the service's root. */
   readonly root: string;
   /** Milliseconds since 1970. */
@@ -279,25 +278,30 @@ function renderStaticMembers(cluster: TokenCluster): Markup | undefined {
 }
 
 function renderAddressSection({ cluster, discoveryUrl, isProtected }: ClusterPageData): Markup {
-  const expiry =
-    cluster.expiresAt === undefined ? "Never expires" : html`Expires ${renderDate(cluster.expiresAt)}`;
+  const lifetime = renderLifetime(cluster);
   if (cluster.signed !== undefined) {
     const until = isSealed(cluster) ? 0 : getStoredDescriptor(cluster)?.foundUntil;
     const founding = until ? html` The founding window ends ${renderDate(until)}.` : "";
     return section(
       "address",
       "Signed token",
-      html`${copyable(discoveryUrl, "Copy the token’s URL")}<p class="hint">This URL holds no secret. Machines need the join URL instead, which you should never enter in a browser.${founding} ${expiry}.</p>`,
+      html`${copyable(discoveryUrl, "Copy the token’s URL")}<p class="hint">This URL holds no secret. Machines need the join URL instead, which you should never enter in a browser.${founding}</p>${lifetime}`,
     );
   }
-  const advice = isSealed(cluster)
-    ? "Members need this URL only for their first start."
-    : `Keep it secret: anyone with this URL can join${isProtected ? "" : " or remove members"}.`;
+  const powers = isSealed(cluster)
+    ? `see the members${isProtected ? "" : " and delete the token"}`
+    : `join${isProtected ? "" : " or remove members"}`;
   return section(
     "address",
     "Discovery URL",
-    html`${copyable(discoveryUrl, "Copy the discovery URL")}<p class="hint">${advice} ${expiry}.</p>`,
+    html`${copyable(discoveryUrl, "Copy the discovery URL")}<p class="hint">Keep it secret: anyone with this URL can ${powers}.</p>${lifetime}`,
   );
+}
+
+function renderLifetime(cluster: TokenCluster): Markup {
+  const end =
+    cluster.expiresAt === undefined ? "never expire" : html`expire ${renderDate(cluster.expiresAt)}`;
+  return html`<p class="hint" id="lifetime">This token and its DNS names <b>${end}</b>. ${formatMessageHtml(describeDependents(cluster))}</p>`;
 }
 
 function stripQuery(url: string): string {

@@ -88,7 +88,8 @@ export function renderMissingTokenPage(
   return {
     title,
     main: html`${verdict("neutral", title, detail)}
-<p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If your cluster has not formed yet, create a new token and start every member with it.</p>
+<p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/doctor#the-members-dns-names-are-gone">repair it</a>.</p>
+<p>If your cluster has not formed yet, create a new token and start every member with it.</p>
 ${renderTokenForm(root, options)}`,
   };
 }
@@ -158,7 +159,7 @@ function renderDnsFields(
 <label>Domain <span>Use ${allowedDomains.join(", ")} or a subdomain.</span>
 <input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes("domain", rejected)}></label>
 ${renderFieldError("domain", rejected)}
-<label>Members <span>One per line. List every member to use <code>--discovery-srv</code>.</span>
+<label>Members <span>One per line. List every member to use <code>--discovery-srv</code>. The token then never expires.</span>
 <textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${renderInvalidAttributes("member", rejected)}>${members}</textarea></label>
 ${renderFieldError("member", rejected)}
 </details>`;

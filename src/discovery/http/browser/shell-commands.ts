@@ -8,6 +8,9 @@ import { formatPlannedClientUrl, formatPlannedPeerUrl, type PlannedMember } from
 /** Finds `bin/quorate` in a clone, unless quorate is installed. */
 const CLONE_PATH = "PATH=$PATH:bin";
 
+/** curl saves the response's headers here, because the owner key is among them. */
+export const HEADERS_FILE = "token-headers.txt";
+
 /** Joins the lines of one command with backslashes. */
 function joinContinuationLines(flags: readonly string[], indent = "  "): string {
   return flags.join(` \\\n${indent}`);
@@ -88,12 +91,17 @@ export function formatStartCommand(
 
 /** Returns the command that creates a token with declared members. */
 export function formatDeclareCommand(
-  base: string,
-  needsKey: boolean,
+  service: {
+    readonly base: string;
+    readonly needsKey?: boolean | undefined;
+    readonly isProtected?: boolean | undefined;
+  },
   members: readonly PlannedMember[],
 ): string {
+  const key = service.needsKey ? '-H "Authorization: Bearer $KEY" ' : "";
+  const headers = service.isProtected ? `-D ${HEADERS_FILE} ` : "";
   return joinContinuationLines([
-    `curl ${needsKey ? '-H "Authorization: Bearer $KEY" ' : ""}${quoteForShell(`${base}/new`)} -d size=${members.length}`,
+    `curl ${key}${headers}${quoteForShell(`${service.base}/new`)} -d size=${members.length}`,
     ...members.map(
       (member) => `-d ${quoteForShell(`member=${member.name}=${formatPlannedPeerUrl(member)}`)}`,
     ),

@@ -19,6 +19,7 @@ import {
   formatLocalStartScript,
   formatQuorateCommand,
   formatStartCommand,
+  HEADERS_FILE,
 } from "./shell-commands.ts";
 
 export interface StartMethod {
@@ -51,6 +52,8 @@ export interface CommandContext {
   readonly defaultClientPort: number;
   /** Whether the service runs with `--new-key`. */
   readonly needsKey?: boolean | undefined;
+  /** Whether deletions need the owner key or an admin key. */
+  readonly isProtected?: boolean | undefined;
 }
 
 /** A program and its discovery flags. Each entry of `flags` is printed on its own line. */
@@ -232,10 +235,13 @@ function buildDeclarationMethod(
   const members = planLocalMembers(`${token} by DNS`, size).map((member, at) =>
     isLocal ? member : { ...member, name: `infra${at + 1}`, host: `10.0.1.${11 + at}`, peerPort: 2380 },
   );
-  const text = formatDeclareCommand(context.base, context.needsKey === true, members);
+  const text = formatDeclareCommand(context, members);
+  const ownerKey = context.isProtected
+    ? ` Keep ${HEADERS_FILE}, because it has the owner key that you need to delete that token.`
+    : "";
   return {
     label: "DNS SRV",
-    hint: `DNS must list the members before they start, so create a token that declares them${isLocal ? "" : ", with your own addresses"}. Open the URL that this prints, and choose DNS SRV there.`,
+    hint: `DNS must list the members before they start, and their names must outlast this token. So create a token that declares them${isLocal ? "" : ", with your own addresses"}, which never expires. Open the URL that this prints, and choose DNS SRV there.${ownerKey}`,
     guide: getDnsGuide(context),
     offers: [{ program: "curl", commands: [{ name: undefined, text }] }],
   };

@@ -1,8 +1,9 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
-import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isPermanent, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
+import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import {
   assessTokenHealth,
   hasReported,
@@ -51,7 +52,8 @@ export function renderTokenPage(
     "Created with key": renderSearchLink("key", createdBy),
     "Created from": renderSearchLink("from", createdFrom),
     Created: renderDate(createdAt),
-    Expires: expiresAt === undefined ? "never" : renderDate(expiresAt),
+    Expires:
+      expiresAt === undefined ? `never${isPermanent(cluster) ? " (permanent)" : ""}` : renderDate(expiresAt),
   }).filter(([, value]) => value !== undefined);
   const members = sortByName(listCurrentMembers(cluster).slice(0, MEMBERS_MAX));
   const hidden = listCurrentMembers(cluster).length - members.length;
@@ -90,12 +92,7 @@ export function renderExtendPage(
 }
 
 export function renderDeletePage(cluster: TokenCluster, id: string, now: number, root: string): PageContent {
-  const effect = hasReported(cluster)
-    ? "The cluster keeps running, but machines can no longer join it through this token."
-    : isSealed(cluster)
-      ? "A cluster that has formed keeps running."
-      : "Members that are still waiting will fail to start.";
-  const text = html`Its discovery URL and DNS records stop working. ${effect} You cannot undo this.`;
+  const text = html`Its discovery URL and DNS records stop working. ${describeDeletion(cluster)} You cannot undo this.`;
   return renderConfirmation(
     "Delete",
     cluster,
@@ -105,6 +102,16 @@ export function renderDeletePage(cluster: TokenCluster, id: string, now: number,
     text,
     html`<button class="danger">Delete token</button>`,
   );
+}
+
+function describeDeletion(cluster: TokenCluster): Markup | string {
+  if (isPermanent(cluster))
+    return html`<b>This token is permanent.</b> ${formatMessageHtml(PERMANENT_DELETION_RISK)}`;
+  if (hasReported(cluster))
+    return "The cluster keeps running, but machines can no longer join it through this token.";
+  return isSealed(cluster)
+    ? "A cluster that has formed from the discovery URL keeps running."
+    : "Members that are still waiting will fail to start.";
 }
 
 export function renderTokenNotFoundPage(root: string): PageContent {

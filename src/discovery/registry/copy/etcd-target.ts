@@ -46,6 +46,7 @@ export class EtcdTarget implements CopyTarget {
     const record: TokenRecord = {
       format: FORMAT,
       ...(!isOld && { isHashed: true }),
+      hasRightExpiry: true,
       index,
       writes: [],
       state,

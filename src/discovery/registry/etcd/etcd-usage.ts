@@ -120,6 +120,7 @@ export class EtcdUsage extends Usage {
   async #countAll(revision: number): Promise<void> {
     const held = new ClientTally();
     this.pinned = new ClientTally();
+    this.permanent = { tokens: new ClientTally(), bytes: 0 };
     this.held = held;
     this.health = new HealthTally();
     this.#stats = NO_TOKENS;

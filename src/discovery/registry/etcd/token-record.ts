@@ -27,6 +27,8 @@ export interface TokenRecord {
   readonly writes: readonly string[];
   /** Absent for a token from before DNS labels were hashed. Such a token is its own key and its own label. */
   readonly isHashed?: true;
+  /** Absent for a token from before declared members made a token permanent. `parseRecord` then corrects its expiry. */
+  readonly hasRightExpiry?: true;
   readonly state: TokenCluster | Tombstone;
 }
 
@@ -141,9 +143,20 @@ const RECORD = v.object({
 export function parseRecord(token: Token, value: string): TokenRecord | undefined {
   const record = parseJsonObject(value);
   if (!matchesSchema(RECORD, record) || record.state.token !== token) return undefined;
-  const { isHashed, state } = record;
-  const isOld = isHashed !== true && isCluster(state) && state.kind === "minted";
-  return isOld ? { ...record, state: { ...state, isTokenLabel: true } } : record;
+  return upgradeRecord(record);
+}
+
+/** Applies to an older release's record what the migrations of SQLite apply to its rows. */
+function upgradeRecord(record: TokenRecord): TokenRecord {
+  let { state } = record;
+  if (!isCluster(state) || state.kind !== "minted") return record;
+  const { createdAt, members } = state;
+  if (record.isHashed !== true) state = { ...state, isTokenLabel: true };
+  // A declared member used to keep the token's creation time as its own, even after it had registered. The token's key
+  // in the schedule of expiries stays until it is due, and the sweep then deletes it.
+  if (record.hasRightExpiry !== true && members.some(({ registeredAt }) => registeredAt === createdAt))
+    state = { ...state, expiresAt: undefined };
+  return state === record.state ? record : { ...record, state };
 }
 
 /** Returns the cluster in a record, or undefined for a tombstone or a missing record. */

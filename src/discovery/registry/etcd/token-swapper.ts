@@ -72,7 +72,7 @@ export class TokenSwapper {
     const write = this.#writer + this.#writes;
     const others = base.record?.writes.filter((other) => !other.startsWith(this.#writer)) ?? [];
     const record: TokenRecord = {
-      ...(base.record ?? { isHashed: true }),
+      ...(base.record ?? { isHashed: true, hasRightExpiry: true }),
       format: FORMAT,
       ...next,
       writes: [...others, write].slice(-WRITERS_MAX),

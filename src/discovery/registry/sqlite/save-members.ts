@@ -22,6 +22,7 @@ export function saveMembers(
         member.id,
         member.protocol,
         member.discoveryUrl ?? null,
+        member.registeredAt,
         member.from,
         member.answered ? 1 : 0,
         member.connection ?? null,

@@ -64,7 +64,7 @@ export function prepareStatements(db: Database.Database) {
     ),
     insertMember: prepare<Values>("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
     updateMember: prepare<Values>(
-      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
+      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, registered_at = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
     ),
     deleteMember: prepare<[number, number]>("DELETE FROM members WHERE cluster = ? AND created_index = ?"),
     removed: prepare<[string], RemovedRow>(

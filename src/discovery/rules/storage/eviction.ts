@@ -4,7 +4,13 @@
  */
 import { type Client, identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { hasRegistered, listRegisteredVoters, type TokenCluster, type Tombstone } from "../cluster.ts";
+import {
+  hasRegistered,
+  isPermanent,
+  listRegisteredVoters,
+  type TokenCluster,
+  type Tombstone,
+} from "../cluster.ts";
 import { isCluster, isExpired } from "../cluster-rules.ts";
 import { getCreatorBytes, getPayer, hasAllFounders, isSignedDeletion } from "./stored-size.ts";
 
@@ -44,8 +50,7 @@ export function classifyForEviction(state: TokenCluster | Tombstone, now: number
     return blocksReplays ? "protected" : "tombstone";
   }
   if (isExpired(state, now)) return "tombstone";
-  // Somebody else could claim the domain of an evicted token.
-  if (state.domain !== undefined) return "protected";
+  if (isPermanent(state)) return "protected";
   const { reportedAt, announcingUntil = 0 } = state.signed ?? {};
   // Announcements count too. A cluster without a quorum cannot report, and needs its token for the recovery.
   if (reportedAt !== undefined)

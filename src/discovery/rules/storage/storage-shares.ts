@@ -22,6 +22,11 @@ const PINNED_FRACTION = 1 / 80;
 /** Enough for a signed token and a few bootstraps, even in a store that keeps old versions. */
 const PINNED_BYTES_MIN = 96 * KIB;
 /**
+ * Permanent tokens without a key may take this fraction of the registry. Neither time nor eviction frees them, so
+ * without a total, an attacker with enough networks could fill the registry for good.
+ */
+export const PERMANENT_FRACTION = 1 / 2;
+/**
  * Eviction starts when the free fraction of the registry falls below `EVICT_BELOW`, and frees space up to
  * `EVICT_UNTIL`.
  */

@@ -8,12 +8,13 @@ import { identifyClient } from "#lib/limits/client.ts";
 import { ANNOUNCEMENTS_MAX, type Envelope } from "#wire/signed/messages.ts";
 import {
   hasRegistered,
+  isPermanent,
   listRegisteredVoters,
   type TokenCluster,
   type TokenMember,
   type Tombstone,
 } from "../cluster.ts";
-import { isCluster } from "../cluster-rules.ts";
+import { isCluster, type StoredTokenState } from "../cluster-rules.ts";
 
 /**
  * The overhead of field names, numbers and keys, on top of the texts. The values are for etcd's JSON, which is larger
@@ -105,7 +106,12 @@ function isSameClient(one: string, other: string): boolean {
 function canBeProtected(state: TokenCluster | Tombstone): boolean {
   if (state.createdBy !== undefined) return true;
   if (!isCluster(state)) return isSignedDeletion(state);
-  return state.signed !== undefined || state.domain !== undefined || !hasAllFounders(state);
+  return state.signed !== undefined || isPermanent(state) || !hasAllFounders(state);
+}
+
+/** Whether the token counts against the limits on permanent tokens, which apply only to clients without a key. */
+export function isAnonymousPermanent(state: StoredTokenState): state is TokenCluster {
+  return isCluster(state) && state.createdBy === undefined && isPermanent(state);
 }
 
 /** Whether the tombstone keeps replayed messages from creating a signed token again. */

@@ -2,8 +2,10 @@
 
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
+import { EXPIRING_TXT } from "#wire/discovery/token-status.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
+import { describeExpiringNames, describeUnknownDomain, findTokenDomain } from "./token-names.ts";
 import { assessZone, describeZone, type ObservedZone } from "./zone.ts";
 
 export interface SrvRecord {
@@ -33,6 +35,8 @@ export interface DnsFacts {
   readonly zone: ObservedZone | undefined;
   /** The addresses of the SRV targets and the member's own hosts. A host that does not resolve has an empty list. */
   readonly addresses: ReadonlyMap<string, readonly string[]>;
+  /** The strings of the domain's TXT records. A discovery service publishes some for every token. */
+  readonly texts?: readonly string[];
 }
 
 const SCHEMES = ["https", "http"] as const;
@@ -83,12 +87,15 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
   const records = getSrvRecords(answers[scheme]);
   const mixture = assessMixture(facts);
   const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
+  const expires = facts.texts?.includes(EXPIRING_TXT) === true;
+  const lifetime = expires ? "; these names expire with their token" : "";
   return {
     name: "dns",
-    seen: `${formatSrvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${source}`,
+    seen: `${formatSrvName(scheme, facts)} has ${plural(records.length, "member")}: ${urls.join(", ")}${forOlder}${lifetime}${source}`,
     findings: [
       ...zoneFindings,
       ...mixture,
+      ...(expires && facts.reader !== undefined ? [describeExpiringNames(domain)] : []),
       ...assessTargets(records, facts),
       ...(self === undefined || mixture.length > 0 ? [] : assessSelf(self, scheme, records, facts)),
       ...[...assessSize(records.length)].map((finding) => ({
@@ -126,6 +133,11 @@ function assessAbsence(facts: DnsFacts, failure: string | undefined): Finding {
         `check the delegation with \`dig +trace ${names[1]} SRV\`, and check that the resolver in /etc/resolv.conf can reach the name servers${bypass}`,
     );
   }
+  if (facts.texts?.length === 0 && findTokenDomain(facts.domain) === facts.domain)
+    return describeUnknownDomain(
+      facts.domain,
+      direct || `check the delegation with \`dig +trace ${names[1]} SRV\`${bypass}`,
+    );
   return error(
     "srv_missing",
     `there are no SRV records at ${names.join(" or ")}`,

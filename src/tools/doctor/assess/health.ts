@@ -19,6 +19,7 @@ import { assessEndpoint } from "./endpoint.ts";
 import { assessJoinProgress, findJoiningMember } from "./join.ts";
 import { assessVersions } from "./peers.ts";
 import { ETCD_37_HINT } from "./token.ts";
+import { assessLostNames } from "./token-names.ts";
 
 export interface HealthInput extends HealthFacts {
   readonly now: Date;
@@ -82,6 +83,7 @@ export function assessRunningCluster(input: HealthInput): ReportSection {
         : `${describeResponding(responding.length, Math.max(members.length, responding.length), members.length === 0 ? "endpoint" : "member")}, ` +
           `${leaderId === undefined ? "no leader" : `leader: ${leader}`}, etcd ${[...new Set(responding.map(({ status }) => status.version))].join(", ")}`,
     findings: [
+      ...assessLostNames(input.lostPeerUrls ?? []),
       ...endpoints.flatMap((endpoint) =>
         assessEndpoint({ ...cluster, endpoint, member: findMember(endpoint) }),
       ),

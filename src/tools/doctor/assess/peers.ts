@@ -11,6 +11,7 @@ import type { FindingCode } from "../finding-code.ts";
 import { getUrlHost } from "../hosts.ts";
 import { assessPresentedCertificate } from "./certificate.ts";
 import { assessClocks } from "./clocks.ts";
+import { assessLostNames, hasTokenName } from "./token-names.ts";
 
 export interface PeersInput {
   readonly peers: readonly PeerFacts[];
@@ -36,6 +37,7 @@ export function assessPeers(input: PeersInput): ReportSection {
   const { peers, isIncomplete } = input;
   const responding = peers.filter((peer): peer is RespondingPeer => peer.answer !== undefined);
   const waiting = isIncomplete ? peers.filter(isWaiting) : [];
+  const lost = peers.filter(({ connection, url }) => connection.type === "unknownHost" && hasTokenName(url));
   return {
     name: "peers",
     seen:
@@ -44,7 +46,8 @@ export function assessPeers(input: PeersInput): ReportSection {
         : describeResponding(responding.length, peers.length, "peer URL") +
           (responding.length === 0 ? "" : `; ${formatVersions(responding)}`),
     findings: [
-      ...peers.flatMap((peer) => assessPeer(peer, input)),
+      ...assessLostNames(lost.map(({ url }) => url)),
+      ...peers.filter((peer) => !lost.includes(peer)).flatMap((peer) => assessPeer(peer, input)),
       ...assessClusters(responding, input),
       ...assessVersions(
         responding.map(({ name, url, answer }) => ({ label: name || url, version: answer.version })),

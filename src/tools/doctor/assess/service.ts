@@ -11,6 +11,9 @@ export interface ServiceFacts {
   /** The reason why the service rejects new tokens, if it does. */
   readonly fullness?: string | undefined;
   readonly label?: string;
+  readonly isPermanent?: boolean | undefined;
+  /** RFC 3339. */
+  readonly expiresAt?: string | undefined;
   /** The founders, with the IDs under which they registered. Undefined until all of them have registered. */
   readonly founders?: TokenListing | undefined;
   readonly refusals: readonly StatusRefusal[];

@@ -13,6 +13,7 @@ import {
 } from "../finding.ts";
 import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
 import { assessTokenService, type ServiceFacts } from "./service.ts";
+import { SEE_REPAIR } from "./token-names.ts";
 
 export type TokenFacts =
   | { readonly type: "unreachable"; readonly reason: string; readonly obstacle?: ServiceObstacle | undefined }
@@ -132,7 +133,7 @@ function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" }>): Find
       return error(
         "token_unknown",
         "the token does not exist: it has expired, was deleted, or is mistyped",
-        `check the URL; members that have formed a cluster restart without the token; if the cluster never formed, ${NEW_TOKEN}`,
+        `check the URL; members that booted from this URL restart without it, but for those that booted with --discovery-srv, ${SEE_REPAIR}; if the cluster never formed, ${NEW_TOKEN}`,
       );
     case "foreign":
       return error(
@@ -173,7 +174,7 @@ function assessFound(
     `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
     `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
   return tokenSection(
-    service?.label ? `${seen} (label ${service.label})` : seen,
+    `${seen}${service?.label ? ` (label ${service.label})` : ""}${describeLifetime(service)}`,
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...assessUse(use, missing),
     ...(service === undefined ? [] : assessTokenService(service, missing > 0)),
@@ -184,6 +185,11 @@ function assessFound(
     ...(missing > 0 && !isUnused ? [describeIncomplete(names, missing, self)] : []),
     ...assessSize(size),
   );
+}
+
+function describeLifetime(service: ServiceFacts | undefined): string {
+  if (service?.isPermanent === true) return "; the token and its DNS names are permanent";
+  return service?.expiresAt ? `; the token and its DNS names expire at ${service.expiresAt}` : "";
 }
 
 function* assessSpelling({ name }: ExaminedMember, others: readonly string[]): Generator<Finding> {

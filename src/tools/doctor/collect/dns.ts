@@ -18,15 +18,16 @@ export async function queryDns(
 ): Promise<DnsFacts> {
   const resolver = await openTimedResolver(timeoutMs);
   const names = { https: formatSrvName("https", question), http: formatSrvName("http", question) };
-  const [https, http, zone] = await Promise.all([
+  const [https, http, zone, texts] = await Promise.all([
     querySrv(resolver, names.https),
     querySrv(resolver, names.http),
     question.nameServer ? undefined : queryZone(question.domain, { names, resolver, timeoutMs }),
+    resolver.resolveTxt(question.domain).catch(() => []),
   ]);
   const targets = [https, http].flatMap(getSrvRecords).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
-  return { ...question, answers: { https, http }, zone, addresses: new Map(addresses) };
+  return { ...question, answers: { https, http }, zone, addresses: new Map(addresses), texts: texts.flat() };
 }
 
 async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {

@@ -10,6 +10,8 @@ import * as rpc from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
 import type { ClockSample } from "../assess/clocks.ts";
+import { hasTokenName } from "../assess/token-names.ts";
+import { resolveHost } from "../dns-query.ts";
 import { getUrlHost } from "../hosts.ts";
 
 export interface EndpointFacts {
@@ -34,6 +36,8 @@ export interface HealthFacts {
   readonly members: readonly rpc.Member[];
   /** The peer URLs that refuse connections, although their member answers clients on the same host. */
   readonly closedPeerUrls?: readonly string[];
+  /** The peer URLs whose hosts a discovery service has generated, and which do not resolve. */
+  readonly lostPeerUrls?: readonly string[];
   /**
    * Undefined if no machine is joining. It is `unreadable` if the read fails, for example because authentication is
    * enabled.
@@ -71,8 +75,11 @@ export async function queryHealth(urls: readonly string[], probe: ServerProbe): 
   const connections = await Promise.all(
     peerUrls.map((url) => probeConnection(url.replace(/^https/, "http"), probe.tls, PEER_PORT_MS, false)),
   );
+  const named = (members.length > 1 ? members : []).flatMap((member) => member.peerUrls).filter(hasTokenName);
+  const addresses = await Promise.all(named.map((url) => resolveHost(getUrlHost(url))));
   return {
     members,
+    lostPeerUrls: named.filter((_url, at) => addresses[at]?.length === 0),
     joinRecord: await readJoinRecord(endpoints, probe),
     closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
     endpoints: await recheckLagging(endpoints, probe),

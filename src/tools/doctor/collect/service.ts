@@ -45,6 +45,8 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       reason: `${health.status} ${health.body.trim().slice(0, REASON_LENGTH_MAX)}`,
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: status?.label ?? "",
+      isPermanent: status?.permanent,
+      expiresAt: status?.expires_at,
       founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
       refusals: status === undefined ? [] : listOpenRefusals(status),
       // A declared member that has not started yet has no `from`, and its ID is provisional.

@@ -219,7 +219,7 @@ test("a refusal and the troubleshooting advice are shown until the member has re
   const path = await harness.createToken("?size=2");
   for (const name of ["a1", "a2", "a2"]) await harness.put(`${path}/${name}`, `${name}=http://10.0.0.1:2380`);
   expect(await fetchPage(harness, path)).toMatch(
-    /1 registration rejected.*<b>a2<.*Expires <time[^>]+>9 Jan 2026, 03:04 UTC.*Troubleshoot.*curl [^<]*\?status/s,
+    /1 registration rejected.*<b>a2<.*expire <time[^>]+>9 Jan 2026, 03:04 UTC.*Troubleshoot.*curl [^<]*\?status/s,
   );
   harness.clock.now += 1;
   await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");

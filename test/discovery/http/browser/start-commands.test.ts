@@ -220,3 +220,15 @@ test("a shell passes any declared name and any discovery URL to the program unch
 test("the script for this machine shows the member's command before its clean-up", () => {
   expect(localText(newCluster(3))).toMatch(/^\(\n +start\(\) \{\n.* quorate node .*start 3 .*\n +trap /s);
 });
+
+test("a token that expires offers a token with declared members instead of --discovery-srv", () => {
+  const method = listStartMethods(newCluster(3), local).find(({ label }) => label === "DNS SRV");
+  expect(method?.hint).toContain("never expires");
+  expect(JSON.stringify(method)).not.toContain("--discovery-srv");
+  expect(localText(newCluster(3), "DNS SRV")).toMatch(/^curl \S+\/new\S* -d size=3 [^]*member=local3=/);
+});
+
+test("the command that declares members saves the owner key, if the service issues one", () => {
+  const [offer] = startCommands(newCluster(3), { ...local, isProtected: true }, "DNS SRV");
+  expect(offer?.commands[0]?.text).toContain("curl -D token-headers.txt ");
+});

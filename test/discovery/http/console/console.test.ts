@@ -272,6 +272,20 @@ test("extending and deleting need a confirmation, and are logged with the key's 
   expect([await names("list"), (await post(`delete?id=${id}`)).status]).toEqual([[], 404]);
 });
 
+test("the confirmation of a deletion warns about a permanent token, and only about such a token", async () => {
+  const { createToken, discovery, firstId, text } = await open();
+  const confirm = async (query: string): Promise<string> => {
+    const path = await createToken(query);
+    const page = await text(`delete?id=${await firstId()}`);
+    await discovery.deleteToken(path.slice(1) as Token);
+    return page;
+  };
+  expect(await confirm("?size=1&member=m1=http://10.0.0.1:2380")).toMatch(
+    /This token is permanent\..*--discovery-srv<\/code> can no longer find each other/,
+  );
+  expect(await confirm("?size=1")).not.toContain("permanent");
+});
+
 test("names and searches cannot inject markup or reverse the text of a page", async () => {
   const { create, firstId, text, send, cookie } = await open();
   const hostile = `"><i>\u202E`;

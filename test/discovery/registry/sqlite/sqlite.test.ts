@@ -294,6 +294,27 @@ describe("migrations", () => {
     for (const token of tokens) expect(store.load(token)).toMatchObject({ token, isTokenLabel: true });
   });
 
+  test("make the tokens with declared members permanent, whether or not those have registered", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    migrate(db, path, readMigrations().slice(0, 15));
+    const tokens = ["a", "b", "c"].map((digit) => digit.repeat(32) as Token);
+    const member = `'a', 'a=http://a:1', 'a', '["http://a:1"]'`;
+    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, expires_at)
+               VALUES (2, '${tokens[0]}', 'minted', 1, 50, 99), (4, '${tokens[1]}', 'minted', 1, 50, 99),
+                      (6, '${tokens[2]}', 'minted', 1, 50, 99);
+             INSERT INTO members (created_index, cluster, member_id, value, name, peer_urls, registered_at, client, answered)
+               VALUES (3, 2, ${member}, 50, '', 0), (5, 4, ${member}, 50, '10.0.0.1', 1), (7, 6, ${member}, 51, '10.0.0.1', 1);
+             UPDATE registry SET last_index = 7`);
+    db.close();
+    const store = await openStore(path);
+    expect(tokens.map((token) => store.load(token))).toMatchObject([
+      { expiresAt: undefined },
+      { expiresAt: undefined },
+      { expiresAt: 99 },
+    ]);
+  });
+
   test("that were already applied are skipped", () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);

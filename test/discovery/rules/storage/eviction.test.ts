@@ -32,8 +32,9 @@ import {
 
 const MINUTE_MS = 60_000;
 const KIB = 1024;
-const UNUSED: TokenCluster = { ...newCluster(3), expiresAt: undefined };
-const FOUNDED: TokenCluster = { ...newCompleteCluster(3), expiresAt: undefined };
+const NEXT_YEAR = NOW + 365 * 24 * 60 * MINUTE_MS;
+const UNUSED: TokenCluster = { ...newCluster(3), expiresAt: NEXT_YEAR };
+const FOUNDED: TokenCluster = { ...newCompleteCluster(3), expiresAt: NEXT_YEAR };
 const sign = (signed: Partial<SignedMessages>): TokenCluster => ({
   ...UNUSED,
   signed: { registrations: [], ...signed },
@@ -52,6 +53,7 @@ test.for<[string, number, EvictionClass, TokenCluster | Tombstone]>([
   ["a token with an announcement", 59, "protected", sign({ reportedAt: 0, announcingUntil: NOW })],
   ["a token with a key", 9999, "protected", { ...FOUNDED, createdBy: "ops" }],
   ["a token with a domain", 9999, "protected", { ...FOUNDED, domain: "example.com" }],
+  ["a permanent token", 9999, "protected", { ...FOUNDED, expiresAt: undefined }],
   ["an open token's tombstone", 0, "tombstone", toDeletionTombstone(rules(), UNUSED, NOW)],
   [
     "a keyed token's tombstone",

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { extendCluster, LIFETIME_MS_MAX } from "#discovery/rules/extend-cluster.ts";
+import { extendCluster, LIFETIME_MS_MAX } from "#discovery/rules/lifetime.ts";
 import { catchRejection, HOUR_MS, NOW, newCluster } from "../support/make.ts";
 
 test("a token can be extended to ten years from now, and no further", () => {

@@ -1,0 +1,54 @@
+/**
+ * Findings about the DNS names that a discovery service generates for a token. Members that boot with `--discovery-srv`
+ * keep these names as their peer URLs for life, while the names last only as long as the token. Pure.
+ */
+import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
+import { error, type Finding, warning } from "../finding.ts";
+import { getUrlHost } from "../hosts.ts";
+
+/** A hashed label, or a token of version 0.2, which was its own label. The service's zone follows it. */
+const TOKEN_DOMAIN = new RegExp(`(?:^|\\.)((?:${HASHED_LABEL_PREFIX})?[0-9a-f]{32}\\..+)$`, "i");
+
+export const SEE_REPAIR = "see `quorate docs troubleshoot/doctor the-members-dns-names-are-gone`";
+
+/** Returns the generated domain that a name belongs to, if there is one. */
+export function findTokenDomain(name: string): string | undefined {
+  return TOKEN_DOMAIN.exec(name)?.[1];
+}
+
+/** Whether a URL's host is a generated name. */
+export function hasTokenName(url: string): boolean {
+  return findTokenDomain(getUrlHost(url)) !== undefined;
+}
+
+/** Warns a member or proxy that boots from the records of a token that expires. */
+export function describeExpiringNames(domain: string): Finding {
+  return warning(
+    "names_expire",
+    `${domain} belongs to a token that expires, and members that booted from it cannot find each other after that`,
+    `create the token with --member NAME=URL for each member, which makes it permanent; if the cluster already runs, ${SEE_REPAIR}`,
+  );
+}
+
+/** Explains a generated domain that has no records at all. */
+export function describeUnknownDomain(domain: string, checkResolver: string): Finding {
+  return error(
+    "token_unknown",
+    `${domain} has no records, so either its token has expired or was deleted, or the query does not reach its discovery service`,
+    `run \`curl "$URL?status"\`; if the token exists, ${checkResolver}; if it is gone and a cluster booted from it, ${SEE_REPAIR}`,
+  );
+}
+
+/**
+ * Reports the cause once, instead of each member that cannot be reached because of it.
+ * @param peerUrls The peer URLs with generated names that do not resolve.
+ */
+export function* assessLostNames(peerUrls: readonly string[]): Generator<Finding> {
+  const hosts = [...new Set(peerUrls.map(getUrlHost))];
+  if (hosts.length === 0) return;
+  yield error(
+    "peer_names_gone",
+    `the members reach each other by names that no longer resolve, because their token has expired or was deleted, or its discovery service does not answer: ${hosts.join(", ")}`,
+    `if the service is down, start it; otherwise add each name with its member's address to /etc/hosts on every member, which loses no data (${SEE_REPAIR})`,
+  );
+}

@@ -1,0 +1,122 @@
+/** Tokens with declared members or a domain last until they are deleted, so their number is limited instead. */
+import { expect, onTestFinished, test } from "vitest";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import type { CreateRequest } from "#discovery/rules/requests.ts";
+import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
+import { createDiscovery } from "#discovery/service/service.ts";
+import { must } from "#lib/assert.ts";
+import { getErrorCode } from "#lib/errors.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
+import { awaitRejection, BASE_URL, getNodeUrl, HOUR_MS, NOW, request } from "../support/make.ts";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
+
+const MIB = 1024 * 1024;
+const DAY_MS = 24 * HOUR_MS;
+const DECLARED = { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] };
+
+const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCode);
+
+async function open(options: Partial<DiscoveryOptions> = {}, folder = createTemporaryFolder()) {
+  const clock = { now: NOW };
+  const now = (): number => clock.now;
+  const registry = await openTestRegistry(folder);
+  const settings = { registry, now, monotonicNow: now, allowedDomains: ["example.com"], gcIntervalMs: 0 };
+  const discovery = await createDiscovery({ ...settings, ...options });
+  onTestFinished(() => discovery.close());
+  return {
+    discovery,
+    usage: registry.usage,
+    clock,
+    folder,
+    create: (from: string, more: Partial<CreateRequest> = DECLARED) =>
+      discovery.create({ size: 3, baseUrl: BASE_URL, caller: { from }, ...more }),
+    isLive: async ({ token }: TokenCluster) => (await discovery.find(token)).type === "live",
+  };
+}
+
+const getFirstMember = ({ members }: TokenCluster) => must(members[0], () => "the token has no member");
+
+test("a token with declared members outlives the others, even after those members were deleted", async () => {
+  const { discovery, clock, create, isLive } = await open();
+  const ordinary = await create("192.0.2.1", {});
+  const declared = await create("192.0.2.1");
+  const emptied = await create("192.0.2.1");
+  await discovery.deleteMember(emptied.token, getFirstMember(emptied).id);
+  clock.now += 400 * DAY_MS;
+  await discovery.collectExpired();
+  expect(await Promise.all([ordinary, declared, emptied].map(isLive))).toEqual([false, true, true]);
+});
+
+test("eviction and a purge keep the permanent tokens of the heaviest network", async () => {
+  const { discovery, clock, create, isLive } = await open({ storageBytesMax: 2 * MIB });
+  const heavy = "198.51.0.1";
+  const waiting = await create(heavy);
+  const booted = await create(heavy, { ...DECLARED, size: 1 });
+  await discovery.register(request(1, { token: booted.token, id: getFirstMember(booted).id }));
+  const others: TokenCluster[] = [];
+  for (let network = 0; network < 24; network++) {
+    const attempts = Array.from({ length: 40 }, () => create(`198.51.${network}.1`, {}).catch(() => []));
+    others.push(...(await Promise.all(attempts)).flat());
+  }
+  clock.now += 2 * DAY_MS;
+  await discovery.evictor.evict();
+  expect(await Promise.all(others.filter((it) => it.createdFrom === heavy).map(isLive))).toContain(false);
+  const everything = { networks: ["198.51.0.0/24"], includesProtected: false };
+  await discovery.evictor.purge(everything, undefined, { from: "127.0.0.1", keyName: "ops" });
+  expect(await Promise.all([waiting, booted].map(isLive))).toEqual([true, true]);
+});
+
+test("a network gets no more permanent tokens than its limit, also if it asks for them all at once", async () => {
+  const { discovery, create } = await open({ permanentTokensMax: 3 });
+  const first = await create("192.0.2.1", { domain: "blue.example.com" });
+  const outcomes = await Promise.all([2, 3, 4, 5, 6].map((host) => getOutcome(create(`192.0.2.${host}`))));
+  expect(outcomes).toEqual(["ok", "ok", "permanent_limit", "permanent_limit", "permanent_limit"]);
+  expect((await awaitRejection(create("192.0.2.9", { domain: "green.example.com" }))).message).toMatch(
+    /the network 192\.0\.2\.0\/24 already holds 3 of the 3 .*; delete one .* a key/,
+  );
+
+  // Other kinds of tokens and other networks are not affected, and both ways out of the advice work.
+  await create("192.0.2.9", {});
+  await create("192.0.3.1");
+  await create("", { ...DECLARED, caller: { from: "192.0.2.9", keyName: "team" } });
+  await discovery.deleteToken(first.token);
+  await create("192.0.2.9");
+  expect(await getOutcome(create("192.0.2.9"))).toBe("permanent_limit");
+});
+
+test("the limit still holds after a restart, and does not apply on a trusted network", async () => {
+  const before = await open({ permanentTokensMax: 1 });
+  await before.create("192.0.2.1");
+  await before.discovery.close();
+  const after = await open({ permanentTokensMax: 1 }, before.folder);
+  await after.discovery.stats();
+  expect(await getOutcome(after.create("192.0.2.1"))).toBe("permanent_limit");
+  await after.discovery.close();
+  const trusting = await open({ permanentTokensMax: 1, trustsClients: true }, before.folder);
+  expect(await getOutcome(trusting.create("192.0.2.1"))).toBe("ok");
+});
+
+test("permanent tokens from many networks leave room for other tokens, and their founders still register", async () => {
+  const { discovery, usage, create } = await open({ storageBytesMax: MIB });
+  const first = await create("192.0.2.1");
+  let network = 0;
+  while ((await getOutcome(create(`198.51.${network++}.1`))) === "ok");
+  expect((await awaitRejection(create("203.0.113.1"))).message).toContain("take up half of the registry");
+  expect(usage.heldTotal).toBeLessThan(MIB / 2);
+  await create("203.0.113.1", {});
+  await discovery.register(request(1, { token: first.token, id: getFirstMember(first).id }));
+});
+
+test("a declared member's registration has the time at which it registered, also after a restart", async () => {
+  const before = await open();
+  const created = await before.create("192.0.2.1");
+  before.clock.now += 2 * DAY_MS;
+  const registration = request(1, { token: created.token, id: getFirstMember(created).id });
+  await before.discovery.register(registration);
+  before.clock.now += HOUR_MS;
+  await before.discovery.register(registration);
+  await before.discovery.close();
+  expect(await (await open({}, before.folder)).discovery.find(created.token)).toMatchObject({
+    cluster: { members: [{ registeredAt: NOW + 2 * DAY_MS }] },
+  });
+});
