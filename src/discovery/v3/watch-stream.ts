@@ -241,6 +241,7 @@ export class TokenWatchStream {
   }
 }
 
+/** Copies the few values that it needs from its request, because a decoded request can take over 500 KB. */
 class OpenWatch {
   readonly id: number;
   readonly token: Token;
@@ -249,7 +250,9 @@ class OpenWatch {
   index: number;
   readonly #stream: TokenWatchStream;
   readonly #range: TokenRange;
-  readonly #request: WatchCreateRequest;
+  readonly #wantsPuts: boolean;
+  readonly #wantsDeletes: boolean;
+  readonly #wantsPrevKv: boolean;
   /** The first revision that has not been sent. */
   #next: number;
   /** A cluster that was deleted while events were held back. */
@@ -267,7 +270,9 @@ class OpenWatch {
     this.index = revision;
     this.#range = range;
     this.token = range.token;
-    this.#request = request;
+    this.#wantsPuts = !request.filters.includes(FilterType.noput);
+    this.#wantsDeletes = !request.filters.includes(FilterType.nodelete);
+    this.#wantsPrevKv = request.prevKv;
     this.wantsProgress = request.progressNotify;
     this.#next = request.startRevision > 0 ? request.startRevision : revision + 1;
   }
@@ -287,7 +292,7 @@ class OpenWatch {
   sendPuts(cluster: TokenCluster): void {
     if (!this.#stream.checkRoom()) return;
     const pairs = listPairs(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
-    const wanted = this.#request.filters.includes(FilterType.noput) ? [] : pairs;
+    const wanted = this.#wantsPuts ? pairs : [];
     if (wanted.length > 0 && !this.#stream.takeTurn()) return;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
       const part = wanted.slice(from, from + EVENTS_MAX);
@@ -303,12 +308,11 @@ class OpenWatch {
       return;
     }
     const modRevision = this.#stream.getRevision(this.id);
-    const { filters, prevKv } = this.#request;
-    if (modRevision < this.#next || filters.includes(FilterType.nodelete)) return;
+    if (modRevision < this.#next || !this.#wantsDeletes) return;
     this.#next = modRevision + 1;
     const events = listPairs(before, this.#range).map((pair): Event => {
       const kv = newKeyValue({ key: encodeLatin1(pair.key), modRevision });
-      return { type: EventType.delete, kv, prevKv: prevKv ? toV3KeyValue(pair) : undefined };
+      return { type: EventType.delete, kv, prevKv: this.#wantsPrevKv ? toV3KeyValue(pair) : undefined };
     });
     if (events.length > 0) this.#stream.send({ watchId: this.id, events });
   }
