@@ -312,6 +312,8 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     dnsNameServerAddresses: values.dnsNameServerAddress,
     dnsSecondaries: values.dnsSecondary,
     dnsAllowTransfer: values.dnsAllowTransfer,
+    /** Whether other name servers may copy the zones. */
+    hasDnsSecondaries: values.dnsSecondary.length > 0 || values.dnsAllowTransfer.length > 0,
     /** The names of the obsolete flags that are set. */
     ignoredFlags: Object.keys(IGNORED_FLAGS).filter((name) => given.has(name)),
     logLevel: values.logLevel,

@@ -3,7 +3,7 @@
  *
  * Every entry belongs to a scope: a cluster's label, or a zone of domains. A change increments the scope's generation,
  * which invalidates all its entries at once. An entry carries the generation from before the registry was read, so a
- * slow lookup cannot cache stale data.
+ * slow lookup cannot cache stale data. A token expires without any change, so an entry also carries its token's expiry.
  *
  * The table is set-associative, like a CPU cache: the question's hash selects a set of eight slots. lru-cache would
  * need a string key for every query, and its hits measured 10 to 35 % slower.
@@ -33,6 +33,16 @@ interface CacheEntry {
   readonly questionEnd: number;
   readonly scope: number;
   readonly generation: number;
+  readonly expiresAt: number;
+}
+
+/**
+ * Whether cached data has outlived its token. The service's own clock (token-clock.ts) is never ahead of the system
+ * clock, so this is true at the latest when HTTP rejects the token. If it is true earlier, the registry is asked again.
+ * @param expiresAt Milliseconds since 1970, or Infinity.
+ */
+export function isOutdated(expiresAt: number): boolean {
+  return expiresAt !== Number.POSITIVE_INFINITY && Date.now() >= expiresAt;
 }
 
 /** State shared by the caches of all threads, so that an invalidation reaches all of them at once. */
@@ -108,13 +118,20 @@ export class AnswerCache {
     return Atomics.load(this.#generations, scope);
   }
 
-  put(answer: DnsAnswer, questionEnd: number, scope: number, generation: number, isNameError: boolean): void {
+  put(
+    answer: DnsAnswer,
+    questionEnd: number,
+    scope: number,
+    generation: number,
+    isNameError: boolean,
+    expiresAt = Number.POSITIVE_INFINITY,
+  ): void {
     if (this.#slots.length === 0)
       this.#slots = Array<CacheEntry | undefined>(this.#hashes.length).fill(undefined);
     const hash = this.#hash(answer.wire, questionEnd);
     const slot = isNameError ? this.#getFirstSlot(hash) : this.#chooseSlot(hash, questionEnd, answer);
     this.#evict(slot);
-    this.#slots[slot] = { answer, questionEnd, scope, generation };
+    this.#slots[slot] = { answer, questionEnd, scope, generation, expiresAt };
     this.#hashes[slot] = hash;
     this.#bytes += answer.wire.length;
     while (this.#bytes > this.#bytesMax) {
@@ -138,7 +155,7 @@ export class AnswerCache {
   }
 
   #isCurrent(entry: CacheEntry): boolean {
-    return this.getGeneration(entry.scope) === entry.generation;
+    return this.getGeneration(entry.scope) === entry.generation && !isOutdated(entry.expiresAt);
   }
 
   #getFirstSlot(hash: number): number {

@@ -9,6 +9,13 @@ export interface ZonePart {
   readonly records: readonly RRset[];
   /** Names that exist even without records, in lower case. */
   readonly names: readonly string[];
+  /** When the token with these records expires, in milliseconds since 1970. */
+  readonly expiresAt?: number | undefined;
+}
+
+/** Returns when the first of the parts expires, or Infinity. */
+export function findFirstExpiry(parts: readonly ZonePart[]): number {
+  return Math.min(...parts.map(({ expiresAt }) => expiresAt ?? Number.POSITIVE_INFINITY));
 }
 
 export type LookupOutcome =

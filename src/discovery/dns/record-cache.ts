@@ -4,7 +4,8 @@
  * and build its records again.
  */
 import { LRUCache } from "lru-cache";
-import type { ZonePart } from "./lookup.ts";
+import { isOutdated } from "./answer-cache.ts";
+import { findFirstExpiry, type ZonePart } from "./lookup.ts";
 
 /** The limit on the cache's estimated size in each thread. Beyond it, the least recently used cluster is dropped. */
 const BYTES_MAX = 16 * 1024 * 1024;
@@ -14,6 +15,8 @@ const RECORD_BYTES = 400;
 interface CacheEntry {
   readonly generation: number;
   readonly parts: Promise<readonly ZonePart[]>;
+  /** Infinity until the parts are loaded. */
+  expiresAt: number;
 }
 
 export class RecordCache {
@@ -29,12 +32,13 @@ export class RecordCache {
     load: () => Promise<readonly ZonePart[]>,
   ): Promise<readonly ZonePart[]> {
     const cached = this.#entries.get(key);
-    if (cached?.generation === generation) return cached.parts;
-    const entry = { generation, parts: load() };
+    if (cached?.generation === generation && !isOutdated(cached.expiresAt)) return cached.parts;
+    const entry = { generation, parts: load(), expiresAt: Number.POSITIVE_INFINITY };
     this.#entries.set(key, entry, { size: RECORD_BYTES });
     let records = 0;
     try {
       const parts = await entry.parts;
+      entry.expiresAt = findFirstExpiry(parts);
       for (const part of parts) for (const set of part.records) records += 1 + set.data.length;
       return parts;
     } finally {

@@ -12,7 +12,7 @@ import { isHashedLabel, isWithin, normalizeDnsName } from "../rules/domain-name.
 import type { Discovery } from "../service/service.ts";
 import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
 import { buildClusterRecords, listClusterNames, type Site } from "./cluster-records.ts";
-import { type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
+import { findFirstExpiry, type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
 import { LookupQueues } from "./lookup-queues.ts";
 import { MessageWriter, type Section } from "./message.ts";
 import { getChildLabel, getParentDomain } from "./name.ts";
@@ -65,6 +65,12 @@ export interface ResponderStats {
 
 interface ClusterPart extends ZonePart {
   readonly origin: string;
+}
+
+interface LookupResult {
+  readonly outcome: LookupOutcome;
+  /** When the first token that the outcome depends on expires. */
+  readonly expiresAt?: number;
 }
 
 /**
@@ -219,12 +225,20 @@ export class Responder {
     const label = name === zone.name ? undefined : getChildLabel(name, zone.name);
     const scope = this.#getScope(zone, label);
     const generation = this.#answers.getGeneration(scope);
-    const cacheAndReply = (outcome: LookupOutcome): DnsReply => {
+    const cacheAndReply = ({ outcome, expiresAt }: LookupResult): DnsReply => {
       const answer = encodeOutcome(query, message, zone, outcome);
-      this.#answers.put(answer, query.questionEnd, scope, generation, outcome.type === "nameError");
+      this.#answers.put(
+        answer,
+        query.questionEnd,
+        scope,
+        generation,
+        outcome.type === "nameError",
+        expiresAt,
+      );
       return buildReply(answer, query, message, bytesMax, toSoaSerial(this.#source.index));
     };
-    if (scope === UNCHANGING) return cacheAndReply(lookup(buildFixedPart(zone), name, query.type));
+    if (scope === UNCHANGING)
+      return cacheAndReply({ outcome: lookup(buildFixedPart(zone), name, query.type) });
     const network = identifyNetwork(from ?? "");
     // Only UDP queries are queued here. TCP clients already take turns through their lanes.
     const isQueued = transport === "udp" && from !== undefined;
@@ -232,7 +246,7 @@ export class Responder {
     if (isQueued && this.#queues.isFull(network))
       return this.#truncations.take() ? buildEmptyReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
     if (!this.#pending.take(network)) return buildEmptyReply(query, message, RCODE.SERVFAIL);
-    const lookUp = (): Promise<LookupOutcome> =>
+    const lookUp = (): Promise<LookupResult> =>
       this.#lookUpInRegistry(zone, name, label, query.type, generation);
     return (isQueued ? this.#queues.run(network, lookUp) : lookUp())
       .then(cacheAndReply)
@@ -245,7 +259,7 @@ export class Responder {
     label: string | undefined,
     type: number,
     generation: number,
-  ): Promise<LookupOutcome> {
+  ): Promise<LookupResult> {
     const domains = zone.holdsDomains ? listCandidateDomains(zone, name) : [];
     const loadParts = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly ZonePart[]> =>
       this.#records.get(`${zone.name} ${method} ${key}`, generation, async () => {
@@ -258,13 +272,14 @@ export class Responder {
     ]);
     // The owner of a domain takes precedence over a custom token with the same name.
     const isOwned = owned[domains.indexOf(`${label}.${zone.name}`)]?.length;
-    const found = isOwned ? owned : [labelled, ...owned];
-    const outcome = lookup(joinParts([buildFixedPart(zone), ...found.flat()]), name, type);
+    const found = (isOwned ? owned : [labelled, ...owned]).flat();
+    const expiresAt = findFirstExpiry(found);
+    const outcome = lookup(joinParts([buildFixedPart(zone), ...found]), name, type);
     // A name also exists if a cluster owns a domain below it.
     if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.hasDomainBelow(name))) {
-      return { type: "noData" };
+      return { outcome: { type: "noData" }, expiresAt };
     }
-    return outcome;
+    return { outcome, expiresAt };
   }
 
   /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
@@ -280,6 +295,7 @@ export class Responder {
         isAllowed,
       ),
       names: listClusterNames(origin, cluster.srvName),
+      expiresAt: cluster.expiresAt,
     });
     const parts: ClusterPart[] = [];
     const origin = zone.holdsTokens ? getOrigin(cluster, zone) : undefined;

@@ -208,6 +208,10 @@ export class LocalRegistry implements Registry {
     return { states: [...rows.keys()], next: until?.toString(), forget };
   }
 
+  async hasExpired(now: number): Promise<boolean> {
+    return (await this.#store.listExpired(now, 1)).length > 0;
+  }
+
   runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
     return work(this.#store);
   }

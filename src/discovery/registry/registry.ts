@@ -108,6 +108,8 @@ export interface Registry {
    * @throws RefusedError bad_cursor.
    */
   scan(cursor: string | undefined): Promise<StatePage>;
+  /** Returns whether `listExpired` would find a cluster. Unlike `runHousekeeping`, it never writes to the store. */
+  hasExpired(now: number): Promise<boolean>;
   /** Runs `work`, unless another front end is doing so. */
   runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void>;
   /** Returns the time last given to `saveTime`, or undefined for a new registry. */

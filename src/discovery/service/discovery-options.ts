@@ -23,6 +23,8 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly allowedDomains?: readonly string[];
   /** How often to delete expired tokens. 0 disables it, and eviction too. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
+  /** Whether other name servers copy the zones. Expired tokens are then deleted without waiting for `gcIntervalMs`. */
+  readonly hasDnsSecondaries?: boolean;
   /** How many expired tokens are deleted in one batch. Default: 50. */
   readonly gcBatchSize?: number;
   readonly logger?: Logger;

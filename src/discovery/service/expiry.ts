@@ -1,8 +1,9 @@
 /**
  * Deletes expired tokens in small batches, so that requests are not delayed. Collection may run late, because reads
- * check the expiry time themselves.
+ * check the expiry time themselves. Only DNS secondaries depend on it: they keep a token until its deletion raises the
+ * zone's serial.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -12,6 +13,10 @@ import type { TokenCluster } from "../rules/cluster.ts";
 
 /** The number of clusters or tombstones per batch. Deleting one takes well under a millisecond. */
 const BATCH_SIZE = 50;
+/** How often `collectPromptly` looks for expired tokens. */
+const CHECK_INTERVAL_MS = 1000;
+/** Its pause after a collection that left tokens behind, so that a full disk does not cause a warning every second. */
+const RETRY_INTERVAL_MS = 30_000;
 
 export interface CollectorOptions {
   readonly registry: Pick<Registry, "runHousekeeping">;
@@ -47,6 +52,21 @@ export class ExpiryCollector {
       this.#running = undefined;
     });
     return this.#running;
+  }
+
+  /** Also starts a collection whenever a token has expired, until `stop` is called. Never rejects. */
+  async collectPromptly(registry: Pick<Registry, "hasExpired">): Promise<void> {
+    const { signal } = this.#stopping;
+    // The regular collections log why the store cannot be read.
+    const hasExpired = (now: number): Promise<boolean> => registry.hasExpired(now).catch(() => false);
+    let pauseMs = CHECK_INTERVAL_MS;
+    while (await sleep(pauseMs, true, { signal, ref: false }).catch(() => false)) {
+      const now = this.#options.now();
+      pauseMs = CHECK_INTERVAL_MS;
+      if (!(await hasExpired(now)) || signal.aborted) continue;
+      await this.collect();
+      if (!signal.aborted && (await hasExpired(now))) pauseMs = RETRY_INTERVAL_MS;
+    }
   }
 
   /** Stops after the current batch. */

@@ -113,6 +113,7 @@ export class Discovery extends LiveTokens {
       logger,
       deleteExpired: (cluster) => this.#deleteExpired(cluster),
     });
+    if (options.hasDnsSecondaries === true) void this.#collector.collectPromptly(registry);
     this.evictor = new Evictor({
       registry,
       storage: this.#storage,

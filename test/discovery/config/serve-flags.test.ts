@@ -38,6 +38,7 @@ test("without flags, every option has its default", () => {
     dnsNameServers: [],
     dnsNameServerAddresses: [],
     dnsSecondaries: [],
+    hasDnsSecondaries: false,
     dnsAllowTransfer: [],
     ignoredFlags: [],
     logLevel: "info",

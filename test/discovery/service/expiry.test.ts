@@ -184,3 +184,17 @@ describe("the expiry collector", () => {
     expect(runs).toBe(1);
   });
 });
+
+test("the registry tells whether a token has expired, until that token is collected", async () => {
+  const registry = await openTestRegistry(createTemporaryFolder());
+  let time = NOW;
+  const now = (): number => time;
+  const settings = { now, monotonicNow: now, tokenTtlMs: HOUR_MS, gcIntervalMs: 0 };
+  const discovery = await createDiscovery({ registry, ...settings });
+  onTestFinished(() => discovery.close());
+  await discovery.create({ size: 3, baseUrl: BASE_URL });
+  time += HOUR_MS;
+  expect([await registry.hasExpired(time - 1), await registry.hasExpired(time)]).toEqual([false, true]);
+  await discovery.collectExpired();
+  expect(await registry.hasExpired(time)).toBe(false);
+});

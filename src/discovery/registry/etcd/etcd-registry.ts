@@ -413,6 +413,13 @@ export class EtcdRegistry implements Registry {
 
   // ---- upkeep
 
+  async hasExpired(now: number): Promise<boolean> {
+    const { layout } = this.#link;
+    const end = layout.dueKey("expire", Math.floor(this.#clocks.getSlowestTime(now)) + 1);
+    const { pairs } = await this.#link.range({ key: layout.dueKey("expire", 0), end, limit: 1 });
+    return pairs.length > 0;
+  }
+
   async runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
     const lock = await this.#link.tryLock();
     if (lock === undefined) return;
