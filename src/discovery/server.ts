@@ -16,6 +16,7 @@ import { PublicUrls } from "./access/public-url.ts";
 import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
+import { warnAboutNameServers } from "./config/served-zones.ts";
 import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
 import { createDnsMetrics } from "./dns/metrics.ts";
 import { DnsServer } from "./dns/server.ts";
@@ -108,6 +109,7 @@ export async function startServing(
     });
     for (const name of options.ignoredFlags)
       logger.warn(`--${name} has no effect any more; remove it, and bound the registry with --storage-limit`);
+    warnAboutNameServers(options, logger);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
     if (certificate !== undefined) closers.push(() => certificate.close());
     certificate?.start();
@@ -142,6 +144,8 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     nameServers: options.dnsNameServers,
     nameServerAddresses: options.dnsNameServerAddresses,
     caaRecords: listCaaRecords(options),
+    contact: options.contact,
+    hasSecondaries: options.hasDnsSecondaries,
     discovery,
     budget,
     logger: logger.named("discovery/dns"),

@@ -60,7 +60,11 @@ export const SERVE_FLAGS = {
       parse: (given: string) => given && parseDomain(given),
     },
     contact: {
-      ...text("the operator's email address, for the home page, security.txt and the CA", "", "ADDRESS"),
+      ...text(
+        "the operator's email address, for the home page, security.txt, the DNS zones and the CA",
+        "",
+        "ADDRESS",
+      ),
       parse: parseEmail,
     },
     "acme-directory": {

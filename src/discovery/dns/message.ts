@@ -1,11 +1,12 @@
 /**
- * Assembles DNS messages (RFC 1035 §4). dns2 encodes each record except SRV, and this file compresses the owner names.
+ * Assembles DNS messages (RFC 1035 §4). dns2 encodes each record except SOA and SRV, and this file compresses the
+ * owner names.
  *
  * dns2 cannot encode whole messages for us, because it has no size limit and its time grows with the square of the size.
  */
 import { Packet } from "dns2";
 import { assert } from "#lib/assert.ts";
-import type { RRset, Srv } from "../rules/dns-records.ts";
+import type { RRset, Soa, Srv } from "../rules/dns-records.ts";
 import { CLASS, DNS_HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
 import { readQuestionLabels, readUint16, UNUSABLE_LABEL } from "./query.ts";
 import { toDns2Resources } from "./resources.ts";
@@ -28,8 +29,6 @@ const FIRST_BYTES = 1024;
 const POINTER = 0xc000;
 /** A pointer has 14 bits (RFC 1035 §4.1.4). */
 const POINTER_REACH = 0x4000;
-/** An SOA record ends with five 32-bit numbers, of which the serial is the first. */
-const SOA_NUMBERS_BYTES = 20;
 
 /** Thrown and caught inside `add` when a record set does not fit. */
 class Overflow extends Error {}
@@ -128,12 +127,31 @@ export class MessageWriter {
       for (const srv of set.data) this.#writeSrv(set, srv);
       return;
     }
+    if (set.type === "SOA") {
+      for (const soa of set.data) this.#writeSoa(set, soa);
+      return;
+    }
     // Let dns2 encode the record with the root as its owner, and replace that one byte with the compressed name.
     for (const resource of toDns2Resources(set, "")) {
       this.#writeName(set.name);
       for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#writeUint8(byte);
     }
-    if (set.type === "SOA") this.#serialAt = this.#at - SOA_NUMBERS_BYTES;
+  }
+
+  /** Encodes an SOA record without dns2, which cannot write the dot of a mailbox such as `first.last@example.com`. */
+  #writeSoa({ name, ttl }: RRset, { mname, rname, serial, refresh, retry, expire, minimum }: Soa): void {
+    this.#writeName(name);
+    for (const word of [TYPE.SOA, CLASS.IN, ttl >>> 16, ttl, 0]) this.#writeUint16(word);
+    const dataAt = this.#at;
+    this.#writeName(mname);
+    for (const label of rname.split(/(?<!\\)\./)) this.#writeLabel(label.replaceAll("\\.", "."));
+    this.#writeUint8(0);
+    this.#serialAt = this.#at;
+    for (const value of [serial, refresh, retry, expire, minimum]) {
+      this.#writeUint16(value >>> 16);
+      this.#writeUint16(value);
+    }
+    this.#setUint16(dataAt - 2, this.#at - dataAt);
   }
 
   /**

@@ -2,7 +2,7 @@
  * Notifies secondaries of zone changes (RFC 1996), so that they need not wait for their refresh interval. Changes in
  * quick succession share one NOTIFY. An unanswered NOTIFY is retried with exponential backoff.
  *
- * dns2 writes and reads the messages. We use our own socket, because dns2's client can set neither the opcode nor the
+ * dns2 reads the responses. We use our own socket, because dns2's client can set neither the opcode nor the
  * source address.
  */
 
@@ -13,9 +13,10 @@ import { Packet } from "dns2";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
-import { OPCODE } from "./protocol.ts";
-import { type EncodableSet, toDns2Resources } from "./resources.ts";
+import { MessageWriter } from "./message.ts";
+import { FLAG, MESSAGE_BYTES_MAX, OPCODE, RCODE, TYPE } from "./protocol.ts";
 
 export interface NotifyTimes {
   /** The minimum time between NOTIFY messages for the same secondary and zone. */
@@ -154,9 +155,10 @@ export function chooseSourceAddress(target: string, sources: readonly string[]):
 }
 
 /** Encodes a NOTIFY. It includes the SOA record, which saves an up-to-date secondary a query (RFC 1996 §3.7). */
-export function encodeNotify(zone: string, soa: EncodableSet, id: number): Uint8Array {
-  const packet = new Packet(new Packet.Header({ id, aa: 1, opcode: OPCODE.NOTIFY }));
-  packet.questions.push(new Packet.Question(zone, Packet.TYPE.SOA, Packet.CLASS.IN));
-  packet.answers.push(...toDns2Resources(soa));
-  return packet.toBuffer();
+export function encodeNotify(zone: string, soa: RRset, id: number): Uint8Array {
+  const header = { id, flags: FLAG.AA, opcode: OPCODE.NOTIFY, rcode: RCODE.NOERROR };
+  const writer = new MessageWriter(header, MESSAGE_BYTES_MAX);
+  writer.writeQuestion(zone, TYPE.SOA);
+  writer.add("answer", soa);
+  return writer.finish();
 }

@@ -5,6 +5,7 @@ export const TYPE = {
   A: 1,
   NS: 2,
   SOA: 6,
+  MX: 15,
   TXT: 16,
   AAAA: 28,
   SRV: 33,

@@ -4,8 +4,8 @@ import ipaddr from "ipaddr.js";
 import { unreachable } from "#lib/assert.ts";
 import type { RRset } from "../rules/dns-records.ts";
 
-/** message.ts writes SRV records itself. */
-export type EncodableSet = Exclude<RRset, { type: "SRV" }>;
+/** message.ts writes SOA and SRV records itself. */
+export type EncodableSet = Exclude<RRset, { type: "SOA" | "SRV" }>;
 
 const TXT_STRING_BYTES_MAX = 255;
 
@@ -33,13 +33,8 @@ function toDns2Fields(set: EncodableSet): readonly Partial<Resource>[] {
       return set.data.map((strings) => ({
         data: (strings.length === 0 ? [""] : strings).flatMap(splitText),
       }));
-    case "SOA":
-      return set.data.map(({ mname, rname, expire, ...times }) => ({
-        primary: mname,
-        admin: rname,
-        expiration: expire,
-        ...times,
-      }));
+    case "MX":
+      return set.data.map((exchange) => ({ priority: 0, exchange }));
     default:
       return unreachable(set);
   }

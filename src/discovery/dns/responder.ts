@@ -22,15 +22,7 @@ import { RecordCache } from "./record-cache.ts";
 import { buildEmptyReply, buildReply, type DnsAnswer, type DnsReply, getReplyBytesMax } from "./reply.ts";
 import { isTransferable } from "./transferable.ts";
 import { TruncationBudget } from "./truncation-budget.ts";
-import {
-  buildNegativeSoa,
-  buildSoa,
-  buildZones,
-  findZone,
-  toSoaSerial,
-  type Zone,
-  type ZoneOptions,
-} from "./zone.ts";
+import { buildSoa, buildZones, findZone, toSoaSerial, type Zone, type ZoneOptions } from "./zone.ts";
 
 /** A zone transfer builds the records of this many clusters at a time. */
 const CLUSTERS_PER_TURN = 8;
@@ -371,7 +363,7 @@ function encodeOutcome(query: DnsQuery, message: Uint8Array, zone: Zone, outcome
       additional: outcome.additional,
     });
   const rcode = outcome.type === "nameError" ? RCODE.NXDOMAIN : RCODE.NOERROR;
-  return encode(query, message, rcode, { authority: [buildNegativeSoa(zone)] });
+  return encode(query, message, rcode, { authority: [buildSoa(zone, 0)] });
 }
 
 /** Encodes an answer, or SERVFAIL if the records exceed the largest possible message. */

@@ -119,6 +119,8 @@ export class DnsServer {
       nameServers,
       nameServerAddresses,
       caaRecords,
+      contact: options.contact,
+      hasSecondaries: options.hasSecondaries,
       scopes,
     };
     this.#responder = new Responder({ ...this.#settings, discovery: options.discovery });

@@ -1,8 +1,8 @@
-/** Our authoritative zones and their fixed records: SOA, NS, CAA and name server addresses. Pure. */
+/** Our authoritative zones and their fixed records: SOA, NS, MX, CAA and name server addresses. Pure. */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
-import type { RRset } from "../rules/dns-records.ts";
-import { DOMAIN_LENGTH_MAX, isWithin } from "../rules/domain-name.ts";
+import type { RRset, Soa } from "../rules/dns-records.ts";
+import { DOMAIN_LENGTH_MAX, isHostLabel, isWithin } from "../rules/domain-name.ts";
 import { isBelow, isName } from "./name.ts";
 
 export interface Zone {
@@ -12,7 +12,9 @@ export interface Zone {
   readonly holdsTokens: boolean;
   /** Whether clusters may own this domain or its subdomains (`--dns-allow-domain`). */
   readonly holdsDomains: boolean;
-  /** The NS and CAA records, and the addresses of name servers inside the zone. `buildSoa` builds the SOA record. */
+  /** `buildSoa` adds the serial. */
+  readonly soa: Omit<Soa, "serial">;
+  /** The NS, MX and CAA records, and the addresses of name servers inside the zone. */
   readonly records: readonly RRset[];
   /** NS and glue records for our own child zones (RFC 1034 §4.2.1). */
   readonly delegations: readonly RRset[];
@@ -31,22 +33,31 @@ export interface ZoneOptions {
   readonly nameServerAddresses: readonly string[];
   /** CAA records, each at the name of a zone. */
   readonly caaRecords?: readonly RRset[];
+  /** The operator's email address, for the SOA record. Default: `hostmaster@ZONE`. */
+  readonly contact?: string | undefined;
+  /** Whether other name servers may copy the zones. */
+  readonly hasSecondaries?: boolean | undefined;
 }
 
-/** The TTL of NS and SOA records and of complete clusters, which rarely change. */
+/** The TTL of NS records and of complete clusters, which rarely change. */
 export const STABLE_TTL_SECONDS = 300;
 /** The TTL of an incomplete cluster's records, which change with each registration. */
 export const FORMING_TTL_SECONDS = 2;
-/** The TTL of NXDOMAIN and NODATA. It is short, so that a member that queried too early soon finds its cluster. */
+/**
+ * The TTL of NXDOMAIN and NODATA. It is short, so that a member that queried too early soon finds its cluster.
+ * Resolvers and secondaries take the lower of the SOA record's own TTL and its `minimum` (RFC 2308 §3, §5). We set the
+ * TTL, because zone checkers object to a low `minimum`.
+ */
 export const NEGATIVE_TTL_SECONDS = 2;
-/** SOA timers for secondaries (RFC 1035 §3.3.13). The refresh interval covers a missed NOTIFY. */
-const REFRESH_SECONDS = 60;
-const RETRY_SECONDS = 10;
-const EXPIRE_SECONDS = 604_800;
+/** SOA timers in seconds (RFC 1035 §3.3.13). The short refresh interval covers a missed NOTIFY. */
+const TIMERS_FOR_SECONDARIES = { refresh: 60, retry: 10, expire: 604_800 };
+/** Only secondaries use the timers, so a zone without any has the values that zone checkers expect. */
+const USUAL_TIMERS = { refresh: 14_400, retry: 3600, expire: 604_800 };
 
 /** A zone's name must leave room for the longest service prefix and the longest generated label. */
 const SERVICE_CHARS = "_etcd-server-ssl._tcp.".length;
 const TOKEN_CHARS = 40;
+const LABEL_CHARS_MAX = 63;
 
 /** Builds the zones, longest name first. @throws UsageError naming the invalid flag. */
 export function buildZones(options: ZoneOptions): readonly Zone[] {
@@ -72,11 +83,21 @@ export function buildZones(options: ZoneOptions): readonly Zone[] {
   return names.map((name) => {
     const below = names.filter((other) => isBelow(other, name));
     const caa = options.caaRecords?.filter((set) => set.name === name) ?? [];
-    const records = [...(apex.get(name) ?? []), ...caa];
+    // A zone only has an address if a name server has the zone's name. Otherwise, it cannot receive mail.
+    const mx: RRset[] = servers.includes(name)
+      ? []
+      : [{ name, type: "MX", ttl: STABLE_TTL_SECONDS, data: [""] }];
+    const records = [...(apex.get(name) ?? []), ...mx, ...caa];
     return {
       name,
       holdsTokens: tokens.has(name),
       holdsDomains: domains.has(name),
+      soa: {
+        mname: servers[0] ?? `ns.${name}`,
+        rname: toMailboxName(options.contact) ?? `hostmaster.${name}`,
+        ...(options.hasSecondaries === true ? TIMERS_FOR_SECONDARIES : USUAL_TIMERS),
+        minimum: STABLE_TTL_SECONDS,
+      },
       records,
       delegations: below
         .filter((child) => !below.some((between) => isBelow(child, between)))
@@ -99,29 +120,22 @@ export function buildSoa(zone: Zone, index: number): Extract<RRset, { type: "SOA
   return {
     name: zone.name,
     type: "SOA",
-    ttl: STABLE_TTL_SECONDS,
-    data: [
-      {
-        mname: zone.records.find((set) => set.type === "NS")?.data[0] ?? `ns.${zone.name}`,
-        rname: `hostmaster.${zone.name}`,
-        serial: toSoaSerial(index),
-        refresh: REFRESH_SECONDS,
-        retry: RETRY_SECONDS,
-        expire: EXPIRE_SECONDS,
-        minimum: NEGATIVE_TTL_SECONDS,
-      },
-    ],
+    ttl: NEGATIVE_TTL_SECONDS,
+    data: [{ ...zone.soa, serial: toSoaSerial(index) }],
   };
-}
-
-/** Returns the SOA record for negative answers, whose TTL limits how long they are cached (RFC 2308 §3). */
-export function buildNegativeSoa(zone: Zone): RRset {
-  return { ...buildSoa(zone, 0), ttl: NEGATIVE_TTL_SECONDS };
 }
 
 /** Serials have 32 bits and may wrap around (RFC 1982). */
 export function toSoaSerial(index: number): number {
   return index % 0x1_0000_0000;
+}
+
+/** Converts an email address to a name (RFC 1035 §8). Returns undefined if it has no name that secondaries accept. */
+function toMailboxName(address = ""): string | undefined {
+  const [local = "", domain = ""] = address.split("@");
+  const fits = local.length <= LABEL_CHARS_MAX && address.length <= DOMAIN_LENGTH_MAX;
+  if (!fits || !domain.split(".").every(isHostLabel)) return undefined;
+  return `${local.replaceAll(".", "\\.")}.${domain}`;
 }
 
 function buildApexRecords(name: string, servers: readonly string[], addresses: readonly string[]): RRset[] {

@@ -1,16 +1,17 @@
 /** Resource record types. Names follow dns/name.ts and keep the case in which they are published. Pure. */
 
-export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT" | "CAA";
+export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT" | "MX" | "CAA";
 
 /** RFC 1035 §3.3.13. Times are seconds. */
 export interface Soa {
   readonly mname: string;
+  /** A mailbox as a name. A dot inside its first label is escaped with a backslash. */
   readonly rname: string;
   readonly serial: number;
   readonly refresh: number;
   readonly retry: number;
   readonly expire: number;
-  /** The TTL of negative answers (RFC 2308 §4). */
+  /** Limits the TTL of negative answers (RFC 2308 §4). */
   readonly minimum: number;
 }
 
@@ -40,6 +41,8 @@ export type RRset =
   /** RFC 5952 text. */
   | Set<"AAAA", string>
   | Set<"SRV", Srv>
+  /** Mail servers, all with preference 0. The root, `""`, means that the name accepts no mail (RFC 7505). */
+  | Set<"MX", string>
   /** The values of `issue` properties: the domain of a CA, or `;` for none (RFC 8659 §4.2). */
   | Set<"CAA", string>
   /** Each record is a list of strings; a string of more than 255 bytes is sent as several. */

@@ -20,6 +20,13 @@ export interface ServedZone {
   readonly name_servers: readonly { readonly name: string; readonly addresses: readonly string[] }[];
 }
 
+/** Lists the name servers inside a zone that have no address there. A zone with such a server is invalid. */
+export function listAddresslessServers(zone: ServedZone): readonly string[] {
+  return zone.name_servers
+    .filter(({ name, addresses }) => addresses.length === 0 && `.${name}`.endsWith(`.${zone.name}`))
+    .map(({ name }) => name);
+}
+
 /** Returns the records that the parent zone needs, in zone-file syntax. */
 export function formatDelegationRecords(zone: ServedZone): readonly string[] {
   return zone.name_servers.flatMap(({ name, addresses }) => [

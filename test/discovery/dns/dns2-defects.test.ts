@@ -28,10 +28,15 @@ async function listenUdp(socket: Socket, host = HOST): Promise<number> {
   return socket.address().port;
 }
 
-describe("message.ts assembles messages and writes SRV records itself, because dns2", () => {
+describe("message.ts assembles messages and writes SOA and SRV records itself, because dns2", () => {
   test("compresses the target of an SRV record", () => {
     const message = encode([record("SRV", { priority: 0, weight: 0, port: 1, target: "m.example.com" })]);
     expect(message.subarray(-4).toString("hex")).toBe("016dc00c");
+  });
+
+  test("ends a label at an escaped dot", () => {
+    const message = encode([record("SOA", { primary: "example.com", admin: "first\\.last.example.com" })]);
+    expect(message.includes("first.last")).toBe(false);
   });
 
   test("encodes a message beyond the limit of 65,535 bytes", () => {

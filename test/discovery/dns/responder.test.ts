@@ -338,13 +338,14 @@ describe("the records of a zone transfer", () => {
     expect(await listZoneLines(responder, "example.com")).toEqual([
       "example.com. 300 IN NS ns.example.com.",
       "ns.example.com. 300 IN A 192.0.2.53",
+      "example.com. 300 IN MX 0 .",
       "d.example.com. 300 IN NS ns.d.example.com.",
       "ns.d.example.com. 300 IN A 192.0.2.53",
     ]);
     discovery.create(TOKEN, { size: 1, domain: "y.d.example.com" });
-    expect(await listZoneLines(responder, "example.com")).toHaveLength(4);
+    expect(await listZoneLines(responder, "example.com")).toHaveLength(5);
     expect(formatReply(await ask(responder, { name: "x.d.example.com", type: "SOA" }))).toContain(
-      "x.d.example.com. 300 IN SOA",
+      "x.d.example.com. 2 IN SOA",
     );
   });
 });

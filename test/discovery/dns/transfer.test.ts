@@ -72,6 +72,7 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
   expect(decodeRecords(messages).map(show)).toEqual([
     "example.com SOA 4",
     'example.com NS "ns.example.com"',
+    'example.com MX {"preference":0,"exchange":"."}',
     "example.com TXT size=2,registered=2,sealed=true",
     "_etcd-server._tcp.example.com SRV 2380 infra0.example.com",
     "_etcd-server._tcp.example.com SRV 2380 infra1.example.com",
@@ -87,7 +88,7 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
   ]);
   expect(transfers.completed).toBe(1);
   expect(log).toMatchObject([
-    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, serial: 4, records: 14 },
+    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, serial: 4, records: 15 },
   ]);
 });
 
@@ -274,7 +275,7 @@ test("a transfer requested with EDNS has an OPT record in every message", async 
   expect(messages.map((message) => decode(message).additionals)).toMatchObject([
     [{ type: "OPT", udpPayloadSize: 1232 }],
   ]);
-  expect(decodeRecords(messages)).toHaveLength(3);
+  expect(decodeRecords(messages)).toHaveLength(4);
 });
 
 describe("on IXFR,", () => {
@@ -309,7 +310,7 @@ describe("on IXFR,", () => {
   ])("a client with %s gets the whole zone", async (_name, query) => {
     const { registry, transfers } = primary();
     registry.createExample(TOKEN, 2, "example.com");
-    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(14);
+    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(15);
   });
 
   test("an SOA that is cut off before its serial is ignored, and the whole zone is sent", async () => {
@@ -318,7 +319,7 @@ describe("on IXFR,", () => {
     const soa = Buffer.of(0, 0, 6, 0, 1, 0, 0, 0, 0, 0, 3, 0, 0, 9);
     const query = Buffer.concat([encodeQuery("example.com", "IXFR"), soa]);
     query.writeUInt16BE(1, 8);
-    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(3);
+    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(4);
   });
 });
 

@@ -69,6 +69,8 @@ function formatRecord(record: Record): string {
       return `${name} ${record.ttl} IN ${record.type} ${record.data}`;
     case "NS":
       return `${name} ${record.ttl} IN NS ${record.data}.`;
+    case "MX":
+      return `${name} ${record.ttl} IN MX ${record.data.preference} ${record.data.exchange}`;
     case "SRV": {
       const { priority, weight, port, target } = record.data;
       return `${name} ${record.ttl} IN SRV ${priority} ${weight} ${port} ${target}.`;
@@ -126,6 +128,7 @@ export function formatReply(reply: Uint8Array | undefined): string {
 
 /** Formats one of quorate's record sets as lines of a zone file. */
 export function formatRecordSet(set: RRset): string[] {
+  if (set.type === "MX") return set.data.map((exchange) => `${set.name}. ${set.ttl} IN MX 0 ${exchange}.`);
   return set.data.map((data) =>
     formatRecord({ name: set.name, type: set.type, ttl: set.ttl, data } as Record),
   );

@@ -25,6 +25,7 @@ describe("a zone", () => {
       "discovery.internal. 300 IN NS ns.discovery.internal.",
       "ns.discovery.internal. 300 IN A 192.0.2.1",
       "ns.discovery.internal. 300 IN AAAA 2001:db8::1",
+      "discovery.internal. 300 IN MX 0 .",
     ]);
   });
 
@@ -38,9 +39,10 @@ describe("a zone", () => {
       "d.example. 300 IN NS ns1.d.example.",
       "d.example. 300 IN NS ns2.example.",
       "ns1.d.example. 300 IN A 192.0.2.1",
+      "d.example. 300 IN MX 0 .",
     ]);
     expect(zone && formatRecordSet(buildSoa(zone, 5))).toEqual([
-      "d.example. 300 IN SOA ns1.d.example. hostmaster.d.example. 5 60 10 604800 2",
+      "d.example. 2 IN SOA ns1.d.example. hostmaster.d.example. 5 14400 3600 604800 300",
     ]);
   });
 
@@ -98,4 +100,27 @@ describe("an invalid zone setting", () => {
     expect(() => zones(options)).toThrow(UsageError);
     expect(() => zones(options)).toThrow(flag);
   });
+});
+
+test.for([
+  ["ops@example.com", "ops.example.com"],
+  ["first.last+dns@example.com", "first\\.last+dns.example.com"],
+  [`${"a".repeat(64)}@example.com`, "hostmaster.d.example"],
+  ["ops@-example.com", "hostmaster.d.example"],
+] as const)("with the contact %s, the SOA's mailbox is %s", ([contact, rname]) => {
+  expect(zones({ zones: ["d.example"], contact })[0]?.soa).toMatchObject({ rname });
+});
+
+test("secondaries are told to refresh every minute, in case they miss a NOTIFY", () => {
+  const [zone] = zones({ zones: ["d.example"], hasSecondaries: true });
+  expect(zone?.soa).toMatchObject({ refresh: 60, retry: 10 });
+});
+
+test("a zone does not refuse mail for a name server that has the zone's name", () => {
+  const [zone] = zones({
+    zones: ["d.example"],
+    nameServers: ["d.example"],
+    nameServerAddresses: ["192.0.2.1"],
+  });
+  expect(zone?.records.map(({ type }) => type)).toEqual(["NS", "A"]);
 });

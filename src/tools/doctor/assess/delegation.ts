@@ -1,5 +1,5 @@
 /** Checks that resolvers can find a discovery service's zone. Pure. */
-import { formatDelegationRecords, type ServedZone } from "#wire/discovery/about.ts";
+import { formatDelegationRecords, listAddresslessServers, type ServedZone } from "#wire/discovery/about.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { formatNameServer, type ObservedZone } from "./zone.ts";
 
@@ -28,6 +28,7 @@ export function assessDelegation(facts: DelegationFacts, isPublic: boolean): Rep
     parent === undefined ? "no delegation found" : `delegated by ${parent}`,
     resolverFailure === undefined ? "resolves here" : "does not resolve here",
     ...(good.length > 0 ? [`served over UDP and TCP by ${good.map(formatNameServer).join(", ")}`] : []),
+    ...listAddresslessServers(zone).map((name) => `no address for ${name}`),
   ];
   const findings =
     isPublic || parent !== undefined ? [...assessPath(facts, parent), ...assessServers(facts)] : [];
@@ -68,8 +69,17 @@ function* assessPath(facts: DelegationFacts, parent: string | undefined): Genera
 }
 
 function* assessServers({ zone, servers }: DelegationFacts): Generator<Finding> {
+  // The parent zone's glue can make such a server answer, but resolvers prefer what the zone itself says.
+  const addressless = listAddresslessServers(zone);
+  for (const name of addressless)
+    yield error(
+      "name_server_nameless",
+      `the name server ${name} is inside ${zone.name} but has no address there, so resolvers and secondaries may reject the zone`,
+      "set --dns-name-server-address to the address at which they reach the service, or --dns-name-server to a name outside the zone",
+    );
   for (const server of servers) {
     const { name, address, udp, tcp } = server;
+    if (address === "" && addressless.includes(name)) continue;
     // This machine may lack IPv6, so do not report a silent IPv6 address if the same server answers at another address.
     const mayBeLocal =
       !udp && !tcp && address.includes(":") && servers.some((each) => each.name === name && each.udp);
@@ -80,7 +90,7 @@ function* assessServers({ zone, servers }: DelegationFacts): Generator<Finding> 
       ? report(
           "name_server_nameless",
           `the name server ${name} has no address`,
-          "add its A record, or set --dns-name-server-address if it is inside the zone",
+          "add its A record, or correct --dns-name-server",
         )
       : report(
           "name_server_lame",

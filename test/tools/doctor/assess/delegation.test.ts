@@ -46,6 +46,11 @@ test.for<[string, Partial<DelegationFacts>, string[]]>([
   ["is not served over UDP", { servers: [{ ...SERVER, udp: false }] }, ["name_server_lame"]],
   ["is silent only over IPv6", { servers: [SERVER, { ...SILENT, address: "2001:db8::53" }] }, []],
   ["has a server without an address", { servers: [{ ...SILENT, address: "" }] }, ["name_server_nameless"]],
+  [
+    "has its server's address only in the parent zone",
+    { zone: { ...GOOD.zone, name_servers: [{ name: SERVER.name, addresses: [] }] } },
+    ["name_server_nameless"],
+  ],
 ])("doctor checks a public zone that %s", ([, facts, codes]) => {
   expect(listCodes(assessDelegation({ ...GOOD, ...facts }, true).findings)).toEqual(codes);
 });
