@@ -48,9 +48,10 @@ const SERVICES = [
   ["https", "etcd-server-ssl"],
   ["http", "etcd-server"],
 ] as const;
-const TARGET_ADVICE = "every SRV target must resolve, so publish its address or remove its record";
-const OWN_ADVICE =
-  "publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record";
+const REBINDING_ADVICE =
+  "if it already has a private address, the resolver's DNS rebinding protection may drop it (see `quorate docs reference/dns rebinding-protection`)";
+const TARGET_ADVICE = `every SRV target must resolve, so publish its address or remove its record; ${REBINDING_ADVICE}`;
+const OWN_ADVICE = `publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record; ${REBINDING_ADVICE}`;
 
 /** Builds the initial cluster from the SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function resolveSrvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {

@@ -126,6 +126,7 @@ export type FindingCode =
   | "port_holder_unknown"
   | "port_in_use"
   | "quota_near"
+  | "rebinding_protection"
   | "records_private"
   | "registration_refused"
   | "resolver_failing"

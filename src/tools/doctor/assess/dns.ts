@@ -6,7 +6,7 @@ import { EXPIRING_TXT } from "#wire/discovery/token-status.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { describeExpiringNames, describeUnknownDomain, findTokenDomain } from "./token-names.ts";
-import { assessZone, describeZone, type ObservedZone } from "./zone.ts";
+import { adviseOnRebinding, assessZone, describeZone, isWithinDomain, type ObservedZone } from "./zone.ts";
 
 export interface SrvRecord {
   readonly target: string;
@@ -86,6 +86,8 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
   }
   const records = getSrvRecords(answers[scheme]);
   const mixture = assessMixture(facts);
+  // The checks of hosts would tell the user to publish addresses that are already published.
+  const isFiltered = zoneFindings.some(({ code }) => code === "rebinding_protection");
   const forOlder = scheme === "http" ? "; etcd 3.4 needs https records" : "";
   const expires = facts.texts?.includes(EXPIRING_TXT) === true;
   const lifetime = expires ? "; these names expire with their token" : "";
@@ -96,8 +98,10 @@ export function assessDns(facts: DnsFacts, self: AdvertisedMember | undefined): 
       ...zoneFindings,
       ...mixture,
       ...(expires && facts.reader !== undefined ? [describeExpiringNames(domain)] : []),
-      ...assessTargets(records, facts),
-      ...(self === undefined || mixture.length > 0 ? [] : assessSelf(self, scheme, records, facts)),
+      ...(isFiltered ? [] : assessTargets(records, facts)),
+      ...(self === undefined || mixture.length > 0 || isFiltered
+        ? []
+        : assessSelf(self, scheme, records, facts)),
       ...[...assessSize(records.length)].map((finding) => ({
         ...finding,
         fix: `check whether a record is missing, and ${finding.fix}`,
@@ -158,7 +162,10 @@ function assessMixture(facts: DnsFacts): readonly Finding[] {
   ];
 }
 
-function* assessTargets(records: readonly SrvRecord[], { addresses, reader }: DnsFacts): Generator<Finding> {
+function* assessTargets(
+  records: readonly SrvRecord[],
+  { addresses, reader, domain }: DnsFacts,
+): Generator<Finding> {
   for (const { target } of records) {
     // Go's resolver rejects the whole answer if one target is an IP address. quorate accepts such targets.
     if (/^[\d.]+$|:/.test(target))
@@ -171,7 +178,7 @@ function* assessTargets(records: readonly SrvRecord[], { addresses, reader }: Dn
       yield error(
         "target_without_address",
         `the SRV target ${target} does not resolve, so etcd skips it and forms a smaller cluster`,
-        `publish an A or AAAA record for ${target}`,
+        `publish an A or AAAA record for ${target}; if it has one, the resolver's DNS rebinding protection may drop it, so ${adviseOnRebinding(isWithinDomain(target, domain) ? domain : target)}`,
       );
   }
 }

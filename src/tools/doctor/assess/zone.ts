@@ -1,4 +1,5 @@
 /** Compares a zone's name servers with each other and with this machine's resolver. Pure. */
+import ipaddr from "ipaddr.js";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { isLoopback } from "../hosts.ts";
 
@@ -123,17 +124,46 @@ function* assessResolver(zone: string, server: NameServer, resolver: ResolverVie
     );
     return;
   }
+  const dropped = listDroppedHosts(resolver, server);
+  if (dropped.length > 0) {
+    // Strangers may have names in the same zone, so only exempt all of it if the cluster's domain is not enough.
+    const exempt = dropped.every((host) => isWithinDomain(host, domain)) ? domain : zone;
+    yield error(
+      "rebinding_protection",
+      `this machine's resolver drops private addresses, probably as DNS rebinding protection: it returns none for ${dropped[0]}, but ${formatNameServer(server)} returns ${formatList(server.addresses.get(dropped[0] ?? ""))}`,
+      `${adviseOnRebinding(exempt)}; if the resolver has no such protection, ${flush}`,
+    );
+    return;
+  }
   const difference = findDifference(resolver, server);
   if (difference === undefined) return;
   const alternative =
     urls.join() === server.urls.join()
-      ? "if that does not help, check /etc/hosts and whether the resolver drops private addresses"
+      ? "if that does not help, check /etc/hosts"
       : `or wait for the TTL that \`dig ${srvName} SRV\` shows`;
   yield error(
     "resolver_stale",
     `this machine's resolver has stale records for ${domain}: it returns ${difference[0]}, but the name server ${formatNameServer(server)} returns ${difference[1]}`,
     `${flush}; ${alternative}`,
   );
+}
+
+/** Whether a host is the domain or lies below it. */
+export function isWithinDomain(host: string, domain: string): boolean {
+  return `.${host}`.toLowerCase().endsWith(`.${domain.toLowerCase().replace(/\.$/, "")}`);
+}
+
+/** Names the settings that exempt a domain from a resolver's rebinding protection. */
+export function adviseOnRebinding(domain: string): string {
+  return `allow private addresses with \`private-domain: "${domain}"\` in unbound or \`rebind-domain-ok=/${domain}/\` in dnsmasq, and restart the resolver (see \`quorate docs reference/dns rebinding-protection\`)`;
+}
+
+/** Lists the hosts that have only private addresses at the name server, and none at the resolver. */
+function listDroppedHosts(resolver: DnsView, server: DnsView): readonly string[] {
+  const isPrivate = (address: string): boolean => ipaddr.process(address).range() !== "unicast";
+  return [...server.addresses]
+    .filter(([host, addresses]) => resolver.addresses.get(host)?.length === 0 && addresses.every(isPrivate))
+    .map(([host]) => host);
 }
 
 function findDifference(one: DnsView, other: DnsView): readonly [string, string] | undefined {

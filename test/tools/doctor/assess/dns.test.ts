@@ -76,3 +76,31 @@ test("with --name-server, doctor ignores the delegation, and warns that etcd its
     assessDns({ ...FACTS, ...direct, answers: { http: NONE, https: NONE } }, undefined).findings,
   ).toMatchObject([{ code: "srv_missing", fix: expect.stringContaining("--name-server 127.0.0.1:8053") }]);
 });
+
+test.for([
+  ["10.0.0.2", ["rebinding_protection"]],
+  ["fd00::2", ["rebinding_protection"]],
+  ["44.128.0.2", ["resolver_stale", "target_without_address"]],
+] as const)(
+  "if only the name server knows a target's address %s, doctor reports %j",
+  ([address, expected]) => {
+    const host = "infra2.example.com";
+    const server = {
+      name: "ns.example.com",
+      address: "10.0.0.53",
+      problem: undefined,
+      urls: getPeerUrls("http"),
+    };
+    const servers = [{ ...server, addresses: new Map([[host, [address]]]) }];
+    const zone = { name: "example.com", parent: "com", servers };
+    expect(codes({ zone, addresses: new Map([...FACTS.addresses, [host, []]]) })).toEqual(expected);
+  },
+);
+
+test("doctor also names the exception from rebinding protection if it cannot ask a name server", () => {
+  const addresses = new Map([...FACTS.addresses, ["infra2.example.com", []]]);
+  expect(assessDns({ ...FACTS, zone: undefined, addresses }, undefined).findings).toMatchObject([
+    { code: "name_servers_unknown" },
+    { code: "target_without_address", fix: expect.stringContaining("`rebind-domain-ok=/example.com/`") },
+  ]);
+});
