@@ -7,7 +7,6 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ["quorate grpc-proxy", "etcd grpc-proxy"],
   ["quorate node gateway", "etcd gateway"],
   ["quorate node grpc-proxy", "etcd grpc-proxy"],
-  ["quorate ctl backup without --with-v3", "ETCDCTL_API=2 etcdctl backup"],
   ["quorate ctl check", "etcdctl check"],
   ["quorate ctl make-mirror", "etcdctl make-mirror"],
   ["ETCDCTL_API=2 quorate ctl", "ETCDCTL_API=2 etcdctl"],

@@ -44,10 +44,11 @@ test("a flag of quorate's own takes the same kind of value in every command", ()
   expect(mixed.map(([name]) => name)).toEqual([]);
 });
 
-test("a former name is no flag's current name, except for the TLS files that doctor also uses for the service", () => {
+test("a former name is no flag's current name, except for the TLS files of doctor and etcdctl 2", () => {
   const former = new Set(flags.flatMap(([, { formerNames = [] }]) => formerNames));
   expect(new Set(flags.map(([name]) => name).filter((name) => former.has(name)))).toEqual(
-    new Set(["cacert", "cert", "key"]),
+    // Doctor also uses the first three for the service. etcdctl 2 gave a client's files the same names as a server's.
+    new Set(["cacert", "cert", "key", "cert-file", "key-file"]),
   );
 });
 

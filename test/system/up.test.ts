@@ -148,6 +148,8 @@ test("up runs a real etcd as a member, and shows the last log lines of one that 
   await up.waitForOutput(/infra1 +leader/);
   const endpoint = ["--endpoints=127.0.0.1:2379", "put", "greeting", "hello"];
   expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
+  const putV2 = ["-sS", "127.0.0.1:2379/v2/keys/message", "-XPUT", "-d", "value=hello"];
+  expect(await lab.ok("curl", putV2, { place })).toContain('"value":"hello"');
   const control = ["up", "--data-dir", join(lab.dir, "quorate-up")];
   expect(await lab.ok(QUORATE, [...control, "--kill=leader"])).toBe("infra1 killed");
   expect(await lab.ok(QUORATE, [...control, "--start=infra1"])).toBe("infra1 started");

@@ -213,7 +213,8 @@ export class EtcdCommand {
     );
     const file = this.#editFile(reads, settings);
     const flags = file === undefined ? argv : ["--config-file", this.#readFlag("config-file")];
-    const command = readNodeConfig(flags, environment, silentLogger, undefined, () => file ?? "");
+    // etcd's rules apply to a node too, because the agent binds and dials the hosts of the listen URLs itself.
+    const command = readNodeConfig(flags, environment, silentLogger, undefined, () => file ?? "", "etcd");
     assert(command.type === "run", () => "--help and --version are not read");
     const { clientTls, peerTls } = command.config;
     return {

@@ -5,7 +5,7 @@
 
 import { unreachable } from "#lib/assert.ts";
 import { formatProblem, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
-import { type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
+import { type Flag, type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
 import {
   type BadValue,
   type Dialect,
@@ -26,6 +26,12 @@ const ETCD_DIALECT: Dialect = {
   isSequential: true,
   error: flagError,
 };
+
+/**
+ * Whose rules the settings must meet. Those of `quorate` also allow three things that etcd has rejected since 3.4, but
+ * that older guides use: host names in listen URLs, `--ca-file`, and a variable that repeats its flag.
+ */
+export type SettingRules = "etcd" | "quorate";
 
 /** A log line for the caller to write once all settings have been read. */
 export interface LogNote {
@@ -49,12 +55,13 @@ export function readEtcdFlags(flags: FlagTable, argv: readonly string[]): GivenF
 
 /**
  * Adds the settings from `ETCD_` variables to the flags from the command line.
- * @throws RefusedError variable_bad, or variable_shadowed if both a flag and its variable are set.
+ * @throws RefusedError variable_bad, or variable_shadowed if a variable conflicts with its flag.
  */
 export function withEtcdVariables(
   flags: FlagTable,
   commandLine: GivenFlags,
   { ETCD_VERSION: version = "", ...environment }: Environment,
+  rules: SettingRules,
 ): { readonly given: GivenFlags; readonly notes: readonly LogNote[] } {
   const notes: LogNote[] = [];
   const note = (level: LogNote["level"], msg: string, fields: LogNote["fields"]): void => {
@@ -67,13 +74,14 @@ export function withEtcdVariables(
   const given = withVariables(flags, commandLine, environment, ETCD_DIALECT);
   const variables = new Map(
     Object.entries(flags).flatMap(([name, flag]) =>
-      listFlagVariables(name, flag, ETCD_PREFIX).map((variable) => [variable, name] as const),
+      listFlagVariables(name, flag, ETCD_PREFIX).map((variable) => [variable, { name, flag }] as const),
     ),
   );
-  for (const [variable, name] of variables) {
+  for (const [variable, { name, flag }] of variables) {
     const text = environment[variable];
     if (text === undefined || !given.has(name)) continue;
-    if (commandLine.has(name)) {
+    const isRepeated = rules === "quorate" && hasValue(flag, text, commandLine.get(name));
+    if (commandLine.has(name) && !isRepeated) {
       throw new RefusedError(
         "variable_shadowed",
         "conflicting environment variable is shadowed by corresponding command-line flag (either unset environment " +
@@ -98,6 +106,15 @@ export function withEtcdVariables(
     });
   }
   return { given, notes };
+}
+
+/** Compares parsed values, so that `1` equals `true`, and the order of URLs does not matter. */
+function hasValue(flag: Flag<unknown>, text: string, value: unknown): boolean {
+  try {
+    return JSON.stringify(flag.parse(text)) === JSON.stringify(value);
+  } catch {
+    return false;
+  }
 }
 
 const redactValue = (variable: string, text: string): string =>

@@ -9,6 +9,7 @@ import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { checkNotJoinUrl } from "./agent-only.ts";
+import type { SettingRules } from "./etcd-dialect.ts";
 import { checkFormerNameConflicts } from "./former-flags.ts";
 import { DEFAULT_LOG_OUTPUT, type NodeSettings } from "./node-flags.ts";
 
@@ -18,14 +19,11 @@ const LOG_LEVELS = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"
 const JOURNAL = "systemd/journal";
 
 /** Validates the settings. Source: etcd `server/embed/config.go` (Validate). @throws RefusedError flags */
-export function checkNodeSettings(settings: NodeSettings, given: GivenFlags): void {
+export function checkNodeSettings(settings: NodeSettings, given: GivenFlags, rules: SettingRules): void {
   checkNotJoinUrl(settings.discovery);
   checkFormerNameConflicts(given, settings.featureGates);
   checkLog(settings);
-  checkListen(settings.listenPeerUrls);
-  checkListen(settings.listenClientUrls);
-  checkListen(settings.listenClientHttpUrls);
-  checkListen(settings.listenMetricsUrls);
+  checkListen(settings, rules);
   checkAdvertise("initial-advertise-peer-urls", settings.initialAdvertisePeerUrls);
   checkAdvertise("advertise-client-urls", settings.advertiseClientUrls);
   checkBootstrap(settings);
@@ -76,11 +74,29 @@ function checkLog(settings: NodeSettings): void {
     });
 }
 
-/** Rejects host names, because the address of a name can change. */
-function checkListen(urls: readonly ListenUrl[]): void {
-  for (const { scheme, host, text } of urls) {
-    if (scheme === "unix" || scheme === "unixs" || host === "localhost") continue;
-    if (isIP(host) === 0) reject(`expected IP in URL for binding (${text})`);
+type ListenSettings = Pick<NodeSettings, `listen${"Peer" | "Client" | "ClientHttp" | "Metrics"}Urls`>;
+
+/** Whether a listen URL has a host that etcd would not bind, because it is neither an IP address nor `localhost`. */
+export function hasHostName({ scheme, host }: ListenUrl): boolean {
+  return scheme.startsWith("http") && host !== "localhost" && isIP(host) === 0;
+}
+
+/** Returns the listen URLs that etcd rejects. */
+export function listNamedListenUrls(settings: ListenSettings): readonly ListenUrl[] {
+  const { listenPeerUrls, listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = settings;
+  return [...listenPeerUrls, ...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls].filter(
+    hasHostName,
+  );
+}
+
+function checkListen(settings: NodeSettings, rules: SettingRules): void {
+  for (const { host, text } of listNamedListenUrls(settings)) {
+    const problem = `expected IP in URL for binding (${text})`;
+    if (host === "") reject(problem, { advice: "use 0.0.0.0 to listen on all addresses" });
+    if (rules === "etcd")
+      reject(problem, {
+        advice: "etcd and `quorate join` need an IP address there, so keep the name for the advertised URL",
+      });
   }
 }
 

@@ -4,13 +4,14 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
-import { boolean, type FlagValues, mergeFlagGroups, text, withChoices } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues, mergeFlagGroups, text, withAlias, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { LOG_FORMAT_FLAG, LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { USE_JOIN } from "./agent-only.ts";
+import type { SettingRules } from "./etcd-dialect.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";
 import { declareFormerFlags, withCurrentNames } from "./former-flags.ts";
 import { defaultOnly, extensionFlag, type NodeFlag, noEffect, OBSOLETE, withNote } from "./node-flag.ts";
@@ -371,6 +372,19 @@ export const NODE_FLAG_GROUPS: Readonly<Record<string, typeof NODE_FLAGS>> = {
   "Names before etcd 3.6": FORMER_FLAGS,
 };
 export const NODE_FLAGS: Readonly<Record<string, NodeFlag<unknown>>> = { ...FLAGS, ...FORMER_FLAGS };
+
+/**
+ * The flags that each set of rules knows. etcd 2 called the CA flags differently. Their old variables stay without
+ * effect, because a forgotten one would lock out the clients of a member that moves from etcd 3.4 to quorate.
+ */
+export const FLAGS_BY_RULES: Readonly<Record<SettingRules, typeof NODE_FLAGS>> = {
+  etcd: NODE_FLAGS,
+  quorate: {
+    ...NODE_FLAGS,
+    "trusted-ca-file": withAlias("ca-file", FLAGS["trusted-ca-file"]),
+    "peer-trusted-ca-file": withAlias("peer-ca-file", FLAGS["peer-trusted-ca-file"]),
+  },
+};
 
 const SNAPSHOT_COUNT_SINCE_36 = 10_000;
 

@@ -16,7 +16,13 @@ import { ETCD_RELEASES, ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { checkNoAgentFlags, checkNoAgentVariables, checkNotJoinUrl } from "./agent-only.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { buildDiscoveryV3Config } from "./discovery-v3.ts";
-import { ETCD_PREFIX, type LogNote, readEtcdFlags, withEtcdVariables } from "./etcd-dialect.ts";
+import {
+  ETCD_PREFIX,
+  type LogNote,
+  readEtcdFlags,
+  type SettingRules,
+  withEtcdVariables,
+} from "./etcd-dialect.ts";
 import { FEATURE_GATES, FEATURES } from "./feature-gates.ts";
 import { checkNodeSettings } from "./node-checks.ts";
 import type { NodeConfig, TlsFlags } from "./node-config.ts";
@@ -26,6 +32,7 @@ import {
   DEFAULT_LOG_OUTPUT,
   DEFAULT_NAME,
   DEFAULT_PEER_URL,
+  FLAGS_BY_RULES,
   NODE_FLAGS,
   type NodeSettings,
   resolveNodeSettings,
@@ -50,6 +57,7 @@ const RAFT_TIMEOUT_MIN_MS = 5000;
  * Reads and validates a node's configuration, unless the command line asks for the help or the version.
  * @param early The logger to use until the configured log is open.
  * @param defaultHost Finds the address to advertise if the node listens on all addresses.
+ * @param rules Whether to reject what only a node accepts.
  * @throws UsageError (exit code 2) for an invalid flag or value; RefusedError (exit code 1) for anything else.
  */
 export function readNodeConfig(
@@ -58,9 +66,10 @@ export function readNodeConfig(
   early: EarlyLogger,
   defaultHost: () => string | undefined = findDefaultHost,
   readFile: (path: string) => string = readConfigFile,
+  rules: SettingRules = "quorate",
 ): NodeCommand {
   checkNoAgentFlags(argv.map((word) => /^--?([^=]+)/.exec(word)?.[1]));
-  const commandLine = readEtcdFlags(NODE_FLAGS, argv);
+  const commandLine = readEtcdFlags(FLAGS_BY_RULES[rules], argv);
   if (commandLine === "help") return { type: "help" };
   const flags = resolveNodeSettings(commandLine);
   if (flags.version) {
@@ -90,6 +99,7 @@ export function readNodeConfig(
     const settings = validateSettings(
       clearDefaultInitialCluster(resolveSettings(given), false),
       given,
+      rules,
       early,
     );
     return { type: "run", config: buildNodeConfig(settings, fileOnly, early, defaultHost) };
@@ -97,10 +107,10 @@ export function readNodeConfig(
   // Reject a join URL before the variables are logged. If its secret is malformed, the log might not redact it.
   checkNotJoinUrl(environment["ETCD_DISCOVERY"] ?? "");
   checkNoAgentVariables(environment, ETCD_PREFIX);
-  const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment);
+  const { given, notes } = withEtcdVariables(NODE_FLAGS, commandLine, environment, rules);
   for (const note of notes) log(note);
   const cleared = clearDefaultInitialCluster(resolveSettings(given), given.has("initial-cluster"));
-  const settings = validateSettings(withMinimumTimeouts(cleared, early), given, early);
+  const settings = validateSettings(withMinimumTimeouts(cleared, early), given, rules, early);
   checkAdvertised(settings, given);
   return { type: "run", config: buildNodeConfig(settings, NO_FILE, early, defaultHost) };
 }
@@ -115,8 +125,13 @@ export function readConfigFile(file: string): string {
   }
 }
 
-function validateSettings(settings: NodeSettings, given: GivenFlags, early: Logger): NodeSettings {
-  checkNodeSettings(settings, given);
+function validateSettings(
+  settings: NodeSettings,
+  given: GivenFlags,
+  rules: SettingRules,
+  early: Logger,
+): NodeSettings {
+  checkNodeSettings(settings, given, rules);
   reportUnsupported(given, early);
   reportFormerNames(settings, given, early);
   reportIneffectiveGates(settings, early);

@@ -132,15 +132,21 @@ function toShellCommand(words: readonly string[]): string {
 
 function parseFlagArgument(argument: string, flags: FlagTable, dialect: Dialect): Occurrence[] {
   const [, dashes, name = "", text] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
-  const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
-  if (flag !== undefined) return [{ name, flag, text }];
-  const renamed = Object.entries(flags).find(
-    ([, { formerNames, alias }]) => formerNames?.includes(name) || alias === name,
-  );
-  if (renamed !== undefined) return [{ name: renamed[0], flag: renamed[1], text }];
+  const found = findFlag(flags, name);
+  if (found !== undefined) return [{ ...found, text }];
   if (dialect.hasShortFlags && dashes === "-") return parseShortFlags(argument.slice(1), flags, dialect);
   if (name === "" || name.startsWith("-")) throw dialect.error({ type: "badSyntax", argument });
   throw dialect.error({ type: "unknownFlag", name, hint: suggestName("--", name, Object.keys(flags)) });
+}
+
+/** Finds a flag by its name, a former name or its alias. */
+export function findFlag(flags: FlagTable, name: string): NamedFlag | undefined {
+  const flag = Object.hasOwn(flags, name) ? flags[name] : undefined;
+  if (flag !== undefined) return { name, flag };
+  const renamed = Object.entries(flags).find(
+    ([, { formerNames, alias }]) => formerNames?.includes(name) || alias === name,
+  );
+  return renamed && { name: renamed[0], flag: renamed[1] };
 }
 
 /** Splits `iwjson` into `-i` and `-w json`: the first flag that needs a value takes the remaining letters. */

@@ -17,6 +17,7 @@ import type { HttpRejection, HttpRejectionReason } from "#wire/server/http-rejec
 import type { ListenAddress } from "#wire/server/listen.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 import { OpenConnections } from "#wire/server/open-connections.ts";
+import { resolveListenUrls } from "./listen-names.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */
 const HEADER_BYTES_MAX = 1024 * 1024 + 4096;
@@ -74,12 +75,14 @@ export interface ListenerPlan {
 
 /**
  * Groups the client URLs by address. An http and an https URL may share one.
- * @throws UsageError for an https URL without a certificate, or an address that is in both flags.
+ * @throws UsageError for an https URL without a certificate, or an address that is in both flags; EnvironmentError for
+ * a host name without an address on this machine.
  */
-export function planClientListeners(
+export async function planClientListeners(
   config: Pick<ListenersConfig, "listenClientUrls" | "listenClientHttpUrls">,
   hasCertificate: boolean,
-): ListenerPlan[] {
+  logger: Logger,
+): Promise<ListenerPlan[]> {
   const plans = new Map<string, ListenerPlan>();
   const add = (url: ListenUrl, httpOnly: boolean): void => {
     const secure = isSecure(url);
@@ -105,8 +108,11 @@ export function planClientListeners(
       httpOnly,
     });
   };
-  for (const url of config.listenClientUrls) add(url, false);
-  for (const url of config.listenClientHttpUrls) add(url, true);
+  for (const httpOnly of [false, true]) {
+    const urls = httpOnly ? config.listenClientHttpUrls : config.listenClientUrls;
+    for (const url of await resolveListenUrls(`--${getListenFlag(httpOnly)}`, urls, logger))
+      add(url, httpOnly);
+  }
   return [...plans.values()];
 }
 
@@ -124,7 +130,7 @@ export async function openClientListeners(
   serving: Serving,
   logger: Logger,
 ): Promise<Listener[]> {
-  const plans = planClientListeners(config, tls.server !== undefined);
+  const plans = await planClientListeners(config, tls.server !== undefined, logger);
   warnIfConnectionLimitLow(logger);
   const isSplit = plans.some(({ httpOnly }) => httpOnly);
   const common = buildCommonOptions("client", config, logger);
@@ -154,8 +160,9 @@ export async function openPeerListeners(
   const { raftReadTimeoutMs: readMs, raftWriteTimeoutMs: writeMs } = config;
   const limits = { headersMs: readMs, requestMs: PEER_REQUEST_MS, keepAliveMs: readMs, readMs, writeMs };
   const common = buildCommonOptions("peer", config, logger, limits);
+  const urls = await resolveListenUrls("--listen-peer-urls", config.listenPeerUrls, logger);
   return openAll(
-    config.listenPeerUrls.map((url) => {
+    urls.map((url) => {
       const noCertificateMessage = `cannot listen on TLS for ${url.text}: KeyFile and CertFile are not presented`;
       const advice = "set --peer-cert-file and --peer-key-file, or --peer-auto-tls";
       return {
@@ -181,8 +188,9 @@ export async function openMetricsListeners(
   const common = buildCommonOptions("client", config, logger);
   const noCertificateMessage =
     "client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url";
+  const urls = await resolveListenUrls("--listen-metrics-urls", config.listenMetricsUrls, logger);
   return openAll(
-    config.listenMetricsUrls.map((url) => ({
+    urls.map((url) => ({
       ...serving,
       ...common,
       ...buildUrlOptions("--listen-metrics-urls", url, tls, noCertificateMessage),

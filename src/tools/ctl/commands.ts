@@ -116,6 +116,11 @@ export const CTL_COMMANDS: Commands = {
       ),
     },
   },
+  "cluster-health": lazyCommand(
+    endpoint,
+    "clusterHealth",
+    "check the health of every member, like etcdctl 2",
+  ),
   "move-leader": lazyCommand(
     () => import("./commands/move-leader.ts"),
     "moveLeader",
@@ -180,8 +185,8 @@ export const CTL_COMMANDS: Commands = {
   backup: lazyCommand(
     () => import("./commands/backup.ts"),
     "backup",
-    "copy a stopped member's v2 and v3 keys for a new cluster",
-    "--with-v3 --data-dir infra1.etcd --backup-dir copy.etcd",
+    "copy a member's v2 and v3 keys for a new cluster",
+    "--data-dir infra1.etcd --backup-dir copy.etcd",
   ),
   wal: {
     summary: "inspect the write-ahead log",

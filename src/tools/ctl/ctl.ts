@@ -25,6 +25,10 @@ const VERSION_FLAGS: readonly string[] = ["--version", "-version", "-v"];
 const OTHER_VARIABLES: readonly string[] = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
 /** These commands ignore `ETCDCTL_API`, because a member's files serve both APIs. */
 const FILE_COMMANDS: readonly string[] = ["backup", "snapshot", "wal"];
+/** etcdctl's commands for v2 keys. They are not mapped to v3 commands, because the two APIs have separate keys. */
+const V2_COMMAND = /^(?:set|setdir|mk|mkdir|update|updatedir|ls|rm|rmdir|exec-watch)$/;
+const V2_HINT =
+  "that is a command for v2 keys: use put, get and del for v3 keys, or etcd's own `ETCDCTL_API=2 etcdctl` with members that have --enable-v2";
 
 /**
  * Runs a command line, and returns the exit code.
@@ -37,21 +41,22 @@ export async function runCtl(
   help: (name: string, entry: CommandEntry | CommandGroup) => Promise<number>,
 ): Promise<number> {
   const [first = ""] = argv;
+  const line = first === "help" ? argv.slice(1) : VERSION_FLAGS.includes(first) ? ["version"] : argv;
+  const { words, entry, rest, unknown } = findCommand(CTL_ROOT, GLOBAL_FLAGS, line);
   const api = environment["ETCDCTL_API"] || "3";
-  if (api !== "3" && !FILE_COMMANDS.includes(first)) {
+  if (api !== "3" && !FILE_COMMANDS.includes(words[0] ?? "")) {
     checkCommandNotRemoved(`ETCDCTL_API=${api} ${NAME}`);
     process.stderr.write(`unsupported API version: ${api}\n`);
     return fail(ExitCode.error, "", `ETCDCTL_API must be 3, not ${goQuote(api)}`);
   }
   exitOnOutputError();
-  const line = first === "help" ? argv.slice(1) : VERSION_FLAGS.includes(first) ? ["version"] : argv;
-  const { words, entry, rest, unknown } = findCommand(CTL_ROOT, GLOBAL_FLAGS, line);
   const name = [NAME, ...words].join(" ");
   if ("commands" in entry) {
     if (unknown === undefined) return help(name, entry);
     checkCommandNotRemoved(`${name} ${unknown}`);
     const near = suggestName("", unknown, Object.keys(entry.commands));
-    const hint = `${near ?? ""} Run '${name} --help' for usage.`.trim();
+    const isV2 = entry === CTL_ROOT && V2_COMMAND.test(unknown);
+    const hint = isV2 ? V2_HINT : `${near ?? ""} Run '${name} --help' for usage.`.trim();
     return fail(ExitCode.error, `unknown command ${goQuote(unknown)} for ${goQuote(name)}`, hint);
   }
   const command = await entry.load();

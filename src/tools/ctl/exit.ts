@@ -12,6 +12,8 @@ export const ExitCode = {
   /** A known flag with an unsupported value. */
   badFeature: 4,
   interrupted: 5,
+  /** From etcdctl 2, for `cluster-health`. */
+  clusterNotHealthy: 5,
   badArguments: 128,
 } as const;
 

@@ -7,6 +7,7 @@ import {
   type FlagValues,
   QUORATE_PREFIX,
   text,
+  withAlias,
   withChoices,
   withFormerName,
   withShort,
@@ -18,10 +19,17 @@ import type { Environment } from "#lib/flags/parse.ts";
 import { rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
-/** Each flag has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. */
+const ENDPOINTS = goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]);
+const DISCOVERY_SRV = text("domain whose SRV records list the client endpoints", "", "DOMAIN");
+const USER = text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]");
+
+/**
+ * Each flag has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases, and the former
+ * names except `discovery-url`, are those of etcdctl 2, which many guides still use.
+ */
 export const GLOBAL_FLAGS = {
-  endpoints: goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]),
-  "discovery-srv": withShort("d", text("domain whose SRV records list the client endpoints", "", "DOMAIN")),
+  endpoints: withAlias("C", withFormerName("endpoint", withFormerName("peers", ENDPOINTS))),
+  "discovery-srv": withAlias("D", withShort("d", DISCOVERY_SRV)),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
   "name-server": NAME_SERVER_FLAG,
   discovery: withFormerName("discovery-url", {
@@ -48,19 +56,26 @@ export const GLOBAL_FLAGS = {
   ),
   "max-request-bytes": goDecimal("maximum size of a request, in bytes; 0 means 2 MiB"),
   "max-recv-bytes": goDecimal("maximum size of a response, in bytes; 0 is unlimited"),
-  "command-timeout": goDuration("timeout for a command, except long-running ones such as watch", "5s"),
-  "dial-timeout": goDuration("timeout for logging in", "2s"),
+  "command-timeout": withAlias(
+    "total-timeout",
+    goDuration("timeout for a command, except long-running ones such as watch", "5s"),
+  ),
+  "dial-timeout": withAlias("timeout", goDuration("timeout for logging in", "2s")),
   "keepalive-time": goDuration("how often to ping an idle connection", "2s"),
   "keepalive-timeout": goDuration("how long to wait for a ping response before disconnecting", "6s"),
-  cacert: text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE"),
-  cert: text("client certificate (PEM)", "", "FILE"),
-  key: text("private key for --cert (PEM)", "", "FILE"),
+  cacert: withFormerName(
+    "ca-file",
+    text("CA bundle to verify the members with, instead of the system's (PEM)", "", "FILE"),
+  ),
+  cert: withFormerName("cert-file", text("client certificate (PEM)", "", "FILE")),
+  key: withFormerName("key-file", text("private key for --cert (PEM)", "", "FILE")),
   "insecure-transport": boolean("allow plaintext to endpoints without a scheme", true),
   "insecure-skip-tls-verify": boolean("do not verify the members' certificates (for testing only)"),
-  user: text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]"),
+  user: withAlias("u", withFormerName("username", USER)),
   password: text("password for --user", "", "PASSWORD"),
   "auth-jwt-token": text("auth token to send instead of logging in with --user"),
   debug: boolean("no effect; accepted for compatibility with etcdctl"),
+  "no-sync": boolean("no effect; accepted for compatibility with etcdctl 2"),
 };
 
 /** Times are in milliseconds. */

@@ -8,8 +8,9 @@ import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-comma
 import { USE_JOIN } from "#etcd/config/agent-only.ts";
 import { findDefaultHost } from "#etcd/config/default-host.ts";
 import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#etcd/config/etcd-dialect.ts";
+import { listNamedListenUrls } from "#etcd/config/node-checks.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { FLAGS_BY_RULES, NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
@@ -66,13 +67,14 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
     );
   };
   const defaultHost = site.network === "local" ? findDefaultHost : (): string => SAMPLE_ADDRESS;
+  const rules = launch.program === "etcd" ? "etcd" : "quorate";
   try {
     if (reasons.length > 0) {
       // An unknown value could make any combination of settings valid, so check only each name and value by itself.
       findings.push(describeInvisibleSettings(reasons.join("; ")));
-      const table = launch.joinArgv === undefined ? NODE_FLAGS : WRAPPED_FLAGS;
+      const table = launch.joinArgv === undefined ? FLAGS_BY_RULES[rules] : WRAPPED_FLAGS;
       const flags = readEtcdFlags(table, launch.argv);
-      const notes = flags === "help" ? [] : withEtcdVariables(table, flags, environment).notes;
+      const notes = flags === "help" ? [] : withEtcdVariables(table, flags, environment, rules).notes;
       for (const { level, msg, fields } of notes) logger[level](msg, fields);
       return { launch, config: undefined, findings };
     }
@@ -87,11 +89,13 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
       logger,
       defaultHost,
       (path) => own.file ?? readFile(path),
+      rules,
     );
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
     const config = join === undefined ? read.config : withWrapper(read.config, join);
     if (!join?.hasJoinUrl) findings.push(...assessEmptyDiscovery(launch, config));
+    if (launch.program === undefined) findings.push(...assessListenNames(config));
     // `quorate join` does the discovery itself.
     const discovery = wrapper === undefined ? config.discovery : "";
     if (launch.program !== "quorate")
@@ -106,6 +110,17 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
       );
     return { launch, config: undefined, findings };
   }
+}
+
+/** A file of settings does not name its program, so a host name in a listen URL may or may not work. */
+function assessListenNames(config: NodeConfig): readonly Finding[] {
+  return listNamedListenUrls(config).map(({ text }) =>
+    warning(
+      "flags_refused",
+      `etcd and \`quorate join\` cannot start with these settings: expected IP in URL for binding (${text})`,
+      "listen on an IP address, unless you run `quorate node` by itself",
+    ),
+  );
 }
 
 function applySamples(join: JoinCommand): JoinCommand {

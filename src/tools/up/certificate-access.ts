@@ -58,6 +58,7 @@ export class CertificateAccess {
       ETCDCTL_CERT: this.files.certFile,
       ETCDCTL_KEY: this.files.keyFile,
       ETCDCTL_USER: undefined,
+      ETCDCTL_USERNAME: undefined,
       ETCDCTL_PASSWORD: undefined,
       // `status` and `recover` would prefer these to the derived certificates.
       ETCD_PEER_TRUSTED_CA_FILE: undefined,

@@ -3,15 +3,18 @@
  * and then the extra members, which become proxies.
  */
 
+import { execFile } from "node:child_process";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
 import type { Child } from "./child.ts";
 import type { ClusterFolder } from "./folder.ts";
+import { dropSettings } from "./inherited-variables.ts";
 import { type LocalClusterAccess, OPEN_ACCESS } from "./local-cluster-access.ts";
 import { LAUNCHER, LocalSupervisor } from "./local-supervisor.ts";
 import { openPlan, type PlanOptions } from "./open-plan.ts";
 import {
+  enablesV2,
   formatClientUrl,
   formatDnsAddress,
   formatServiceUrl,
@@ -53,6 +56,7 @@ const NEEDED_STATES = {
   resume: ["paused"],
   start: ["ended"],
 };
+const VERSION_TIMEOUT_MS = 10_000;
 const STATES = { running: "is running", paused: "is paused", ended: "is not running" };
 
 export class LocalCluster {
@@ -61,11 +65,14 @@ export class LocalCluster {
   readonly #access: LocalClusterAccess;
   /** The start of a member's command line. */
   #program: readonly string[];
+  /** The flags that every member gets in addition to those of the plan. */
+  #flags: readonly string[];
   #plan: Plan;
 
   private constructor(options: LocalClusterOptions, plan: Plan, ports: PortClaims) {
     this.#options = options;
     this.#access = options.access ?? OPEN_ACCESS;
+    this.#flags = options.flags;
     this.#plan = plan;
     // An agent resolves the plain name `quorate` to its own installation and its own Node.
     const quorate = plan.bootstrap === "signed" ? "quorate" : LAUNCHER;
@@ -122,6 +129,8 @@ export class LocalCluster {
     const { folder, given } = this.#options;
     if (this.#plan.bootstrap === "restored") return this.#startRestored();
     const isNew = this.#plan.discoveryUrl === "";
+    const etcdVersion = this.#plan.etcd === "" ? "" : await readVersion(this.#program);
+    if (enablesV2(this.#plan, etcdVersion, this.#flags)) this.#flags = ["--enable-v2", ...this.#flags];
     if (usesOwnResolver(this.#plan))
       this.#program = [
         ...(await openPrivateNetwork(this.#plan, folder.getDataDir(NETWORK), this.supervisor.reaper)),
@@ -343,15 +352,27 @@ export class LocalCluster {
   }
 
   #startMember(member: LocalMember): Child {
-    const { folder, flags } = this.#options;
+    const { folder } = this.#options;
     const command = [
       ...this.#program,
-      ...listMemberFlags(this.#plan, member, folder.getDataDir(member.name), flags),
+      ...listMemberFlags(this.#plan, member, folder.getDataDir(member.name), this.#flags),
     ];
     if (member.agentPort === undefined) return this.supervisor.start(member.name, command);
     const agent = [LAUNCHER, ...listAgentArguments(member, folder.locate("join-url"))];
     return this.supervisor.start(member.name, [...agent, ...command], { isAgent: true });
   }
+}
+
+/** Returns what etcd prints for `--version`. A failure is ignored, because starting the members reports it better. */
+function readVersion([etcd = ""]: readonly string[]): Promise<string> {
+  const options = {
+    env: dropSettings(process.env),
+    timeout: VERSION_TIMEOUT_MS,
+    killSignal: "SIGKILL",
+  } as const;
+  return new Promise((resolve) =>
+    execFile(etcd, ["--version"], options, (_error, stdout) => resolve(stdout)),
+  );
 }
 
 /** Returns a function that reports the members that the service has recorded since the previous call. */

@@ -110,6 +110,18 @@ export function listMemberFlags(
   ];
 }
 
+/**
+ * Whether to turn on the v2 API, which the examples in many guides use. Signed and restored clusters imitate production,
+ * where it is off, and their backups would not contain v2 keys.
+ * @param etcdVersion The output of a real etcd's `--version`. etcd 3.6 removed the API and its flag.
+ * @param more The user's flags for the members. They win if they decide about v2.
+ */
+export function enablesV2({ bootstrap, etcd }: Plan, etcdVersion: string, more: readonly string[]): boolean {
+  if (bootstrap === "signed" || bootstrap === "restored") return false;
+  if (/(?:^| )--?(?:enable-v2|v2-deprecation|cluster-version[= ]3\.[67])/.test(more.join(" "))) return false;
+  return etcd === "" || /^etcd Version: 3\.[45]\./m.test(etcdVersion);
+}
+
 function listDiscoveryFlags(plan: Plan, member: LocalMember): readonly string[] {
   if (plan.bootstrap === "signed" || plan.bootstrap === "restored") return [];
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];

@@ -77,10 +77,14 @@ describe("the command line", () => {
 });
 
 describe("environment variables", () => {
-  const read = (argv: string[], environment: Record<string, string>) => {
+  const read = (
+    argv: string[],
+    environment: Record<string, string>,
+    rules: "etcd" | "quorate" = "quorate",
+  ) => {
     const commandLine = parse(...argv);
     if (commandLine === "help") throw new Error("help");
-    return withEtcdVariables(FLAGS, commandLine, environment);
+    return withEtcdVariables(FLAGS, commandLine, environment, rules);
   };
 
   test("set the flags that are not on the command line, and are logged", () => {
@@ -102,13 +106,23 @@ describe("environment variables", () => {
   });
 
   test.each(["x", "y", ""])(
-    "a variable is rejected if its flag is also set, even with the value %j",
+    "by etcd's rules, a variable is rejected if its flag is also set, even with the value %j",
     (value) => {
-      expect(() => read(["--name=x"], { ETCD_NAME: value })).toThrow(
+      expect(() => read(["--name=x"], { ETCD_NAME: value }, "etcd")).toThrow(
         /conflicting environment variable is shadowed by corresponding command-line flag \(either unset .* flag\)\): ETCD_NAME/,
       );
     },
   );
+
+  test("a variable may repeat the value of its flag, in any spelling", () => {
+    const argv = ["-name", "x", "--pre-vote", "--max-wals=16"];
+    const variables = { ETCD_NAME: "x", ETCD_PRE_VOTE: "1", ETCD_MAX_WALS: "0x10" };
+    expect(read(argv, variables).given).toEqual(read(argv, {}).given);
+  });
+
+  test.each(["8", "x", ""])("a variable with the value %j is rejected if its flag has another", (value) => {
+    expect(() => read(["--max-wals=7"], { ETCD_MAX_WALS: value })).toThrow(/shadowed .*: ETCD_MAX_WALS/);
+  });
 
   test("the error for an invalid value names the variable", () => {
     expect(() => read([], { ETCD_MAX_WALS: "x" })).toThrow(
@@ -144,7 +158,7 @@ describe("environment variables", () => {
 
 test("the log names variables that hold a password, but not their values", () => {
   const environment = { ETCD_DISCOVERY_PASSWORD: "hunter2", ETCD_ROOT_PASSWORD: "hunter2" };
-  const logged = JSON.stringify(withEtcdVariables(NODE_FLAGS, new Map(), environment).notes);
+  const logged = JSON.stringify(withEtcdVariables(NODE_FLAGS, new Map(), environment, "quorate").notes);
   expect(logged).toMatch(/ETCD_DISCOVERY_PASSWORD.*ETCD_ROOT_PASSWORD/);
   expect(logged).not.toContain("hunter2");
 });

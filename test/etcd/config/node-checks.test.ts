@@ -3,16 +3,23 @@ import { readEtcdFlags } from "#etcd/config/etcd-dialect.ts";
 import { checkNodeSettings } from "#etcd/config/node-checks.ts";
 import { NODE_FLAGS, resolveNodeSettings } from "#etcd/config/node-flags.ts";
 
-function check(argv: readonly string[]): void {
+function check(argv: readonly string[], rules: "etcd" | "quorate" = "quorate"): void {
   const found = readEtcdFlags(NODE_FLAGS, argv);
   if (found === "help") throw new Error("help");
-  checkNodeSettings(resolveNodeSettings(found), found);
+  checkNodeSettings(resolveNodeSettings(found), found, rules);
 }
 
+test.each(["peer", "client", "client-http", "metrics"])(
+  "a host name in --listen-%s-urls is rejected only by etcd's rules",
+  (kind) => {
+    const argv = [`--listen-${kind}-urls=http://example.com:1`];
+    expect(() => check(argv)).not.toThrow();
+    expect(() => check(argv, "etcd")).toThrow("expected IP in URL for binding (http://example.com:1)");
+  },
+);
+
 test.each([
-  ["--listen-client-urls=http://example.com:1", "expected IP in URL for binding (http://example.com:1)"],
   ["--listen-peer-urls=http://:1", "expected IP in URL for binding (http://:1)"],
-  ["--listen-metrics-urls=http://x:1", "expected IP in URL for binding (http://x:1)"],
   [
     "--advertise-client-urls=http://:1",
     '--advertise-client-urls "http://:1" must be "host:port" (unexpected empty host (http://:1))',

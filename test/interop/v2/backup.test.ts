@@ -76,23 +76,51 @@ test("etcdctl backup --with-v3 cannot read a node's v3 database", async (context
 test.for([
   ["a quorate node", quorateNode],
   ["etcd 3.4", etcd34],
-] as const)(
-  "%s starts with both kinds of keys from quorate ctl backup --with-v3",
-  async ([, found], context) => {
-    const [lab, kind] = openLab(context, found);
-    const member = await startSingleMember(lab, kind, "m");
-    const ctl = (api: "2" | "3", ...args: readonly string[]) =>
-      etcdctl(lab, kind, [member.clientUrl], api, ...args);
-    await ctl("2", "set", "/kept", "old");
-    await ctl("3", "put", "kept", "new");
-    await member.program.stop("SIGTERM");
-    const dataDir = join(lab.dir, "copy");
-    const flags = ["--with-v3", "--data-dir", member.dataDir, "--backup-dir", dataDir];
-    expect(await lab.ok(QUORATE, ["ctl", "backup", ...flags], V2)).toBe("");
+] as const)("%s starts with both kinds of keys from quorate ctl backup", async ([, found], context) => {
+  const [lab, kind] = openLab(context, found);
+  const member = await startSingleMember(lab, kind, "m");
+  const ctl = (api: "2" | "3", ...args: readonly string[]) =>
+    etcdctl(lab, kind, [member.clientUrl], api, ...args);
+  await ctl("2", "set", "/kept", "old");
+  await ctl("3", "put", "kept", "new");
+  // The member is killed before it has saved that this write is committed.
+  await ctl("2", "set", "/last", "acknowledged");
+  await member.program.stop("SIGKILL");
+  const dataDir = join(lab.dir, "copy");
+  const flags = ["--with-v3", "--data-dir", member.dataDir, "--backup-dir", dataDir];
+  expect(await lab.ok(QUORATE, ["ctl", "backup", ...flags], V2)).toBe("");
 
-    const again = await startAgain(lab, kind, member, { flags: ["--force-new-cluster"], dataDir });
+  const again = await startAgain(lab, kind, member, { flags: ["--force-new-cluster"], dataDir });
+  await again.program.waitForOutput(READY);
+  expect(await ctl("2", "get", "/kept")).toBe("old");
+  expect(await ctl("3", "get", "kept")).toBe("kept\nnew");
+  expect(await ctl("2", "get", "/last")).toBe("acknowledged");
+});
+
+test.for(ETCDS)(
+  "quorate ctl backup copies %s with a snapshot and a --wal-dir once it has stopped",
+  async ([, found], context) => {
+    const [lab, [etcd, node]] = openLab(context, requireBoth(found, quorateNode));
+    const flags = ["--snapshot-count=5", "--wal-dir=log"];
+    const member = await startMember(lab, etcd, { name: "m", flags });
+    await member.program.waitForOutput(READY);
+    const ctl = (api: "2" | "3", ...args: readonly string[]) =>
+      etcdctl(lab, etcd, [member.clientUrl], api, ...args);
+    await ctl("3", "put", "kept", "new");
+    for (let at = 0; at <= 8; at++) await ctl("2", "set", `/k${at}`, `${at}`);
+    await member.program.waitForOutput(/saved snapshot/);
+    const dataDir = join(lab.dir, "copy");
+    const backup = ["ctl", "backup", "-data-dir", member.dataDir, "-backup-dir", dataDir];
+    expect((await lab.run(QUORATE, backup)).output).toContain("--wal-dir if the member has that flag");
+    backup.push("-wal-dir=log", "-backup-wal-dir=copied/log");
+    expect((await lab.run(QUORATE, backup)).output).toContain("stop the member, run backup again");
+    await member.program.stop("SIGTERM");
+    await lab.ok(QUORATE, backup);
+
+    const restore = ["--force-new-cluster", "--wal-dir=copied/log"];
+    const again = await startAgain(lab, node, member, { flags: restore, dataDir });
     await again.program.waitForOutput(READY);
-    expect(await ctl("2", "get", "/kept")).toBe("old");
+    expect(await ctl("2", "get", "/k8")).toBe("8");
     expect(await ctl("3", "get", "kept")).toBe("kept\nnew");
   },
 );

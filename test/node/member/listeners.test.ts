@@ -59,11 +59,11 @@ const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 describe("listener planning", () => {
   const plan = (...flags: string[]): ReturnType<typeof planClientListeners> =>
-    planClientListeners(config(...flags), true);
+    planClientListeners(config(...flags), true, silentLogger);
 
-  test("http and https URLs with the same address share one listener", () => {
+  test("http and https URLs with the same address share one listener", async () => {
     const urls = "https://127.0.0.1:1,http://127.0.0.1:1,http://127.0.0.1:2";
-    expect(plan(`--listen-client-urls=${urls}`)).toEqual([
+    expect(await plan(`--listen-client-urls=${urls}`)).toEqual([
       {
         address: { host: "127.0.0.1", port: 1 },
         namedBy: "--listen-client-urls http://127.0.0.1:1,https://127.0.0.1:1",
@@ -81,10 +81,10 @@ describe("listener planning", () => {
     ]);
   });
 
-  test("an address cannot be in both --listen-client-urls and --listen-client-http-urls", () => {
-    expect(() =>
+  test("an address cannot be in both --listen-client-urls and --listen-client-http-urls", async () => {
+    await expect(
       plan("--listen-client-urls=https://127.0.0.1:1", "--listen-client-http-urls=http://127.0.0.1:1"),
-    ).toThrow(
+    ).rejects.toThrow(
       "cannot bind both --client-listen-urls and --client-listen-http-urls on the same url http://127.0.0.1:1",
     );
   });
@@ -95,7 +95,7 @@ describe("listener planning", () => {
       "--listen-peer-urls=https://127.0.0.1:1",
       "--listen-metrics-urls=https://127.0.0.1:1",
     );
-    expect(() => planClientListeners(secure, false)).toThrow(
+    await expect(planClientListeners(secure, false, silentLogger)).rejects.toThrow(
       "TLS key/cert (--cert-file, --key-file) must be provided for client url https://127.0.0.1:1 with HTTPS scheme",
     );
     await expect(openPeerListeners(secure, NO_TLS, SERVING, silentLogger)).rejects.toThrow(

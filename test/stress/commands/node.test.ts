@@ -304,9 +304,9 @@ describe("the node's command line", () => {
     expect(stderr).toContain("Usage: quorate node [FLAGS]");
   });
 
-  test("rejects a flag that is also set by its environment variable", async () => {
+  test("rejects a flag whose environment variable has another value", async () => {
     const { code, stderr } = await run(join(ROOT, "bin/quorate"), ["node", "--name=x"], {
-      env: { ETCD_NAME: "x" },
+      env: { ETCD_NAME: "y" },
     });
     expect(code).toBe(1);
     expect(JSON.parse(stderr)).toMatchObject({

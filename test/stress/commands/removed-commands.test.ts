@@ -7,7 +7,6 @@ test.each([
   ["help grpc-proxy", "etcd grpc-proxy"],
   ["node gateway start", "etcd gateway"],
   ["node grpc-proxy start", "etcd grpc-proxy"],
-  ["ctl backup --data-dir a --backup-dir b", "ETCDCTL_API=2 etcdctl backup"],
   ["ctl check perf", "etcdctl check"],
   ["ctl --endpoints 127.0.0.1:1 make-mirror 127.0.0.1:2", "etcdctl make-mirror"],
 ])("the removed command 'quorate %s' recommends '%s' and exits with 2", async (line, replacement) => {

@@ -4,7 +4,11 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runHere } from "#test/cli/support/run-here.ts";
+import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
+import { findCommand } from "#tools/ctl/command-line/find-command.ts";
+import { CTL_ROOT } from "#tools/ctl/commands.ts";
 import { runCtl } from "#tools/ctl/ctl.ts";
+import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { Lease } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
@@ -70,6 +74,37 @@ test("ctl fails on an unknown command as etcdctl does, and suggests a similar on
   ]);
 });
 
+test("ctl does not suggest get for the v2 command set", async () => {
+  expect(await ctl("set a b")).toEqual([1, expect.stringContaining("hint: that is a command for v2 keys")]);
+});
+
+test.each(["add a", "update 8e9e05c52164694d"])(
+  "member %s takes its peer URLs only once",
+  async (command) => {
+    for (const urls of ["http://a:1 http://b:1", "http://a:1 --peer-urls=http://b:1"])
+      expect(await ctl(`member ${command} ${urls}`)).toEqual([
+        128,
+        expect.stringContaining("give the peer URLs once"),
+      ]);
+  },
+);
+
+test.each([
+  ["-C", "endpoints"],
+  ["-peers", "endpoints"],
+  ["--endpoint", "endpoints"],
+  ["-D", "discovery-srv"],
+  ["--ca-file", "cacert"],
+  ["-cert-file", "cert"],
+  ["--key-file", "key"],
+  ["-u", "user"],
+  ["--username", "user"],
+])("etcdctl 2's %s means --%s, even if its value is the name of a command", (old, name) => {
+  const { words, rest } = findCommand(CTL_ROOT, GLOBAL_FLAGS, ["--no-sync", old, "user", "member", "list"]);
+  expect(words).toEqual(["member", "list"]);
+  expect(String(readFlags(GLOBAL_FLAGS, rest).given.get(name))).toBe("user");
+});
+
 test("put with an unquoted value prints a hint about the ignored words", async () => {
   expect(await ctl("put greeting hello to all", [new Uint8Array()])).toEqual([
     0,
@@ -84,21 +119,25 @@ test.each(["4", "constructor"])("ctl rejects the unknown API version %s", async 
   ]);
 });
 
-test.each(["snapshot status", "wal dump"])("%s reads its file even with ETCDCTL_API=2", async (command) => {
-  expect(await ctl(`${command} absent`, [], { ETCDCTL_API: "2" })).toEqual([
-    1,
-    expect.stringContaining("absent"),
-  ]);
-});
+test.each(["snapshot status", "wal dump", "--debug backup --backup-dir copy --data-dir"])(
+  "%s reads its file even with ETCDCTL_API=2",
+  async (command) => {
+    expect(await ctl(`${command} absent`, [], { ETCDCTL_API: "2" })).toEqual([
+      1,
+      expect.stringContaining("absent"),
+    ]);
+  },
+);
 
 test("ctl reports a misspelt variable, but not a known one", async () => {
   const [, output] = await ctl("version", [], {
-    ETCDCTL_ENDPOINT: "x",
+    ETCDCTL_ENDPONTS: "x",
+    ETCDCTL_PEERS: "x",
     ETCDCTL_WATCH_KEY: "x",
     ETCDCTL_HEX: "true",
   });
   expect(output.match(/^warning.*/gm)).toEqual([
-    "warning: ignoring unknown variable ETCDCTL_ENDPOINT; did you mean ETCDCTL_ENDPOINTS?",
+    "warning: ignoring unknown variable ETCDCTL_ENDPONTS; did you mean ETCDCTL_ENDPOINTS?",
   ]);
 });
 

@@ -4,6 +4,8 @@ import { readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { LOCAL_SITE, parseInvocation } from "#tools/doctor/files/launch.ts";
+import { readNode } from "#tools/doctor/read-node.ts";
 import { buildMemberCommand, createFolderWith, examine, getFreeUrl, listCodes } from "./support.ts";
 
 const peerUrl = await getFreeUrl();
@@ -255,4 +257,26 @@ test.each([
 ])("doctor reports the published port of %s as not served by default: %s", async (image, isWrong) => {
   const folder = createFolderWith({ file: `services: { etcd: { image: ${image}, ports: ["2379:2379"] } }` });
   expect(listCodes(await examine([join(folder, "file")])).includes("advertised_not_served")).toBe(isWrong);
+});
+
+test.each([
+  [
+    "a host name to listen on",
+    "--listen-metrics-urls=http://localhost.invalid:1",
+    "expected IP in URL for binding",
+  ],
+  ["etcd 2's name for the CA flag", "--ca-file=", "flag provided but not defined"],
+  ["a flag that a variable repeats", "--quota-backend-bytes=1000000", "shadowed"],
+])("%s is an error for etcd, but not for a node", (_title, flag, message) => {
+  const findRejection = (...program: readonly string[]): string | undefined => {
+    const invocation = parseInvocation([...program, flag], { ETCD_QUOTA_BACKEND_BYTES: "1000000" });
+    if (invocation === undefined) throw new Error(`doctor does not recognize ${program.join(" ")}`);
+    const launch = { ...invocation, origin: "", site: LOCAL_SITE, findings: [] };
+    return readNode(launch).findings.find(({ code }) => code === "flags_refused")?.what;
+  };
+  expect(findRejection("quorate", "node")).toBeUndefined();
+  expect(findRejection("etcd")).toContain(message);
+  expect(findRejection("quorate", "join", "--discovery=http://127.0.0.1:1/t", "--", "etcd")).toContain(
+    message,
+  );
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { listOpenTokenHints } from "#tools/up/hints.ts";
-import { buildTokenOptions, listMemberFlags, listMemberNames, type Plan } from "#tools/up/plan.ts";
+import { buildTokenOptions, enablesV2, listMemberFlags, listMemberNames, type Plan } from "#tools/up/plan.ts";
 
 const plan: Plan = {
   size: 2,
@@ -35,6 +35,21 @@ test("up starts token members with their own addresses and the same discovery UR
     "--discovery=http://127.0.0.1:8087/abc",
     "--more",
   ]);
+});
+
+test.each<[title: string, isOn: boolean, changes: Partial<Plan>, version: string, flags: string[]]>([
+  ["nodes", true, {}, "", ["--cluster-version=3.5"]],
+  ["etcd 3.4", true, { etcd: "etcd" }, "etcd Version: 3.4.23\n", []],
+  ["etcd 3.5", true, { etcd: "etcd" }, "etcd Version: 3.5.16\n", []],
+  ["etcd 3.6", false, { etcd: "etcd" }, "etcd Version: 3.6.14\n", []],
+  ["an etcd of unknown version", false, { etcd: "etcd" }, "", []],
+  ["nodes that act as 3.7", false, {}, "", ["-cluster-version", "3.7"]],
+  ["members with --enable-v2=false", false, {}, "", ["--enable-v2=false"]],
+  ["members with --v2-deprecation", false, {}, "", ["--metrics=basic", "--v2-deprecation=write-only"]],
+  ["a signed cluster", false, { bootstrap: "signed" }, "", []],
+  ["a restored cluster", false, { bootstrap: "restored" }, "", []],
+])("up enables the v2 API for %s: %s", (_title, isOn, changes, version, flags) => {
+  expect(enablesV2({ ...plan, ...changes }, version, flags)).toBe(isOn);
 });
 
 test("up declares DNS members by address, and starts undeclared ones as proxies", () => {

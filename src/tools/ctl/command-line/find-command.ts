@@ -1,6 +1,7 @@
 /** Finds the command in a command line. Its words may be abbreviated and mixed with flags. */
 
 import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
+import { findFlag } from "#lib/flags/parse.ts";
 import type { CommandEntry, CommandGroup, Commands } from "../command.ts";
 
 export interface CommandMatch {
@@ -50,10 +51,9 @@ function findFirstArgument(argv: readonly string[], flags: FlagTable, commands: 
     if (argument === "--") return -1;
     if (!argument.startsWith("-") || argument === "-") return at;
     if (argument.includes("=")) continue;
-    const [, flag] =
-      Object.entries(flags).find(([name, { short }]) =>
-        [`--${name}`, `-${name}`, `-${short}`].includes(argument),
-      ) ?? [];
+    const flag =
+      findFlag(flags, argument.replace(/^--?/, ""))?.flag ??
+      Object.values(flags).find(({ short }) => argument === `-${short}`);
     const next = argv[at + 1] ?? "";
     // The command's own flags are not known yet. The word after such a flag is its value unless it names a command.
     const isValue =

@@ -1,16 +1,23 @@
-/** `endpoint …`: reports on individual members. Source: etcd `etcdctl/ctlv3/command/ep_command.go`. */
+/**
+ * `endpoint …` and `cluster-health`: report on individual members. Source: etcd `etcdctl/ctlv3/command/ep_command.go`,
+ * `etcdctl/ctlv2/command/cluster_health.go@v3.4.23`.
+ */
 
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
-import { KV, Maintenance, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { KV, Maintenance, type Member, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { command } from "../command.ts";
 import { listEndpoints } from "../connection/endpoints.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import { findHint, joinHints } from "../explain.ts";
+import { fetchMemberList } from "../fetch-member-list.ts";
+import { write } from "../output.ts";
 import {
   type EndpointHealth,
   type EndpointResult,
@@ -66,6 +73,44 @@ async function checkHealth(session: CtlSession, endpoint: string): Promise<Endpo
   } catch {
     return { endpoint, took, error: "Unable to fetch the alarm list" };
   }
+}
+
+export const clusterHealth = command({
+  usage: "cluster-health",
+  more: "The cluster is healthy if all members are, degraded if some are, and otherwise unavailable. The exit code is 5 unless it is healthy.",
+  async run(session) {
+    const { members } = await fetchMemberList(session);
+    const all = await Promise.all(members.map((member) => checkMember(session, member)));
+    for (const { line } of all) write(`${toPrintable(line)}\n`);
+    const healthy = all.filter(({ isHealthy }) => isHealthy).length;
+    if (healthy === all.length) return write("cluster is healthy\n");
+    write(`cluster is ${healthy > 0 ? "degraded" : "unavailable"}\n`);
+    throw new CtlError(ExitCode.clusterNotHealthy, "", "'quorate doctor CLIENT_URL' looks for the cause");
+  },
+});
+
+/** Checks a member through the first of its client URLs that answers. The lines begin as in etcdctl 2. */
+async function checkMember(
+  session: CtlSession,
+  { id, clientUrls, isLearner }: Member,
+): Promise<{ readonly isHealthy: boolean; readonly line: string }> {
+  const report = (state: "healthy" | "unhealthy" | "unreachable", why: string) => ({
+    isHealthy: state === "healthy",
+    line: `member ${formatId(id)} is ${state}: ${why}`,
+  });
+  if (clientUrls.length === 0) return report("unreachable", "no available published client urls");
+  const client = await session.client();
+  for (const endpoint of clientUrls) {
+    const options = { timeoutMs: session.timeoutMs, endpoint };
+    const status = await client.call(Maintenance.Status, {}, options).catch(formatCtlError);
+    // With a URL such as localhost, another member may answer.
+    if (typeof status === "string" || status.header?.memberId !== id) continue;
+    // A learner rejects quorum reads, so its own status has to do.
+    const error = isLearner ? status.errors.join(", ") : (await checkHealth(session, endpoint)).error;
+    if (error === "") return report("healthy", `got healthy result from ${endpoint}`);
+    return report("unhealthy", `got unhealthy result from ${endpoint} (${error.trim()})`);
+  }
+  return report("unreachable", `[${clientUrls.join(" ")}] are all unreachable`);
 }
 
 export const endpointStatus = command({

@@ -28,7 +28,7 @@ export const memberList = command({
 });
 
 export const memberAdd = command({
-  usage: "add <memberName> [options]",
+  usage: "add <memberName> [peer URLs] [options]",
   more: "Prints the environment variables to start the new member with. In a cluster of one, writes stop until the new member runs, unless you use --learner.",
   flags: {
     "peer-urls": PEER_URLS,
@@ -37,17 +37,14 @@ export const memberAdd = command({
   async run(session, args, flags) {
     const [name, ...more] = args;
     if (name === undefined) rejectArguments("member name not provided");
-    if (more.length > 0) {
-      const urls = args.filter((arg) => /^http/i.test(arg)).map((url) => `, did you mean --peer-urls=${url}`);
-      rejectArguments(`too many arguments${urls.join("")}`);
-    }
-    const request = { peerUrls: parsePeerUrls(flags.peerUrls), isLearner: flags.learner };
+    const peerUrls = readPeerUrls(flags.peerUrls, more);
+    const request = { peerUrls, isLearner: flags.learner };
     const { members } = await session.call(Cluster.MemberList, { linearizable: true });
     checkNameIsFree(name, members);
     const response = await session.callAndPrint(
       Cluster.MemberAdd,
       request,
-      addedFormats(name, flags.peerUrls),
+      addedFormats(name, peerUrls.join(",")),
     );
     // This advice names only commands that work without a quorum.
     if (lacksQuorum(response.members.filter(({ isLearner }) => !isLearner)))
@@ -72,11 +69,11 @@ export const memberRemove = command({
 });
 
 export const memberUpdate = command({
-  usage: "update <ID or name> [options]",
+  usage: "update <ID or name> [peer URLs] [options]",
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
-    const id = await resolveMemberId(session, getMemberArgument(args));
-    const request = { id, peerUrls: parsePeerUrls(flags.peerUrls) };
+    const id = await resolveMemberId(session, getMemberArgument(args.slice(0, 1)));
+    const request = { id, peerUrls: readPeerUrls(flags.peerUrls, args.slice(1)) };
     await session.callAndPrint(
       Cluster.MemberUpdate,
       request,
@@ -103,8 +100,19 @@ function getMemberArgument(args: readonly string[]): string {
   return getSingleArgument(args, "member ID is not provided", "'member list' shows the member IDs");
 }
 
-/** Validates and splits the value of `--peer-urls`. @throws CtlError */
-function parsePeerUrls(given: string): readonly string[] {
+/**
+ * Validates and splits the peer URLs. They are in `--peer-urls`, or follow the member as in etcdctl 2.
+ * @param more The arguments after the member.
+ * @throws CtlError
+ */
+function readPeerUrls(flag: string, more: readonly string[]): readonly string[] {
+  const [argument, ...extra] = more;
+  if (argument !== undefined && (flag !== "" || extra.length > 0))
+    rejectArguments(
+      "too many arguments",
+      "give the peer URLs once, separated by commas: --peer-urls=URL,URL",
+    );
+  const given = argument ?? flag;
   if (given === "") rejectArguments("member peer urls not provided", "--peer-urls=http://HOST:2380");
   try {
     parseUrls(given);

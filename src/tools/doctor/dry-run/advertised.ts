@@ -82,12 +82,11 @@ async function tryUrl(
       `correct the URL or add a DNS record, then check with \`getent hosts ${url.host}\``,
     );
   const own = addresses.filter(isOwnAddress);
-  if (
-    fitting.some(({ host }) =>
-      isWildcard(host) ? own.length > 0 : own.includes(host === "localhost" ? "127.0.0.1" : host),
-    )
-  )
-    return undefined;
+  const bound = await Promise.all(
+    fitting.map(({ host }) => resolveHost(host === "localhost" ? "127.0.0.1" : host)),
+  );
+  if (own.length > 0 && fitting.some(({ host }) => isWildcard(host))) return undefined;
+  if (bound.flat().some((address) => own.includes(address))) return undefined;
   // Debian maps the machine's name to 127.0.1.1, which says nothing about the address that other machines get.
   const isMasked = isIP(url.host) === 0 && !isLoopback(url.host) && addresses.every(isLoopback);
   const isOpen = listeners.some(({ host }) => !isLoopback(host));

@@ -2,11 +2,13 @@
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { resolveListenUrls } from "#node/member/listen-names.ts";
 import { type ListenerPlan, planClientListeners, toListenAddress } from "#node/member/listeners.ts";
 import { listen } from "#wire/server/listen.ts";
 import type { DiskFacts } from "../collect/disk.ts";
-import { error, type Finding, unchecked } from "../finding.ts";
-import { requireExpectedError } from "../node-messages.ts";
+import { error, type Finding, unchecked, warning } from "../finding.ts";
+import { createWarningLogger, requireExpectedError } from "../node-messages.ts";
 import { isListeningOn, listProcesses, type Process } from "../processes.ts";
 
 export interface ListenResult {
@@ -32,13 +34,15 @@ export async function tryListen(
   { disk, isProxy, isRegistered }: MemberState,
 ): Promise<ListenResult> {
   let listeners: readonly Listener[];
+  const warnings: Finding[] = [];
+  const logger = createWarningLogger((message, { hint }) =>
+    warnings.push(warning("address_unreachable", message, String(hint))),
+  );
   try {
-    listeners = planListeners(config, isProxy);
+    listeners = await planListeners(config, isProxy, logger);
   } catch (failure) {
-    return {
-      pid: undefined,
-      findings: [error("listen_failed", requireExpectedError(failure).message, OWN_PORTS)],
-    };
+    const { problem, advice = OWN_PORTS } = requireExpectedError(failure);
+    return { pid: undefined, findings: [error("listen_failed", problem, advice)] };
   }
   const failures = await bindAll(listeners);
   const processes = listProcesses(disk?.dataDir);
@@ -114,20 +118,30 @@ export async function tryListen(
         "stop that process, or give this member its own --data-dir",
       ),
     );
-  return { pid: own?.pid, agentPid: processes.find(({ isAgent }) => isAgent)?.pid, findings };
+  return {
+    pid: own?.pid,
+    agentPid: processes.find(({ isAgent }) => isAgent)?.pid,
+    findings: [...findings, ...warnings],
+  };
 }
 
 const OWN_PORTS = "give each listen URL its own port; 0.0.0.0 already includes 127.0.0.1";
 const describe = ({ name, pid }: Process): string => `${name} (process ${pid})`;
 const isEtcd = ({ name, isQuorateNode }: Process): boolean => isQuorateNode || name.startsWith("etcd");
 
-function planListeners(config: NodeConfig, isProxy: boolean): readonly Listener[] {
-  const toListeners = (flag: string, urls: NodeConfig["listenPeerUrls"]): Listener[] =>
-    urls.map((url) => ({ address: toListenAddress(url), namedBy: `${flag} ${url.text}` }));
+async function planListeners(
+  config: NodeConfig,
+  isProxy: boolean,
+  logger: Logger,
+): Promise<readonly Listener[]> {
+  const toListeners = async (flag: string, urls: NodeConfig["listenPeerUrls"]): Promise<Listener[]> => {
+    const resolved = await resolveListenUrls(flag, urls, logger);
+    return resolved.map((url) => ({ address: toListenAddress(url), namedBy: `${flag} ${url.text}` }));
+  };
   return [
-    ...toListeners("--listen-peer-urls", isProxy ? [] : config.listenPeerUrls),
-    ...planClientListeners(config, true),
-    ...toListeners("--listen-metrics-urls", config.listenMetricsUrls),
+    ...(await toListeners("--listen-peer-urls", isProxy ? [] : config.listenPeerUrls)),
+    ...(await planClientListeners(config, true, logger)),
+    ...(await toListeners("--listen-metrics-urls", config.listenMetricsUrls)),
   ];
 }
 
