@@ -194,7 +194,7 @@ function startHttpAndGrpc(
     polls,
     clients,
     clientLimit,
-    onClientLimit: (ip, level) => onClientLimit("connections", ip, level),
+    onClientLimit,
     waitTimeoutMs: options.waitTimeoutMs,
     index: () => discovery.baseIndex,
     logger,

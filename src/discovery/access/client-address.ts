@@ -1,9 +1,11 @@
 /** Determines a client's address. Anyone can forge X-Forwarded-* headers, so they count only from `--trust-proxy`. */
+
 import type { IncomingMessage } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { Networks } from "#lib/networks.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
@@ -95,7 +97,7 @@ export class ClientAddresses {
     for (let at = chain.length - 1; at >= 0 && this.#isTrusted(address); at--) {
       const next = stripPort(chain[at]?.trim() ?? "");
       if (!ipaddr.isValid(next)) break;
-      address = normalise(next);
+      address = copyStrings(normalise(next));
     }
     return address;
   }

@@ -24,11 +24,8 @@ export class OpenPolls {
    * @returns a function to call when the poll has ended, or undefined if the client has reached its limit.
    */
   add(client: string, end: () => void): (() => void) | undefined {
-    const slots = this.#clients.getSlots(client);
-    if (!slots.take()) {
-      this.#onLimit(client, slots.fullLevel ?? "address");
-      return undefined;
-    }
+    const slots = this.#clients.getSlots(client, (level) => this.#onLimit(client, level));
+    if (!slots.take()) return undefined;
     if (this.#isStopping) queueMicrotask(end);
     this.#open.add(end);
     return () => {

@@ -2,6 +2,10 @@
 import { assert } from "#lib/assert.ts";
 import { MESSAGE_BYTES_MAX } from "./protocol.ts";
 
+/** A reader replaces a buffer that is this many times as large as its content. */
+const SPARSE_FACTOR = 4;
+const NO_BYTES: Buffer = Buffer.alloc(0);
+
 /** Adds the length prefix to a message of at most 65,535 bytes. */
 export function frame(message: Uint8Array): Buffer {
   assert(
@@ -19,7 +23,7 @@ export function frame(message: Uint8Array): Buffer {
  * messages stay valid, because the buffer is never overwritten.
  */
 export class DnsFrameReader {
-  #bytes: Buffer = Buffer.alloc(0);
+  #bytes: Buffer = NO_BYTES;
   #start = 0;
   #end = 0;
 
@@ -55,6 +59,16 @@ export class DnsFrameReader {
     if (this.pending < 2 + length) return undefined;
     const message = this.#bytes.subarray(this.#start + 2, this.#start + 2 + length);
     this.#start += 2 + length;
+    // An idle connection must not keep a large buffer for the few bytes that are left in it.
+    if (this.pending * SPARSE_FACTOR < this.#bytes.length) this.#shrink();
     return message;
+  }
+
+  #shrink(): void {
+    const rest = this.pending === 0 ? NO_BYTES : Buffer.allocUnsafeSlow(this.pending);
+    this.#bytes.copy(rest, 0, this.#start, this.#end);
+    this.#bytes = rest;
+    this.#start = 0;
+    this.#end = rest.length;
   }
 }

@@ -18,6 +18,8 @@ export interface HttpEnv {
     caller: Caller;
     /** The index at which the request read its token. A client that gets an error may wait from the next index. */
     readIndex: number | undefined;
+    /** Set if the response stays open. The request's headers and body are then dropped when the handler returns. */
+    isLongLived: boolean | undefined;
     /**
      * The parsed body. It is kept because a body can be read only once, and the page for a rejected form needs it
      * again.

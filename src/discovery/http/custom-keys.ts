@@ -3,6 +3,7 @@
  * token.ts handles all other requests below `/v2/keys`.
  */
 
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { SEND_KEY } from "../access/access.ts";
 import type { HttpContext } from "./context.ts";
 import { getRequestCredentials, OWNER_KEY_HEADER } from "./credentials.ts";
@@ -52,7 +53,7 @@ export async function putSize(
   const owner = access.generateOwnerKey();
   const { cluster, created, index } = await discovery.createCustom(key.token, Number(value), {
     caller,
-    label,
+    label: label && copyStrings(label),
     ownerKeyHash: owner?.hash,
   });
   const headers = created && owner !== undefined ? { [OWNER_KEY_HEADER]: owner.key } : undefined;

@@ -1,4 +1,5 @@
 /** Parses request paths: `/TOKEN/…` for minted and signed tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
@@ -61,7 +62,8 @@ export function parseKeyNames(path: string): readonly KeyName[] | undefined {
 
 function parseMintedNames(path: string): readonly KeyName[] {
   const end = path.indexOf("/", 1);
-  const key = end === -1 ? path : path.slice(0, end);
+  // The token becomes the key of caches and waiting lists, which must not keep the rest of the URL.
+  const key = copyStrings(end === -1 ? path : path.slice(0, end));
   const token = key.slice(1);
   const kind = isMintedToken(token) ? "minted" : "signed";
   if (kind === "signed" && !isSignedToken(token)) return [];
@@ -75,7 +77,7 @@ function parseCustomNames(path: string): readonly KeyName[] {
   // No custom token may take the name of a signed token, or look like one of its keys.
   if (isSignedToken(segments[0] ?? "")) return parseMintedNames(`/${path}`);
   const name = (count: number): readonly KeyName[] => {
-    const token = segments.slice(0, count).join("/");
+    const token = copyStrings(segments.slice(0, count).join("/"));
     // A minted token must have only one URL, because member IDs hash that URL.
     if (count < 1 || token.length > CUSTOM_TOKEN_LENGTH_MAX || isMintedToken(token)) return [];
     const rest = count < segments.length ? segments.slice(count).join("/") : undefined;

@@ -78,6 +78,7 @@ export async function servePoll(
     // A registered etcd retries after a 5xx, but exits on any other error.
     throw new V2Rejection("unavailable", services.polls.describeLimit(address), { "Retry-After": "2" });
   }
+  c.set("isLongLived", true);
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({
     async start(controller) {

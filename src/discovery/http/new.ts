@@ -3,6 +3,7 @@
  * `createCluster` in ../rules/cluster-rules.ts applies the rules.
  */
 
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
 import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
@@ -117,7 +118,8 @@ async function parseCreateRequest(c: HttpContext, baseUrl: string): Promise<Crea
   // The browser form sends all members in one field, one per line, even if the field is empty.
   const members = all("member").flatMap((value) => value.split(/\r?\n/));
   const declared = members.filter((line) => line !== "").map(parseDeclaration);
-  return {
+  // The token may stay in a cache.
+  return copyStrings({
     size: parseSize(one("size")),
     label: one("label"),
     clientPort: parseClientPort(one("client-port")),
@@ -125,7 +127,7 @@ async function parseCreateRequest(c: HttpContext, baseUrl: string): Promise<Crea
     baseUrl,
     domain,
     declared,
-  };
+  });
 }
 
 function requireSingleValue(name: string, values: readonly string[]): string | undefined {

@@ -1,13 +1,15 @@
 /** Counts and times the requests of an endpoint, and logs them at debug level. Only the hashes of tokens are logged. */
+import { forgetRequest, measureLargeHead } from "#wire/server/held-request.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
-import type { HttpContext, HttpHandler } from "./context.ts";
+import { getNodeBindings, type HttpContext, type HttpHandler } from "./context.ts";
 import { toPlainErrorResponse } from "./error-response.ts";
 import { parseKeyNames } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
 
 /**
- * Wraps a handler. This is not a middleware, because each middleware adds several promises to every request.
+ * Wraps a handler, and is the last to read its request. This is not a middleware, because each middleware adds
+ * several promises to every request.
  * @param fail Turns the errors of `handle` into responses, so that they are counted too.
  */
 export function observeRequests(
@@ -34,16 +36,28 @@ export function observeRequests(
     const { status } = response;
     const isPoll = endpoint === "token" && url.includes("wait=true");
     metrics.countResponse(endpoint, method, status, isPoll ? undefined : startedAt);
-    if (options.logLevel !== "debug") return response;
-    logger.debug("request", {
-      method,
-      ...(endpoint === "token" ? getKeyLogFields(path) : { path }),
-      status,
-      "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
-      "remote-addr": clients.getAddress(c),
-    });
+    if (options.logLevel === "debug")
+      logger.debug("request", {
+        method,
+        ...(endpoint === "token" ? getKeyLogFields(path) : { path }),
+        status,
+        "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
+        "remote-addr": clients.getAddress(c),
+      });
+    if (c.get("isLongLived") === true) releaseRequest(c);
     return response;
   };
+}
+
+function releaseRequest(c: HttpContext): void {
+  const incoming = getNodeBindings(c)?.incoming;
+  if (incoming === undefined) return;
+  // hono may have its own list of the headers. Emptying that list is not worth the time for an ordinary request.
+  if (measureLargeHead(incoming) > 0) {
+    const { headers } = c.req.raw;
+    for (const name of Array.from(headers.keys())) headers.delete(name);
+  }
+  forgetRequest(incoming);
 }
 
 /** Even an invalid path may contain a token, so the path itself is never logged. */

@@ -72,8 +72,8 @@ export interface HttpServerOptions {
    * The maximum number of connections, and of HTTP/2 requests, that one address may have open. 0 disables the limit.
    */
   readonly clientLimit: number;
-  /** Called for each connection that exceeds `clientLimit`. */
-  readonly onClientLimit: (ip: string, level: ClientLevel) => void;
+  /** Called for each connection or HTTP/2 request that exceeds `clientLimit`. */
+  readonly onClientLimit: (of: "connections" | "polls", ip: string, level: ClientLevel) => void;
   readonly grpcMethods: Methods;
   /** The longest time that a long poll stays open. The limit for stalled connections is extended by this time. */
   readonly waitTimeoutMs: number;
@@ -111,7 +111,8 @@ export class HttpServer {
     const requests = new PerClientLimit(options.clientLimit);
     const getSlots = (socket: Socket): ClientSlots | undefined => {
       const client = options.clients.getDirectAddress(socket);
-      return client === undefined ? undefined : requests.getSlots(client);
+      if (client === undefined) return undefined;
+      return requests.getSlots(client, (level) => options.onClientLimit("polls", client, level));
     };
     this.#options = options;
     this.#onRequest = (incoming, outgoing) => void respond(incoming, outgoing);
@@ -215,11 +216,10 @@ export class HttpServer {
   #admit(socket: Socket): boolean {
     const client = this.#options.clients.getDirectAddress(socket);
     if (client === undefined) return true;
-    const slots = this.#connections.getSlots(client);
-    if (!slots.take()) {
-      this.#options.onClientLimit(client, slots.fullLevel ?? "address");
-      return false;
-    }
+    const slots = this.#connections.getSlots(client, (level) =>
+      this.#options.onClientLimit("connections", client, level),
+    );
+    if (!slots.take()) return false;
     socket.once("close", () => slots.release());
     return true;
   }

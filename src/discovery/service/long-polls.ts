@@ -1,6 +1,7 @@
 /**
  * The open long polls. A poll ends when its event arrives, it times out, its token expires or its client disconnects.
  */
+import type { Logger } from "#lib/log/logger.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
@@ -40,10 +41,11 @@ interface LongPoll extends WaitRequest {
 
 export class LongPolls {
   readonly #tokens: LiveTokens;
-  readonly #polls = new TokenWaiters<LongPoll>((poll) => poll.end());
+  readonly #polls: TokenWaiters<LongPoll>;
   #isClosed = false;
 
-  constructor(tokens: LiveTokens) {
+  constructor(tokens: LiveTokens, logger: Logger) {
+    this.#polls = new TokenWaiters((poll) => poll.end(), logger);
     this.#tokens = tokens;
     tokens.onChange((change, index) => this.#wake(change, index), {
       onReset: () => {

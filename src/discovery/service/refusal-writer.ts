@@ -4,6 +4,7 @@
  * the waiting refusals of one token share a write.
  */
 
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import type { Registry } from "../registry/registry.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
@@ -54,10 +55,9 @@ export class RefusalWriter {
       (this.#waiting.size >= WAITING_MAX || withRefusal(stored, refusal) === stored)
     )
       return;
-    // Clone the refusal, because its substrings would keep the whole request in memory.
     const refusals = withRefusal(
       earlier?.createdIndex === createdIndex ? earlier.refusals : [],
-      structuredClone(refusal),
+      copyStrings(refusal),
     );
     const after = { ...cluster, refusals: [...stored, ...refusals] };
     const reservation = this.#storage.createReservation(refusal.address);

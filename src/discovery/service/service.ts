@@ -5,6 +5,7 @@
 
 import { customAlphabet } from "nanoid";
 import { must } from "#lib/assert.ts";
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { StorageUse } from "#wire/discovery/admin-api.ts";
@@ -82,7 +83,7 @@ export class Discovery extends LiveTokens {
   readonly #saveTimer: NodeJS.Timeout;
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
-  readonly #polls = new LongPolls(this);
+  readonly #polls: LongPolls;
   readonly #storage: StorageLimit;
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
@@ -97,6 +98,7 @@ export class Discovery extends LiveTokens {
     super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = ownLogger;
+    this.#polls = new LongPolls(this, ownLogger);
     this.systemNow = systemNow;
     this.#events = new EventLog(logger);
     this.#storage = new StorageLimit(registry.usage, options);
@@ -239,11 +241,9 @@ export class Discovery extends LiveTokens {
    */
   async register(received: RegisterRequest): Promise<StoredRegistration> {
     this.checkNotClosing();
-    // Copy the strings: the member stays in a cache, where a slice of the request's text would keep the whole request
-    // alive. For a few strings, JSON makes a cheaper copy than `structuredClone`.
+    // The member stays in a cache.
     const { token, id, value, from, connection } = received;
-    const copies = JSON.parse(JSON.stringify({ id, value, from, connection })) as Partial<RegisterRequest>;
-    const request = { ...received, ...copies };
+    const request = { ...received, ...copyStrings({ id, value, from, connection }) };
     const reservation = this.#storage.createReservation(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = requireLive(applyExpiry(this.rules, stored, this.now()));

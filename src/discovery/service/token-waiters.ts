@@ -1,5 +1,8 @@
 /** A bounded set of long polls or v3 watches, indexed by the token that they wait on. */
+
 import { FairPool } from "#lib/limits/fair-pool.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Token } from "../rules/cluster.ts";
 
 /** Enough for the largest cluster, 1,000 members, and all its proxies. Waking a poll takes about 85 µs (measured). */
@@ -12,13 +15,15 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   readonly #all = new FairPool<Waiter>();
   readonly #byToken = new Map<Token, Set<Waiter>>();
   readonly #evict: (waiter: Waiter) => void;
+  readonly #warn: ReturnType<typeof createThrottledLog>;
 
   /**
    * @param evict Called with the oldest waiter of a token that has too many, or with the oldest waiter of the heaviest
    * client if the total is exceeded. It must `delete` the waiter and make its client retry.
    */
-  constructor(evict: (waiter: Waiter) => void) {
+  constructor(evict: (waiter: Waiter) => void, logger: Logger) {
     this.#evict = evict;
+    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
   }
 
   get size(): number {
@@ -29,8 +34,8 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     const onToken = this.#byToken.get(waiter.token) ?? new Set();
     this.#byToken.set(waiter.token, onToken.add(waiter));
     this.#all.add(waiter, from);
-    if (onToken.size > PER_TOKEN_MAX) this.#evictOldest(onToken);
-    if (this.#all.size > TOTAL_MAX) this.#evictOldest(this.#all.heaviest);
+    if (onToken.size > PER_TOKEN_MAX) this.#evictOldest(onToken, from, PER_TOKEN_MAX);
+    if (this.#all.size > TOTAL_MAX) this.#evictOldest(this.#all.heaviest, from, TOTAL_MAX);
   }
 
   delete(waiter: Waiter): void {
@@ -49,7 +54,11 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     return this.#all.values();
   }
 
-  #evictOldest([oldest]: ReadonlySet<Waiter>): void {
+  #evictOldest([oldest]: ReadonlySet<Waiter>, newcomer: string, limit: number): void {
+    this.#warn("too many long polls or watches; ending an old one for each new one", {
+      "remote-addr": newcomer,
+      limit,
+    });
     if (oldest !== undefined) this.#evict(oldest);
   }
 }

@@ -23,7 +23,7 @@ const UNSUPPORTED: Method = {
 /** Returns the methods by path. Watches follow the registry until the service closes. */
 export function createV3Methods(services: ProtocolServices): Methods {
   const kv = new RegistryKv(services);
-  const watches = trackWatches(services.discovery);
+  const watches = trackWatches(services.discovery, services.logger);
 
   return new Map<string, Method>([
     [

@@ -5,6 +5,7 @@
 
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { USUAL_BYTES } from "#lib/limits/reservation.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -46,9 +47,9 @@ const REJECT_DELAY_MS = 2000;
 export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "notify" | "reread" | "fail">>;
 
 /** Returns the set of watches that all streams share, and subscribes it to the registry's changes. */
-export function trackWatches(discovery: Pick<Discovery, "onChange">): Watches {
+export function trackWatches(discovery: Pick<Discovery, "onChange">, logger: Logger): Watches {
   // After this error, an evicted client reconnects and resumes from its last event.
-  const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped));
+  const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped), logger);
   discovery.onChange(
     (change, index) => {
       for (const watch of watches.getByToken(change.token)) watch.notify(change, index);
@@ -60,6 +61,23 @@ export function trackWatches(discovery: Pick<Discovery, "onChange">): Watches {
     },
   );
   return watches;
+}
+
+/** The few values that a watch needs. It must not keep its request, which can take over 500 KB once it is decoded. */
+interface WatchOptions
+  extends Pick<WatchCreateRequest, "watchId" | "startRevision" | "progressNotify" | "prevKv"> {
+  /** Undefined unless the range is within one token. */
+  readonly range: TokenRange | undefined;
+  readonly wantsPuts: boolean;
+  readonly wantsDeletes: boolean;
+}
+
+function toWatchOptions(request: WatchCreateRequest): WatchOptions {
+  const { watchId, startRevision, progressNotify, prevKv, filters } = request;
+  const range = parseTokenRange(request.key, request.rangeEnd);
+  const wantsPuts = !filters.includes(FilterType.noput);
+  const wantsDeletes = !filters.includes(FilterType.nodelete);
+  return { watchId, startRevision, progressNotify, prevKv, range, wantsPuts, wantsDeletes };
 }
 
 export class TokenWatchStream {
@@ -136,7 +154,7 @@ export class TokenWatchStream {
       // Watches are created one at a time to keep the responses in request order.
       this.#isCreating = true;
       this.#applyBackpressure();
-      this.#create(createRequest)
+      this.#create(toWatchOptions(createRequest))
         .finally(() => {
           this.#isCreating = false;
           this.#applyBackpressure();
@@ -151,8 +169,8 @@ export class TokenWatchStream {
     } else if (progressRequest !== undefined && this.isReading) this.send({ watchId: NO_ID });
   }
 
-  async #create(request: WatchCreateRequest): Promise<void> {
-    const range = parseTokenRange(request.key, request.rangeEnd);
+  async #create(request: WatchOptions): Promise<void> {
+    const { range } = request;
     if (range === undefined) return this.#rejectWatch(OUTSIDE_TOKEN.message);
     if (isSignedToken(range.token)) return this.#rejectWatch(SIGNED_ONLY);
     if (this.#watches.size >= PER_STREAM_MAX)
@@ -170,7 +188,7 @@ export class TokenWatchStream {
     if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
   }
 
-  #assignId({ watchId }: WatchCreateRequest): number {
+  #assignId({ watchId }: WatchOptions): number {
     if (watchId !== 0) return watchId;
     while (this.#watches.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
@@ -241,7 +259,6 @@ export class TokenWatchStream {
   }
 }
 
-/** Copies the few values that it needs from its request, because a decoded request can take over 500 KB. */
 class OpenWatch {
   readonly id: number;
   readonly token: Token;
@@ -250,9 +267,7 @@ class OpenWatch {
   index: number;
   readonly #stream: TokenWatchStream;
   readonly #range: TokenRange;
-  readonly #wantsPuts: boolean;
-  readonly #wantsDeletes: boolean;
-  readonly #wantsPrevKv: boolean;
+  readonly #options: WatchOptions;
   /** The first revision that has not been sent. */
   #next: number;
   /** A cluster that was deleted while events were held back. */
@@ -262,7 +277,7 @@ class OpenWatch {
     stream: TokenWatchStream,
     id: number,
     range: TokenRange,
-    request: WatchCreateRequest,
+    request: WatchOptions,
     revision: number,
   ) {
     this.#stream = stream;
@@ -270,9 +285,7 @@ class OpenWatch {
     this.index = revision;
     this.#range = range;
     this.token = range.token;
-    this.#wantsPuts = !request.filters.includes(FilterType.noput);
-    this.#wantsDeletes = !request.filters.includes(FilterType.nodelete);
-    this.#wantsPrevKv = request.prevKv;
+    this.#options = request;
     this.wantsProgress = request.progressNotify;
     this.#next = request.startRevision > 0 ? request.startRevision : revision + 1;
   }
@@ -292,7 +305,7 @@ class OpenWatch {
   sendPuts(cluster: TokenCluster): void {
     if (!this.#stream.checkRoom()) return;
     const pairs = listPairs(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
-    const wanted = this.#wantsPuts ? pairs : [];
+    const wanted = this.#options.wantsPuts ? pairs : [];
     if (wanted.length > 0 && !this.#stream.takeTurn()) return;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
       const part = wanted.slice(from, from + EVENTS_MAX);
@@ -308,11 +321,11 @@ class OpenWatch {
       return;
     }
     const modRevision = this.#stream.getRevision(this.id);
-    if (modRevision < this.#next || !this.#wantsDeletes) return;
+    if (modRevision < this.#next || !this.#options.wantsDeletes) return;
     this.#next = modRevision + 1;
     const events = listPairs(before, this.#range).map((pair): Event => {
       const kv = newKeyValue({ key: encodeLatin1(pair.key), modRevision });
-      return { type: EventType.delete, kv, prevKv: this.#wantsPrevKv ? toV3KeyValue(pair) : undefined };
+      return { type: EventType.delete, kv, prevKv: this.#options.prevKv ? toV3KeyValue(pair) : undefined };
     });
     if (events.length > 0) this.#stream.send({ watchId: this.id, events });
   }

@@ -1,5 +1,6 @@
 /** Defines what counts as one client, for scheduling and for the limits on connections, rates and storage. Pure. */
 import ipaddr from "ipaddr.js";
+import { copyStrings } from "../bytes/copy-strings.ts";
 
 /** One machine can use many addresses, so every limit counts the network first, and then the address within it. */
 export interface Client {
@@ -25,8 +26,7 @@ const cache = new Map<string, Client>();
 export function identifyClient(ip: string): Client {
   const cached = cache.get(ip);
   if (cached !== undefined) return cached;
-  // An address from a header is a substring, so caching it would keep the whole header in memory. Cache a copy instead.
-  const copy = ip.split("").join("");
+  const copy = copyStrings(ip);
   const client = parseClient(copy);
   if (cache.size === CACHED_MAX) cache.clear();
   cache.set(copy, client);

@@ -11,6 +11,8 @@ export interface ClientSlots {
   release(): void;
 }
 
+type OnFull = (level: ClientLevel) => void;
+
 export class PerClientLimit {
   readonly #max: Readonly<Record<ClientLevel, number>>;
   readonly #taken = new ClientTally();
@@ -21,8 +23,9 @@ export class PerClientLimit {
     this.#max = { address, network: networkFactor * address };
   }
 
-  getSlots(ip: string): ClientSlots {
-    return new Slots(identifyClient(ip), this.#taken, this.#max);
+  /** @param onFull Called whenever `take` fails. */
+  getSlots(ip: string, onFull?: OnFull): ClientSlots {
+    return new Slots(identifyClient(ip), this.#taken, this.#max, onFull);
   }
 }
 
@@ -34,8 +37,15 @@ class Slots implements ClientSlots {
   readonly #client: Client;
   readonly #taken: ClientTally;
   readonly #max: Readonly<Record<ClientLevel, number>>;
+  readonly #onFull: OnFull | undefined;
 
-  constructor(client: Client, taken: ClientTally, max: Readonly<Record<ClientLevel, number>>) {
+  constructor(
+    client: Client,
+    taken: ClientTally,
+    max: Readonly<Record<ClientLevel, number>>,
+    onFull?: OnFull,
+  ) {
+    this.#onFull = onFull;
     this.#client = client;
     this.#taken = taken;
     this.#max = max;
@@ -47,9 +57,10 @@ class Slots implements ClientSlots {
   }
 
   take(): boolean {
-    if (this.fullLevel !== undefined) return false;
-    this.#taken.add(this.#client, 1);
-    return true;
+    const level = this.fullLevel;
+    if (level === undefined) this.#taken.add(this.#client, 1);
+    else this.#onFull?.(level);
+    return level === undefined;
   }
 
   release(): void {

@@ -102,6 +102,11 @@ export class Reservation {
     this.#built.update();
   }
 
+  /** Counts memory that the call keeps while it waits as the connection's debt, until the meter is closed. */
+  charge(bytes: number): Meter {
+    return this.#account.addMeter(() => bytes, false);
+  }
+
   /**
    * Frees the reservation and cancels any wait. Call it once the response has been handed to the transport, or when the
    * call has ended.

@@ -11,6 +11,7 @@ import { formatRemoteAddress } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { formatHostHeader } from "#wire/client/dial-target.ts";
+import { forgetHead } from "#wire/server/held-request.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import { type ApiResponse, messageError } from "../api/http/response.ts";
 import { sendResponse } from "../api/http/send.ts";
@@ -79,11 +80,7 @@ export function createForward(options: ReverseOptions): Forward {
     }
     const available = endpoints.available();
     const remote = formatRemoteAddress(incoming.socket);
-    const disconnect = new AbortController();
-    const { signal } = disconnect;
-    outgoing.once("close", () => {
-      if (!outgoing.writableFinished) disconnect.abort();
-    });
+    const signal = createDisconnectSignal(outgoing);
     const response = await sendToAny(
       available,
       ({ url }) => buildOutbound(incoming, formatHostHeader(url), body, signal),
@@ -91,8 +88,11 @@ export function createForward(options: ReverseOptions): Forward {
     );
     if (response !== undefined) {
       metrics.recordHandled(method, response.statusCode ?? 0, (performance.now() - startedAt) / 1000);
-      await relayResponse(response, outgoing, extra);
-    } else if (signal.aborted) {
+      forgetHead(incoming);
+      // This function must return now, or it would keep the body for as long as a watch lasts.
+      return relayResponse(response, outgoing, extra);
+    }
+    if (signal.aborted) {
       info("client closed request prematurely", { "remote-addr": remote });
     } else {
       const message = describeNoResponse(available);
@@ -101,6 +101,15 @@ export function createForward(options: ReverseOptions): Forward {
       sendResponse(outgoing, proxyError(available.length === 0 ? 503 : 502, message), extra);
     }
   };
+}
+
+/** This is a separate function, because its listener would otherwise keep the request's body until the response ends. */
+function createDisconnectSignal(outgoing: ServerResponse): AbortSignal {
+  const disconnect = new AbortController();
+  outgoing.once("close", () => {
+    if (!outgoing.writableFinished) disconnect.abort();
+  });
+  return disconnect.signal;
 }
 
 function proxyError(status: number, message: string): ApiResponse {

@@ -320,7 +320,8 @@ export class GrpcCall
     const message = this.#messages.shift() ?? EMPTY_BYTES;
     this.settle();
     if (method.type === "server_stream") {
-      this.#runGuarded(() => method.open(message, this));
+      // A closure over `message` would share it with the closures below, which last as long as a unary call waits.
+      this.#runGuarded(method.open.bind(method, message, this));
       return;
     }
     let response: EncodedMessage | Promise<EncodedMessage>;

@@ -12,7 +12,7 @@ export interface RequestHead {
   readonly scheme: string;
   /** `:authority`, or else the Host header. Empty if the request has neither. */
   readonly authority: string;
-  /** Alternating names and values in the client's order, without pseudo-headers. */
+  /** Alternating names and values in the client's order, without pseudo-headers. For gRPC, only `METADATA_NAMES`. */
   readonly fields: readonly string[];
   readonly contentLength: number | undefined;
   /** The size of all headers (RFC 9113 §6.5.2). */
@@ -38,6 +38,21 @@ export interface HeadRejection {
   readonly code: Code;
   readonly message: string;
 }
+
+/** The metadata that handlers can read. A call may last indefinitely, so it does not keep any other headers. */
+export const METADATA_NAMES = [
+  "authorization",
+  "client-api-version",
+  "grpcgateway-accept",
+  "hasleader",
+  "token",
+  "x-forwarded-for",
+  "x-quorate-connection",
+] as const;
+export type MetadataName = (typeof METADATA_NAMES)[number];
+
+/** Headers up to this size are part of a request's fixed cost. */
+export const ORDINARY_HEAD_BYTES = 2048;
 
 const GRPC = "application/grpc";
 /** A token without upper-case letters (RFC 9110 §5.6.2). */
@@ -81,15 +96,16 @@ export function parseRequestHead(headers: readonly string[]): RequestHead | unde
   const lengths = getHeaderValues(fields, "content-length");
   const [length] = lengths;
   if (lengths.some((each) => each !== length || !/^\d{1,15}$/.test(each))) return undefined;
+  const grpc = parseGrpcHead(method, fields);
   return {
     method,
     path,
     scheme,
     authority,
-    fields,
+    fields: grpc === undefined ? fields : selectMetadata(fields),
     contentLength: length === undefined ? undefined : Number(length),
     bytes: getHeaderListBytes(headers),
-    grpc: parseGrpcHead(method, fields),
+    grpc,
   };
 }
 
@@ -108,6 +124,15 @@ export function getHeaderValues(fields: readonly string[], name: string): string
     if (fields[at] === name) values.push(fields[at + 1] ?? "");
   }
   return values;
+}
+
+function selectMetadata(fields: readonly string[]): string[] {
+  const selected: string[] = [];
+  for (let at = 0; at < fields.length; at += 2) {
+    const name = METADATA_NAMES.find((known) => known === fields[at]);
+    if (name !== undefined) selected.push(name, fields[at + 1] ?? "");
+  }
+  return selected;
 }
 
 function areFieldsValid(fields: readonly string[]): boolean {

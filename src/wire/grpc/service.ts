@@ -15,6 +15,7 @@ import { type Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { type EncodedMessage, joinPieces } from "../proto/pieces.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
+import type { MetadataName } from "./request-head.ts";
 import { runWithReservation } from "./run-with-reservation.ts";
 
 /** The context of a call, as its handler sees it. */
@@ -34,9 +35,9 @@ export interface ServerCall {
   /** The common name of the client's certificate, if TLS has verified one. */
   readonly commonName: string | undefined;
   /** Returns the first value that the client sent under a lower-case name. */
-  metadata(name: string): string | undefined;
+  metadata(name: MetadataName): string | undefined;
   /** All values under a name, in the client's order. */
-  metadataAll(name: string): readonly string[];
+  metadataAll(name: MetadataName): readonly string[];
   /** Calls the listener once with the reason, immediately if the call is already cancelled. */
   onCancel(listener: (reason: RpcError) => void): void;
   /** Absent for a call outside the slow-client budget, such as one from inside the process. */

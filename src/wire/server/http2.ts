@@ -24,6 +24,7 @@ import { shareAccount } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { INITIAL_WINDOW } from "../grpc/http2/http2.ts";
 import { getHeaderListBytes } from "../grpc/request-head.ts";
+import { measureLargeHead } from "./held-request.ts";
 import { limitFragments, SMALL_BODIES } from "./limit-fragments.ts";
 import { type ForwardedFor, runInLane } from "./run-in-lane.ts";
 
@@ -145,7 +146,8 @@ export class Http2Server {
       return;
     }
     this.#requests.add(stream, this.#options.forwardedFor?.(incoming) ?? socket?.remoteAddress ?? "");
-    const meter = socket && shareAccount(socket, stream)?.addMeter(() => getStreamDebt(stream));
+    const headBytes = measureLargeHead(incoming);
+    const meter = socket && shareAccount(socket, stream)?.addMeter(() => headBytes + getStreamDebt(stream));
     stream.once("close", () => {
       this.#requests.delete(stream);
       slots?.release();

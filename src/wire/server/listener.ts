@@ -17,6 +17,7 @@ import type { ServerTls } from "../pki/tls.ts";
 import { enforceDeadlines } from "./deadlines.ts";
 import { detectProtocol } from "./detect-protocol.ts";
 import { failRequest } from "./fail-request.ts";
+import { chargeRequest } from "./held-request.ts";
 import {
   buildPlainRejection,
   getRejectionReason,
@@ -163,6 +164,7 @@ export class Listener {
     if (options.webSockets === true)
       serveUpgrades(server, (incoming, outgoing) => {
         this.#http1Sockets.delete(getTcpSocket(incoming.socket));
+        chargeRequest(incoming, outgoing);
         this.#handle(incoming, outgoing);
       });
     server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
@@ -305,6 +307,7 @@ export class Listener {
     const { limits, hasSmallBodies = false } = this.#options;
     if (mayBeChunked(incoming, limits) || (hasSmallBodies && "content-length" in incoming.headers))
       limitFragments(incoming, incoming.socket, hasSmallBodies ? SMALL_BODIES : STREAMED_BODIES);
+    chargeRequest(incoming, outgoing);
     return admitPipelined(incoming.socket, outgoing);
   }
 

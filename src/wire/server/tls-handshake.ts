@@ -43,7 +43,8 @@ export class TlsAcceptor {
       ...this.#material,
       requestCert: tls.clientCertAuth,
       rejectUnauthorized: tls.clientCertAuth,
-      ALPNProtocols: [...options.protocols],
+      // With `ALPNProtocols`, each socket keeps a pooled copy of the list, and so a whole block of Node's buffer pool.
+      ALPNCallback: ({ protocols: offered }) => options.protocols.find((name) => offered.includes(name)),
     });
     if (tls.clientCertAuth) this.#server.on("keylog", (line, socket) => this.#keepSecret(line, socket));
     this.#server.on("secureConnection", (socket) => this.#authorize(socket));
@@ -99,6 +100,8 @@ export class TlsAcceptor {
       this.#reject(socket, toError(error), this.#secrets.get(socket));
       return;
     }
+    // The secret is a view of a pooled buffer, which would stay in memory for as long as the connection does.
+    this.#secrets.delete(socket);
     const serve = (): void => {
       socket.off("error", ignore);
       if (!socket.destroyed) onSecure(socket);

@@ -54,6 +54,8 @@ export function serveUpgrades(
 /** Detaches the connection from the response. @returns undefined unless the request asks for a WebSocket. */
 export function takeUpgrade(incoming: object, outgoing: object): Upgrade | undefined {
   const upgrade = upgrades.get(incoming);
+  // `head` is a view of the input, which must not stay in memory for as long as the request object does.
+  upgrades.delete(incoming);
   if (upgrade !== undefined && outgoing instanceof http.ServerResponse) outgoing.detachSocket(upgrade.socket);
   return upgrade;
 }

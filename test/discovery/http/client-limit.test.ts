@@ -1,7 +1,7 @@
 /** One client's share of the service: what it may have open, and how many members it may register. */
 import { constants } from "node:http2";
 import { connect, type Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { utf8, V3TestClient } from "../v3/client.ts";
 import { fakeConnection, openHarness, readRejection } from "./harness.ts";
@@ -111,6 +111,14 @@ test("HTTP/2 requests count against the client limit across all of a client's co
   for (const sent of open) sent?.stream.end("size=3");
   for (const sent of open) expect((await sent?.answer)?.status).toBe(200);
   expect((await two?.request("GET", "/version"))?.status).toBe(200);
+});
+
+test("a gRPC stream beyond the client limit is reported with its sender", async () => {
+  const onClientLimit = vi.fn<(of: string, ip: string, level: string) => void>();
+  const client = new V3TestClient((await openServer({ clientLimit: 1 }, { onClientLimit })).url);
+  client.watch();
+  await client.watch().ended;
+  expect(onClientLimit).toHaveBeenCalledWith("polls", "127.0.0.1", "address");
 });
 
 test("a watch beyond the client limit ends with UNAVAILABLE", async () => {

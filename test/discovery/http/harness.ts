@@ -160,7 +160,7 @@ export function fakeConnection(
 ): HttpBindings {
   const socket = { remoteAddress: address, localAddress: to, destroyed: false, readableEnded: false };
   const connection = {
-    incoming: { socket, headers },
+    incoming: { socket, headers: { ...headers }, rawHeaders: [], resume: () => undefined },
     outgoing: { closed: false, once: () => undefined, destroy: () => undefined },
   };
   return connection as unknown as HttpBindings;

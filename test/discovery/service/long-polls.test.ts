@@ -1,9 +1,11 @@
 /** Long polls at a front end that shares its registry, and may therefore miss changes or hear of them late. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { ChangeListener, SyncListeners } from "#discovery/registry/change-listeners.ts";
 import type { LiveTokens, TokenLookup } from "#discovery/service/live-tokens.ts";
 import { LongPolls, type WaitRequest } from "#discovery/service/long-polls.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { HOUR_MS, NOW, newCluster, request, TOKEN, withRegistrations } from "../support/make.ts";
 
@@ -17,7 +19,7 @@ async function openPoll(changes: Partial<WaitRequest> = {}) {
     find: vi.fn<LiveTokens["find"]>().mockResolvedValue({ type: "live", cluster: EMPTY, index: 2 }),
     onChange: vi.fn<(listener: ChangeListener, sync: SyncListeners) => void>(),
   };
-  const polls = new LongPolls(tokens as unknown as LiveTokens);
+  const polls = new LongPolls(tokens as unknown as LiveTokens, silentLogger);
   onTestFinished(() => polls.close());
   const signal = new AbortController().signal;
   const wait = () =>

@@ -3,6 +3,7 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { selectByStore } from "#test/support/test-store.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -430,7 +431,7 @@ describe("a v3 watch", () => {
   });
 
   test('ends with "server stopped" if it is the oldest when the limit is exceeded', () => {
-    const watches = trackWatches({ onChange: () => () => {} });
+    const watches = trackWatches({ onChange: () => () => {} }, silentLogger);
     const ended: string[] = [];
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
       const self: Parameters<Watches["add"]>[0] = {

@@ -1,34 +1,51 @@
-/** Whatever outlives its request keeps only the few values that it needs. */
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import { expect, test } from "vitest";
-import { openServer } from "#test/discovery/http/socket.ts";
-import { utf8, V3TestClient } from "#test/discovery/v3/client.ts";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
+/**
+ * Whatever outlives its request keeps only the few values that it needs. To see the measurements, run this file with
+ * `--silent=false`.
+ */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { HoldingClient } from "./client.ts";
+import { PROGRAMS } from "./kinds.ts";
+import { type Server, stopServers } from "./servers.ts";
 
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
+/** The first requests load code and fill caches, so they are not measured. */
+const WARM_UP_REQUESTS = 5;
+/** The median of the batches counts, because a server also loads and frees things for reasons of its own. */
+const BATCHES = 3;
+const BATCH_REQUESTS = 10;
+/** An agent needs a service, a token and a member, which all start from the sources. */
+const START_TIMEOUT_MS = 180_000;
 
-function measureHeapBytes(): number {
-  collectGarbage();
-  return process.memoryUsage().heapUsed;
-}
+describe.for(PROGRAMS)("the $program", ({ program, start, kinds }) => {
+  let server: Server;
+  beforeAll(async () => {
+    server = await start();
+  }, START_TIMEOUT_MS);
+  afterAll(stopServers);
 
-test("a discovery watch does not keep its list of filters", async () => {
-  const { url } = await openServer();
-  const stream = new V3TestClient(url).watch();
-  const createRequest = newWatchCreateRequest({
-    key: utf8("/_etcd/registry/token/members"),
-    filters: Array.from({ length: 65_000 }, () => 1),
-  });
-  const createWatches = async (count: number): Promise<void> => {
-    for (let at = 0; at < count; at++) {
-      stream.send({ createRequest });
-      expect(await stream.next()).toMatchObject({ created: true, canceled: false });
+  test.for(kinds)("keeps no more of a request than its $name needs", async (kind) => {
+    const client = new HoldingClient(server);
+    let n = 0;
+    for (const [name, shape] of Object.entries(await kind.prepare(client))) {
+      const { hold, chargedBytes = 0 } = typeof shape === "function" ? { hold: shape } : shape;
+      const sendAndMeasure = async (requests: number): Promise<number> => {
+        for (let left = requests; left > 0; left--) await hold(n++);
+        await client.settle();
+        return server.measureBytes();
+      };
+      let lastBytes = await sendAndMeasure(WARM_UP_REQUESTS);
+      const sentBefore = client.sentBytes;
+      const growths: number[] = [];
+      while (growths.length < BATCHES) {
+        const bytes = await sendAndMeasure(BATCH_REQUESTS);
+        growths.push(bytes - lastBytes);
+        lastBytes = bytes;
+      }
+      const [, median = Number.NaN] = growths.toSorted((a, b) => a - b);
+      const keptBytes = Math.round(median / BATCH_REQUESTS);
+      const sentBytes = Math.round((client.sentBytes - sentBefore) / (BATCHES * BATCH_REQUESTS));
+      console.log(`| ${program} | ${kind.name} | ${name} | ${sentBytes} sent | ${keptBytes} kept |`);
+      expect(client.countClosed(), `${name}: closed by the server`).toBe(0);
+      expect.soft(keptBytes, `${name}: bytes kept`).toBeLessThan(kind.keptBytesMax + chargedBytes);
     }
-  };
-  await createWatches(10);
-  const before = measureHeapBytes();
-  await createWatches(90);
-  expect((measureHeapBytes() - before) / 90).toBeLessThan(20_000);
+  });
 });

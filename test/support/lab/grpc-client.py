@@ -24,7 +24,7 @@ def refused(call, *args, **kwargs):
 
 channel = connect()
 echo = method(channel, "unary_unary", "Echo")
-sent = method(channel, "unary_unary", "Metadata")(b"", metadata=(("x-sent", "one"), ("x-sent", "two")))
+sent = method(channel, "unary_unary", "Metadata")(b"", metadata=(("token", "one"), ("token", "two")))
 print("echo", len(echo(b"x" * 1_000_000)), sent.decode())
 print("later", method(channel, "unary_unary", "Later")(b"later").decode())
 print("fail", refused(method(channel, "unary_unary", "Fail"), b"12"))

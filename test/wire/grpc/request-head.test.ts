@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { getHeaderValues, parseRequestHead } from "#wire/grpc/request-head.ts";
+import { parseRequestHead } from "#wire/grpc/request-head.ts";
 
 const base = [":method", "POST", ":scheme", "http", ":path", "/a.B/C", ":authority", "host:1"];
 const grpc = (...fields: string[]): ReturnType<typeof parseRequestHead> =>
@@ -28,7 +28,11 @@ test("readHead parses a gRPC request's method, path, timeout and encodings", () 
       rejection: undefined,
     },
   });
-  expect(getHeaderValues(head?.fields ?? [], "te")).toEqual(["trailers"]);
+});
+
+test("a gRPC head keeps only the metadata that handlers read", () => {
+  const head = grpc("te", "trailers", "token", "a", "padding", "x", "token", "b");
+  expect(head?.fields).toEqual(["token", "a", "token", "b"]);
 });
 
 test.each([

@@ -34,8 +34,8 @@ test("concurrent long and short gRPC calls each get their own response", async (
 test("metadata reaches the handler", async () => {
   const client = new EchoClient((await serve()).address);
   const metadata = new Metadata();
-  metadata.add("x-sent", "one");
-  metadata.add("x-sent", "two");
+  metadata.add("token", "one");
+  metadata.add("token", "two");
   const answer = await client.call("Metadata", bytes(1), {}, metadata);
   expect(String(answer.message)).toBe("one+one+two");
 });

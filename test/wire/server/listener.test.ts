@@ -1,4 +1,5 @@
 /** The listener: which connections and protocols it accepts, and which it rejects. */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -7,6 +8,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { createLogger, type LogFields, silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -519,4 +521,21 @@ test("a connection that was reset before it was accepted counts against no limit
   execFileSync(process.execPath, ["-e", reset]);
   expect((await fetch(`http://127.0.0.1:${port}`)).status).toBe(200);
   expect(admits).toHaveBeenCalledOnce();
+});
+
+test("pipelined requests stay charged to their connection after the response before them has ended", async () => {
+  const budget = new SlowClientBudget(DISCOVERY_LIMITS, silentLogger);
+  const responses: ServerResponse[] = [];
+  const { port } = await open({ budget, onRequest: (_incoming, outgoing) => void responses.push(outgoing) });
+  const padded = `GET / HTTP/1.1\r\nHost: q\r\nPadding: ${"x".repeat(3000)}\r\n\r\n`;
+  wrapSocket(connect(port, "127.0.0.1")).socket.write(padded.repeat(3));
+  await expect.poll(() => budget.bytes).toBeGreaterThanOrEqual(3 * padded.length);
+  const before = budget.bytes;
+  responses[0]?.end();
+  await expect.poll(() => budget.bytes).toBeLessThan(before);
+  expect(budget.bytes).toBeGreaterThan(2 * 3000);
+  responses[1]?.end();
+  await expect.poll(() => responses).toHaveLength(3);
+  responses[2]?.end();
+  await expect.poll(() => budget.bytes).toBe(0);
 });

@@ -152,6 +152,7 @@ export class BrowserPages {
         metrics.openPages.dec();
       };
     };
+    c.set("isLongLived", true);
     return this.#streams.open(token ?? "", `${base} ${root}`, render, onOpen, address);
   }
 

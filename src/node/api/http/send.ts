@@ -1,4 +1,5 @@
 /** Sends responses with the framing and the implicit headers of Go's server. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
@@ -6,6 +7,7 @@ import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { renderMetrics } from "#lib/metrics.ts";
+import { forgetRequest } from "#wire/server/held-request.ts";
 import { cleanMuxPath, type RequestTarget } from "./go-path.ts";
 import {
   type ApiResponse,
@@ -57,6 +59,7 @@ export function sendLong(outgoing: ServerResponse, response: LongResponse, extra
 export function sendStream(outgoing: ServerResponse, response: StreamResponse, extra: HeaderList): void {
   writeHead(outgoing, 200, [...extra, ...response.headers]);
   outgoing.flushHeaders();
+  forgetRequest(outgoing.req);
   chargeHeldBytes(outgoing, response);
   const stop = response.start({
     write: (text) => outgoing.write(text),

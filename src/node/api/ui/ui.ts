@@ -11,6 +11,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { Permission } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
+import { forgetRequest } from "#wire/server/held-request.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { Documentation } from "#wire/web/documentation.ts";
@@ -157,6 +158,7 @@ export class Ui {
       content: String(await (await this.#renderStatus()).main),
       over: false,
     });
+    forgetRequest(c.env.incoming);
     return this.#streams.open(STATUS, "", render, (end) => {
       this.#ends.add(end);
       return () => this.#ends.delete(end);

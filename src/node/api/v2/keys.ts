@@ -151,8 +151,10 @@ export class KeysHandler {
     if (request.method !== "GET") {
       const startedAt = performance.now();
       this.#metrics.countReceived(label);
+      // The store keeps the value, which as a substring would keep the whole form. `copyStrings` is slow for megabytes.
+      const val = structuredClone(request.val);
       this.#node
-        .propose(request)
+        .propose({ ...request, val })
         .then(
           (result) => send(this.#finish(parsed, label, startedAt, result)),
           (error: unknown) => {

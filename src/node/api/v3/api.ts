@@ -3,6 +3,7 @@
  * `server/etcdserver/api/v3rpc/grpc.go`, `server/embed/serve.go`.
  */
 
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import { KV, Watch } from "#wire/proto/gen/rpc.ts";
 import { Passwords } from "../passwords.ts";
@@ -16,6 +17,7 @@ import { LockQueue } from "./concurrency/lock-queue.ts";
 import type { V3ApiOptions, V3Context } from "./context.ts";
 import { createGrpcMetrics, type GrpcMetrics } from "./grpc-metrics.ts";
 import { addHealthService } from "./health.ts";
+import { holdRequest } from "./hold-request.ts";
 import { Kv } from "./kv.ts";
 import { addLeaseService } from "./lease.ts";
 import { addMaintenanceService } from "./maintenance.ts";
@@ -54,6 +56,7 @@ export function createV3Api({ ports, ...options }: V3ApiOptions): V3Api {
     streams: new OpenStreams(node),
     timers,
     watchUsage: { streams: 0, bytes: 0, events: 0 },
+    warn: createThrottledLog((msg, fields) => logger.warn(msg, fields)),
     logger,
   };
   registerV3Metrics(context);
@@ -62,7 +65,9 @@ export function createV3Api({ ports, ...options }: V3ApiOptions): V3Api {
   const kv = new Kv(context);
   const queue = new LockQueue(context, kv);
   kv.addTo(table);
-  table.serverStream(KV.RangeStream, (request, stream) => void streamRange(context, request, stream));
+  table.serverStream(KV.RangeStream, (request, stream) => {
+    void holdRequest(request, stream.call, (held) => streamRange(context, held, stream));
+  });
   table.bidiStream(Watch.Watch, (stream) => new WatchStream(stream, context).start());
   addLeaseService(table, context);
   addAuthService(table, context);

@@ -1,7 +1,7 @@
 /** The settings and parts that the v3 services share. `createV3Api` creates them once. */
 import type { Registry } from "@prometheus-io/client";
 import type { V3Config } from "#etcd/config/v3-config.ts";
-import type { Logger } from "#lib/log/logger.ts";
+import type { LogFields, Logger } from "#lib/log/logger.ts";
 import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
 import type { Passwords } from "../passwords.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -46,4 +46,6 @@ export interface V3Context extends Omit<V3ApiOptions, "ports">, V3Ports {
   readonly timers: RequestTimers;
   /** The open watch streams, the estimated memory of their watches, and all events sent. Each stream updates it. */
   readonly watchUsage: { streams: number; bytes: number; events: number };
+  /** Logs at most one line a second, for warnings that a client can cause at will. */
+  readonly warn: (msg: string, fields: LogFields) => void;
 }

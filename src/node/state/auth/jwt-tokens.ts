@@ -3,10 +3,12 @@
  * member with the same keys can sign and verify them, including etcd.
  * Source: etcd `server/auth/jwt.go`, `server/auth/options.go`.
  */
+
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { type AdviceOptions, EnvironmentError, getErrorMessage, UsageError } from "#lib/errors.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -82,7 +84,8 @@ export class JwtTokens {
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") throw RPC_ERRORS.invalidAuthToken;
     const caller = { username, authRevision: Math.trunc(revision) };
-    this.#verified.set(token, { caller, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
+    const expiry = exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000;
+    this.#verified.set(copyStrings(token), { caller, expiry });
     return caller;
   }
 }

@@ -11,6 +11,7 @@ const TTL_DEFAULT_MS = 300_000;
 const TOKENS_MAX = 100_000;
 
 interface Token {
+  readonly text: string;
   readonly username: string;
   readonly expiry: number;
 }
@@ -39,7 +40,8 @@ export class SimpleTokens {
   findUser(token: string, now: number): string | undefined {
     const found = this.#tokens.get(token);
     if (found === undefined || found.expiry <= now) return undefined;
-    this.#use(found.username, token, now);
+    // The client's own string may be part of a long header, so it must not become the key.
+    this.#use(found.username, found.text, now);
     return found.username;
   }
 
@@ -53,7 +55,7 @@ export class SimpleTokens {
 
   #use(username: string, token: string, now: number): void {
     this.#tokens.delete(token);
-    this.#tokens.set(token, { username, expiry: now + this.#ttlMs });
+    this.#tokens.set(token, { text: token, username, expiry: now + this.#ttlMs });
   }
 
   #expire(now: number): void {

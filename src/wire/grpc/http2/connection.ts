@@ -8,7 +8,7 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { getLane, type Lane } from "#lib/limits/scheduler.ts";
 import { type BudgetAccount, getBudgetAccount, type Meter } from "#lib/limits/slow-client-budget.ts";
-import type { RequestHead } from "../request-head.ts";
+import { ORDINARY_HEAD_BYTES, type RequestHead } from "../request-head.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import { type FrameContext, FrameHandler } from "./frame-handler.ts";
@@ -24,9 +24,6 @@ import { type StreamCount, StreamTable } from "./stream-table.ts";
 const SETTINGS_MS = 10_000;
 /** After the final GOAWAY, the client has this long to close the connection. */
 const LINGER_MS = 1000;
-
-/** Headers up to this size are part of a stream's fixed cost. */
-const ORDINARY_HEAD_BYTES = 2048;
 
 const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
 /** The acknowledgement of this ping proves that the client has read the preceding GOAWAY. */

@@ -189,7 +189,7 @@ export class FrameHandler implements FrameSink {
     const { streams } = this.#context;
     if (id > streams.lastServedId) return;
     if (head === "malformed") this.#rejectStream(id, Http2ErrorCode.protocolError);
-    else if (streams.isFull) this.#rejectStream(id, Http2ErrorCode.refusedStream);
+    else if (!streams.admit()) this.#rejectStream(id, Http2ErrorCode.refusedStream);
     else {
       const stream = this.#context.accept(id, head === "tooLarge" ? undefined : head);
       streams.add(stream);

@@ -5,23 +5,25 @@
 
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
-import { parseRequestHead, type RequestHead } from "../request-head.ts";
+import { ORDINARY_HEAD_BYTES, parseRequestHead, type RequestHead } from "../request-head.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 
 /** The size of the cache. It must be a power of two. */
 const SLOTS = 64;
 /** Longer blocks rarely repeat and are not cached. */
 const BLOCK_BYTES_MAX = 128;
+/** The cache is emptied when it has this many heads. A client uses only a few methods at a time. */
+const HEADS_MAX = 16;
 
 interface CacheEntry {
   readonly block: Uint8Array;
-  readonly generation: number;
   readonly head: RequestHead;
 }
 
 export class HeadCache {
   readonly #decoder: HpackDecoder;
-  readonly #slots: (CacheEntry | undefined)[] = [];
+  #slots: (CacheEntry | undefined)[] = [];
+  #heads = 0;
 
   constructor(listBytesMax: number) {
     this.#decoder = new HpackDecoder(listBytesMax);
@@ -36,16 +38,23 @@ export class HeadCache {
     const slot = isShort ? computeSlot(block) : 0;
     if (isShort) {
       const cached = this.#slots[slot];
-      if (cached?.generation === this.#decoder.generation && compareBytes(cached.block, block) === 0)
-        return cached.head;
+      if (cached !== undefined && compareBytes(cached.block, block) === 0) return cached.head;
     }
     const { generation } = this.#decoder;
     const headers = this.#decoder.decode(block);
+    const hasTableChanged = generation !== this.#decoder.generation;
+    // Outdated heads would keep the values that the table has dropped.
+    if (hasTableChanged ? this.#heads > 0 : this.#heads === HEADS_MAX) {
+      this.#slots = [];
+      this.#heads = 0;
+    }
     if (headers === undefined) return "tooLarge";
     const head = parseRequestHead(headers);
     if (head === undefined) return "malformed";
-    if (isShort && generation === this.#decoder.generation) {
-      this.#slots[slot] = { block: new Uint8Array(block), generation, head };
+    // A short block can refer to a long value in the table many times.
+    if (isShort && !hasTableChanged && head.bytes <= ORDINARY_HEAD_BYTES) {
+      this.#slots[slot] = { block: new Uint8Array(block), head };
+      this.#heads++;
     }
     return head;
   }

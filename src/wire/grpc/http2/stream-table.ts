@@ -42,12 +42,10 @@ export class StreamTable {
     return this.#streams.size;
   }
 
-  get isFull(): boolean {
-    return (
-      this.#streams.size + this.#abandoned >= this.#streamsMax ||
-      this.#isServerFull ||
-      this.#slots?.fullLevel !== undefined
-    );
+  /** Returns false if a limit is reached. Otherwise the caller must `add` a stream. */
+  admit(): boolean {
+    if (this.#streams.size + this.#abandoned >= this.#streamsMax || this.#isServerFull) return false;
+    return this.#slots?.take() !== false;
   }
 
   /**
@@ -70,7 +68,6 @@ export class StreamTable {
   add(stream: Stream): void {
     this.#streams.set(stream.id, stream);
     this.#all.streams++;
-    this.#slots?.take();
   }
 
   delete(stream: Stream): void {

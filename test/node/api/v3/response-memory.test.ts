@@ -1,4 +1,5 @@
 /** Responses are charged to the slow-client budget before they are built. */
+
 import { EventEmitter, once } from "node:events";
 import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
@@ -9,6 +10,7 @@ import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { message } from "#test/wire/grpc/support/frames.ts";
 import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
+import { Election } from "#wire/proto/gen/election.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import { callUnary, type Method, TestCall } from "./support/calls.ts";
@@ -214,4 +216,22 @@ test.for([
   const encodeKvs = (list: typeof kvs): Uint8Array =>
     rpc.encodeRangeResponse(rpc.newRangeResponse({ kvs: list }));
   expect(Buffer.compare(encodeKvs(found.kvs), encodeKvs(kvs))).toBe(0);
+});
+
+test("a waiting candidate is charged for its large value until its call ends", async () => {
+  const { api, node } = openApi();
+  const budget = new SlowClientBudget({ softBytes: 200 * MB, hardBytes: 200 * MB }, silentLogger);
+  const socket = Object.assign(new EventEmitter(), { remoteAddress: "192.0.2.1" });
+  const reservation = new Reservation(budget.open(socket as never));
+  onTestFinished(() => void socket.emit("close"));
+  store(node, bytes("e/leader"), 1);
+  await callUnary(api, Lease.LeaseGrant, { id: 1n, ttl: 100 });
+  const call = Object.assign(new TestCall(Election.Campaign.path), { reservation });
+  const request = { name: bytes("e"), lease: 1n, value: new Uint8Array(MB) };
+  const campaign = callUnary(api, Election.Campaign, request, call);
+  await expect.poll(() => node.watches.watchCount).toBe(1);
+  await expect.poll(() => budget.bytes).toBeGreaterThan(MB);
+  call.cancel();
+  await expect(campaign).rejects.toThrow("canceled");
+  await expect.poll(() => budget.bytes).toBe(0);
 });

@@ -29,7 +29,7 @@ export function createEchoMethods(onNever: (call: ServerCall) => void = () => {}
     [
       `${ECHO}/Metadata`,
       unary(same, encodeLatin1, (_message, call) =>
-        [call.metadata("x-sent"), ...call.metadataAll("x-sent")].join("+"),
+        [call.metadata("token"), ...call.metadataAll("token")].join("+"),
       ),
     ],
     [`${ECHO}/Later`, unary(same, same, (message) => Promise.resolve().then(() => message))],

@@ -20,6 +20,7 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
+import { holdRequest } from "../hold-request.ts";
 import type { MethodTable } from "../method-table.ts";
 import { servePaced } from "../paced-writer.ts";
 import {
@@ -36,7 +37,9 @@ import { observeLeader } from "./observe-leader.ts";
 
 export function addElectionService(table: MethodTable, queue: LockQueue, context: V3Context): void {
   table.unary(Election.Campaign, (request, call) =>
-    queue.withLease(request.lease, call, (lease) => campaign(queue, { ...request, lease }, call)),
+    holdRequest(request, call, (held) =>
+      queue.withLease(held.lease, call, (lease) => campaign(queue, { ...held, lease }, call)),
+    ),
   );
 
   table.unary(Election.Proclaim, ({ leader, value }, call) => {
@@ -57,8 +60,10 @@ export function addElectionService(table: MethodTable, queue: LockQueue, context
     return { header: await resign(queue, leader, call) };
   });
 
-  table.serverStream(Election.Observe, ({ name }, stream) => {
-    void servePaced(context, stream, (writer) => observeLeader(context, queue, toKeyPrefix(name), writer));
+  table.serverStream(Election.Observe, (request, stream) => {
+    void holdRequest(request, stream.call, ({ name }) =>
+      servePaced(context, stream, (writer) => observeLeader(context, queue, toKeyPrefix(name), writer)),
+    );
   });
 }
 
@@ -69,10 +74,9 @@ async function campaign(
 ): Promise<CampaignResponse> {
   const prefix = toKeyPrefix(name);
   const key = encodeLatin1(`${prefix}${lease.toString(16)}`);
-  const { header, found } = await queue.txn(buildEnqueueTxn(key, value, lease), call);
-  const leader = { name, key, rev: getEnqueuedRevision(found, header), lease };
-  const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
-  let isValueSet = existing === undefined || hasValue(toDecodedKeyValue(existing), value);
+  const { header, rev, hasOtherValue } = await enqueue(queue, key, value, lease, call);
+  const leader = { name, key, rev, lease };
+  let isValueSet = !hasOtherValue;
   try {
     if (!isValueSet) await proclaim(queue, leader, value, call);
     isValueSet = true;
@@ -82,6 +86,20 @@ async function campaign(
     throw error;
   }
   return { header, leader };
+}
+
+/** Creates the candidate's key. This is a separate function, so that the candidate does not keep an earlier value. */
+async function enqueue(
+  queue: LockQueue,
+  key: Uint8Array,
+  value: Uint8Array,
+  lease: bigint,
+  call: ServerCall,
+): Promise<{ header: ResponseHeader; rev: number; hasOtherValue: boolean }> {
+  const { header, found } = await queue.txn(buildEnqueueTxn(key, value, lease), call);
+  const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
+  const hasOtherValue = existing !== undefined && !hasValue(toDecodedKeyValue(existing), value);
+  return { header, rev: getEnqueuedRevision(found, header), hasOtherValue };
 }
 
 async function proclaim(

@@ -156,10 +156,10 @@ export function buildOldestKeyRequest(prefix: string): RangeRequest {
   });
 }
 
-/** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`. */
+/** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`, without its value. */
 function buildNewestKeyRequest(prefix: string, maxCreateRevision: number): RangeRequest {
   const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
-  return newRangeRequest({ ...toPrefixRange(prefix), ...order, maxCreateRevision });
+  return newRangeRequest({ ...toPrefixRange(prefix), ...order, maxCreateRevision, keysOnly: true });
 }
 
 /** Returns the `range_end` for a prefix that ends with `/`. */

@@ -9,6 +9,12 @@ import type { PacedWriter } from "../paced-writer.ts";
 import { WatchIterator } from "../watch/watch-iterator.ts";
 import { buildOldestKeyRequest, getQueueRangeEnd, type LockQueue, toDecodedKeyValue } from "./lock-queue.ts";
 
+/** A leader's key, and the revision at which it was reported. */
+interface Position {
+  readonly key: string;
+  readonly revision: number;
+}
+
 /**
  * Streams the leader, and resolves when the stream has ended. Like etcd, it does not report an RpcError to the client.
  */
@@ -20,29 +26,10 @@ export async function observeLeader(
 ): Promise<void> {
   const { call } = writer;
 
-  /** Yields each event from `startRevision` on: a key that was put, or undefined for a deletion. */
-  async function* watchChanges(
-    key: string,
-    rangeEnd: string,
-    startRevision: number,
-  ): AsyncGenerator<{ revision: number; kv: KeyValue | undefined }> {
+  const watch = (key: string, rangeEnd: string, startRevision: number): WatchIterator => {
     const iterator = new WatchIterator(context, call, { key, rangeEnd, startRevision, noPut: false });
     writer.onFail = (error) => iterator.fail(error);
-    try {
-      while (!writer.isClosed) {
-        const { revision, events } = await iterator.next();
-        for (const { type, kv } of events)
-          yield { revision, kv: type === EventType.put ? kv && toDecodedKeyValue(kv) : undefined };
-      }
-    } finally {
-      iterator.close();
-    }
-  }
-
-  const waitForPut = async (startRevision: number): Promise<KeyValue | undefined> => {
-    for await (const { kv } of watchChanges(prefix, getQueueRangeEnd(prefix), startRevision))
-      if (kv !== undefined) return kv;
-    return undefined;
+    return iterator;
   };
 
   const send = async (revision: number, kv: KeyValue): Promise<void> => {
@@ -50,17 +37,57 @@ export async function observeLeader(
     await writer.send({ header: context.headers.at(revision), kv });
   };
 
-  /** Reports one leader and its updates until its key is deleted. */
-  const follow = async (): Promise<void> => {
+  const sendLeader = async (revision: number, kv: KeyValue): Promise<Position> => {
+    await send(revision, kv);
+    return { key: decodeLatin1(kv.key), revision };
+  };
+
+  /** Reports the first key that is put in the next batch of events, if there is one. */
+  const sendFirstPut = async (iterator: WatchIterator): Promise<Position | undefined> => {
+    const { events } = await iterator.next();
+    const put = events.find(({ type }) => type === EventType.put)?.kv;
+    const kv = put && toDecodedKeyValue(put);
+    return kv && sendLeader(kv.modRevision, kv);
+  };
+
+  /** Reports the current leader, or else waits for the next one. */
+  const sendNextLeader = async (): Promise<Position | undefined> => {
     const { header, found } = await queue.findFirst(buildOldestKeyRequest(prefix), call);
     call.reservation?.release();
-    const leader = found ?? (await waitForPut(header.revision + 1));
+    if (found !== undefined) return sendLeader(header.revision, found);
+    const iterator = watch(prefix, getQueueRangeEnd(prefix), header.revision + 1);
+    try {
+      let leader: Position | undefined;
+      while (leader === undefined && !writer.isClosed) leader = await sendFirstPut(iterator);
+      return leader;
+    } finally {
+      iterator.close();
+    }
+  };
+
+  /** Reports the leader's next batch of updates. @returns false if its key has been deleted. */
+  const sendUpdates = async (iterator: WatchIterator): Promise<boolean> => {
+    const { revision, events } = await iterator.next();
+    for (const { type, kv } of events) {
+      if (type !== EventType.put || kv === undefined) return false;
+      await send(revision, toDecodedKeyValue(kv));
+    }
+    return true;
+  };
+
+  /**
+   * Reports one leader and its updates until its key is deleted. A waiting function keeps all its variables, so only
+   * the short-lived functions above see the leader's values.
+   */
+  const follow = async (): Promise<void> => {
+    const leader = await sendNextLeader();
     if (leader === undefined) return;
-    const from = found === undefined ? leader.modRevision : header.revision;
-    await send(from, leader);
-    for await (const { revision, kv } of watchChanges(decodeLatin1(leader.key), "", from + 1)) {
-      if (kv === undefined) return;
-      await send(revision, kv);
+    const iterator = watch(leader.key, "", leader.revision + 1);
+    try {
+      let isLeader = true;
+      while (isLeader && !writer.isClosed) isLeader = await sendUpdates(iterator);
+    } finally {
+      iterator.close();
     }
   };
 

@@ -5,6 +5,7 @@ import type { Lane } from "#lib/limits/scheduler.ts";
 import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import type { MetadataName } from "#wire/grpc/request-head.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
@@ -67,7 +68,7 @@ export class GatewayCall implements ServerCall {
     return this.#aborter.signal;
   }
 
-  metadataAll(name: string): readonly string[] {
+  metadataAll(name: MetadataName): readonly string[] {
     const value = this.metadata(name);
     return value === undefined ? [] : [value];
   }

@@ -2,6 +2,7 @@
  * A gRPC stream as JSON. The request body is a sequence of JSON values, and each response message is one line. Source:
  * grpc-gateway `runtime/handler.go` (ForwardResponseStream).
  */
+
 import type { Readable, Writable } from "node:stream";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -12,6 +13,7 @@ import type { ServerStream } from "#wire/grpc/service.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
 import { createRequestSplitter, type Fields, parseJsonFields, UNEXPECTED_END } from "./json-message.ts";
@@ -47,7 +49,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
   /** The start of an incomplete value. */
   readonly #pieces = new BodyBuffer();
   /** Input that has not been scanned yet. */
-  #rest: Uint8Array = new Uint8Array(0);
+  #rest: Uint8Array = EMPTY_BYTES;
   #hasHead = false;
   #hasMessages = false;
   #isEnded = false;
@@ -201,8 +203,10 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       return;
     }
     const piece = end === -1 ? rest : rest.subarray(0, end);
-    this.#rest = rest.subarray(piece.length);
-    this.#pieces.push(piece);
+    // Even an empty view would keep the whole input.
+    this.#rest = piece.length === rest.length ? EMPTY_BYTES : rest.subarray(piece.length);
+    // The start of a value may have to wait for its end, and must not keep the values before it.
+    this.#pieces.push(end === -1 && piece.byteOffset > 0 ? Buffer.from(piece) : piece);
     if (this.#pieces.length > this.#options.jsonBytesMax) {
       this.#stopReading(messageTooLarge(this.#pieces.length, this.#options.jsonBytesMax));
       return;
@@ -243,7 +247,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
 
   /** Like etcd, ignores the rest of the body. Unlike etcd, reports the error if no message was exchanged yet. */
   #stopReading(error: RpcError): void {
-    this.#rest = new Uint8Array(0);
+    this.#rest = EMPTY_BYTES;
     this.#pieces.clear();
     this.#isEnded = true;
     this.#incoming.removeAllListeners("data");

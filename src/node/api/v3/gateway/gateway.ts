@@ -6,6 +6,7 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { must } from "#lib/assert.ts";
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
@@ -17,6 +18,7 @@ import { IncomingRequest } from "#node/api/http/request.ts";
 import { type ApiResponse, type HeaderList, plainError } from "#node/api/http/response.ts";
 import { findRequestAccount, sendResponse, writeHead } from "#node/api/http/send.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import { METADATA_NAMES } from "#wire/grpc/request-head.ts";
 import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
 import type { Method, Methods, UnaryMethod } from "#wire/grpc/service.ts";
 import { awaitWholeMessage } from "#wire/grpc/service.ts";
@@ -25,6 +27,8 @@ import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
+import { forgetHead } from "#wire/server/held-request.ts";
 import { takeUpgrade } from "#wire/server/upgrade.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { type GatewayDialect, getGatewayDialect } from "./gateway-dialect.ts";
@@ -139,6 +143,8 @@ export class Gateway {
       reject(call);
       return;
     }
+    const announced = Number(incoming.headers["content-length"] ?? this.#jsonBytesMax + 1);
+    forgetHead(incoming);
     const { method } = route;
     if (method.type !== "unary") {
       this.#openStream(incoming, incoming, outgoing, route, call, (status, headers) =>
@@ -162,7 +168,6 @@ export class Gateway {
       this.#jsonBytesMax,
       (body) => {
         bodyBytes = body?.length ?? this.#jsonBytesMax;
-        const announced = Number(incoming.headers["content-length"] ?? this.#jsonBytesMax + 1);
         if (body === undefined) reply.reject(messageTooLarge(announced, this.#options.receiveBytesMax));
         else this.#callUnary(reply, route, method, body, call);
       },
@@ -177,6 +182,8 @@ export class Gateway {
     json: Uint8Array,
     callOptions: GatewayCallOptions,
   ): void {
+    // The functions below share their variables, and a call that waits for a lock must not keep its JSON.
+    let unread = json;
     let parts: JsonParts | undefined;
     // Once the first part has been sent, the only way to report an error is to break the connection.
     const sendError = (error: RpcError): unknown => (parts === undefined ? reject(error) : body.destroy());
@@ -219,8 +226,10 @@ export class Gateway {
     };
     call.start(() => {
       try {
-        const steps = encodeFirstMessage(json, request, this.#jsonBytesMax, this.#dialect);
-        if (isShortMessage(json)) callMethod(runToEnd(steps));
+        const steps = encodeFirstMessage(unread, request, this.#jsonBytesMax, this.#dialect);
+        const isShort = isShortMessage(unread);
+        unread = EMPTY_BYTES;
+        if (isShort) callMethod(runToEnd(steps));
         else Promise.resolve(call.lane.runInSlices(steps)).then(callMethod).catch(onFailure);
       } catch (error) {
         onFailure(error);
@@ -274,6 +283,7 @@ export class Gateway {
       reject(callOptions);
       return;
     }
+    forgetHead(request);
     const { method } = route;
     if (method.type !== "unary") {
       this.#openStream(request, incoming, body, route, callOptions, () => undefined);
@@ -298,18 +308,28 @@ function buildCallOptions(
   const timeoutMs = timeout === "" ? 0 : parseTimeout(String(timeout));
   if (typeof timeoutMs === "string")
     return new RpcError(Code.invalidArgument, `invalid grpc-timeout: ${String(timeout)}`);
+  const metadata = readMetadata(headers);
   return {
     path,
-    // grpc-gateway also forwards the standard headers under other names. We omit them, because no handler reads them.
-    metadata: (name) =>
-      (name === "authorization" ? headers.authorization : undefined) ??
-      headers[`grpc-metadata-${name}`]?.toString(),
+    metadata: (name) => metadata.get(name),
     remoteAddress: formatRemoteAddress(incoming.socket),
     timeoutMs,
     metrics,
     lane: getLane(incoming),
     account: findRequestAccount(incoming),
   };
+}
+
+/** grpc-gateway also forwards the standard headers under other names. We omit them, because no handler reads them. */
+function readMetadata(headers: IncomingHttpHeaders): ReadonlyMap<string, string> {
+  const metadata = new Map<string, string>();
+  for (const name of METADATA_NAMES) {
+    const value = headers[`grpc-metadata-${name}`];
+    if (value !== undefined) metadata.set(name, value.toString());
+  }
+  // A WebSocket's token is a part of a longer header.
+  if (headers.authorization !== undefined) metadata.set("authorization", copyStrings(headers.authorization));
+  return metadata;
 }
 
 /**

@@ -29,6 +29,8 @@ const NEWLINE = Buffer.from("\n");
  */
 const PIECE_BYTES = 512;
 const BEARER = "Bearer";
+/** A closure in its place would keep the variables around it, and with them the upgrade request. */
+const ignore = (): void => undefined;
 
 export class WebSockets {
   readonly #messageBytesMax: number;
@@ -41,7 +43,7 @@ export class WebSockets {
 
   async accept({ request, socket, head }: Upgrade, open: (stream: WebSocketStream) => void): Promise<void> {
     // Ignore errors until the library has added its own listener. A `close` event follows every error.
-    socket.on("error", () => undefined);
+    socket.on("error", ignore);
     this.#server ??= await openServer(this.#messageBytesMax);
     this.#server.handleUpgrade(request, socket, head, (webSocket) => open(createStream(webSocket, socket)));
   }

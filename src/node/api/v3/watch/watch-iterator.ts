@@ -7,6 +7,7 @@ import type { Event } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
+import { chargeHeldBytes } from "../hold-request.ts";
 import type { V3NodePort } from "../node-port.ts";
 import type { OpenStream, OpenStreams } from "../open-streams.ts";
 
@@ -24,6 +25,8 @@ export class WatchIterator implements WatchReceiver, OpenStream {
   readonly #streams: OpenStreams;
   readonly #call: ServerCall;
   readonly #watch: Watch;
+  /** The watched key may be another client's, and much longer than the call's own request. */
+  readonly #endCharge: () => void;
   /** The unread batch. The hub holds back further batches until it is taken. */
   #batch: WatchBatch | undefined = undefined;
   #error: RpcError | undefined = undefined;
@@ -37,6 +40,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
     this.#streams = streams;
     this.#call = call;
     this.#watch = node.watches.watch({ ...range, noDelete: false, prevKv: false }, this);
+    this.#endCharge = chargeHeldBytes(call, range.key.length);
     streams.add(this, false);
     if (call.signal.aborted) this.#onAbort();
     else call.signal.addEventListener("abort", this.#onAbort);
@@ -75,6 +79,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
   }
 
   close(): void {
+    this.#endCharge();
     this.#call.signal.removeEventListener("abort", this.#onAbort);
     this.#streams.delete(this);
     this.#node.watches.cancel(this.#watch);

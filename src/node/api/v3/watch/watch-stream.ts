@@ -22,6 +22,7 @@ import {
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "../call-checks.ts";
 import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
+import { holdRequest } from "../hold-request.ts";
 import type { OpenStream } from "../open-streams.ts";
 import { encodeEventFragments, encodeEventsResponse } from "./watch-responses.ts";
 
@@ -173,12 +174,16 @@ export class WatchStream implements WatchReceiver, OpenStream {
       then();
       this.#applyBackpressure();
     };
-    pendingCaller
-      .then(
-        (caller) => settle(() => this.#createAs(request, caller)),
+    const create = (held: WatchCreateRequest): Promise<void> =>
+      pendingCaller.then(
+        (caller) => settle(() => this.#createAs(held, caller)),
         (error: unknown) => settle(() => this.#rejectForAuth(error)),
-      )
-      .catch((error: unknown) => this.#failWith(error));
+      );
+    // The list may have millions of entries, and the check can take seconds on a member without a leader.
+    const filters = selectKnownFilters(request.filters);
+    holdRequest({ ...request, filters }, this.#stream.call, create).catch((error: unknown) =>
+      this.#failWith(error),
+    );
   }
 
   #createAs(request: WatchCreateRequest, caller: AuthCaller): void {
@@ -202,6 +207,11 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const { startRevision } = request;
     const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
     if (watchUsage.bytes + bytes > watchBytesMax && this.#bytes + bytes > STREAM_ALLOWANCE_BYTES) {
+      this.#context.warn("too many watches on this member; rejecting new ones", {
+        "remote-addr": this.#stream.call.remoteAddress,
+        "stream-bytes": this.#bytes,
+        "limit-bytes": watchBytesMax,
+      });
       this.#rejectWatch(TOO_MANY);
       return;
     }
@@ -340,4 +350,8 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#context.watchUsage.streams -= 1;
     this.#context.streams.delete(this);
   }
+}
+
+function selectKnownFilters(filters: readonly FilterType[]): FilterType[] {
+  return Object.values(FilterType).filter((known) => filters.includes(known));
 }

@@ -134,14 +134,12 @@ test("the gateway passes the client's headers to the handler as metadata", async
     headers: {
       Authorization: "t",
       "Grpc-Metadata-Client-Api-Version": "3.5",
-      "Grpc-Metadata-Data-Bin": "aGk",
-      "X-Other": "x",
+      Hasleader: "true",
     },
   });
   const call = await called;
   expect([call.metadata("authorization"), call.metadata("client-api-version")]).toEqual(["t", "3.5"]);
-  expect(atob(call.metadata("data-bin") ?? "")).toBe("hi");
-  expect(call.metadata("x-other")).toBeUndefined();
+  expect(call.metadata("hasleader")).toBeUndefined();
   expect(call.commonName).toBeUndefined();
   answer(newRangeResponse({ count: 1 }));
   await outgoing;

@@ -300,7 +300,7 @@ test("a watch stream that requires a leader is closed after a period without one
 });
 
 test("beyond the memory limit only small streams get watches, until others are cancelled or closed", () => {
-  const { api, stream } = openWatchStream({ watchBytesMax: 10_000 });
+  const { api, stream, logged } = openWatchStream({ watchBytesMax: 10_000 });
   const other = openStream(api, WATCH);
   const isRejected = (on: TestStream, keyBytes: number): boolean => {
     create(on, "k".repeat(keyBytes));
@@ -311,6 +311,7 @@ test("beyond the memory limit only small streams get watches, until others are c
     true,
     false,
   ]);
+  expect(logged.join()).toMatch(/too many watches on this member.*127\.0\.0\.1:50000/);
   cancel(stream, 0);
   expect([isRejected(stream, 7000), isRejected(other, 7000)]).toEqual([false, true]);
   stream.call.cancel();

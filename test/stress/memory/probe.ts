@@ -1,0 +1,26 @@
+/** Loaded into a server with `--import`. It answers each message from the test with the bytes that are still in use. */
+import { setTimeout as pause } from "node:timers/promises";
+import { getHeapSpaceStatistics } from "node:v8";
+
+const SETTLED_BYTES = 10_000;
+
+/** Compiled code grows and shrinks between two measurements, so its spaces do not count. */
+function countBytes(): number {
+  const spaces = getHeapSpaceStatistics().filter(({ space_name: name }) => !/code|trusted/.test(name));
+  return spaces.reduce((sum, { space_used_size: bytes }) => sum + bytes, process.memoryUsage().external);
+}
+
+/** V8 frees buffers some time after it has collected them, so this repeats until the total stops falling. */
+async function measureLiveBytes(): Promise<number> {
+  for (let last = Number.POSITIVE_INFINITY; ; ) {
+    // V8 keeps the subject of the latest match. That is one string for the whole process, not one for each request.
+    /./.test(" ");
+    globalThis.gc?.();
+    await pause(20);
+    const bytes = countBytes();
+    if (bytes > last - SETTLED_BYTES) return Math.min(bytes, last);
+    last = bytes;
+  }
+}
+
+process.on("message", () => void measureLiveBytes().then((bytes) => process.send?.(bytes)));
