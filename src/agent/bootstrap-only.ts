@@ -3,11 +3,11 @@
  * members nor sends reports.
  */
 import { addAbortListener } from "node:events";
-import { accessSync, constants, existsSync, readdirSync, rmdirSync } from "node:fs";
+import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { dataDirAccessError, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { hasData } from "./member/has-data.ts";
+import { hasData, hasProxyData } from "./member/has-data.ts";
 import type { ChildProgram } from "./member/process/child-program.ts";
 import { resolveSrvSettings } from "./member/srv-settings.ts";
 import { checkTokenInUse } from "./membership/check-token-in-use.ts";
@@ -53,7 +53,7 @@ async function prepareBySrv({
   logger,
   signal,
 }: BootstrapOptions): Promise<Readonly<Record<string, string>> | undefined> {
-  const wasProxy = config.proxy !== "off" && existsSync(`${config.dataDir}/proxy/cluster`);
+  const wasProxy = config.proxy !== "off" && hasProxyData(config);
   if (hasData(config) || wasProxy) return undefined;
   const flags = await resolveSrvSettings(config, logger, signal);
   checkWritable(config.dataDir);
@@ -65,9 +65,10 @@ async function prepareByToken(options: BootstrapOptions): Promise<MemberStart> {
   const folder = getDataPaths(options.config).member;
   // Check this before registering, so that a machine that cannot store data does not take one of the token's slots.
   checkWritable(folder);
-  removeProxyFolder(options.config.dataDir);
   try {
-    return await joiner.prepare();
+    const start = await joiner.prepare();
+    if (start.type !== "full") removeProxyFolder(options.config.dataDir);
+    return start;
   } finally {
     // Remove the folder if it is empty: etcd and `quorate node` assume that a directory with a member folder holds a
     // member's data.

@@ -11,6 +11,11 @@ export function hasData(folders: Folders): boolean {
   return hasMemberData(folders);
 }
 
+/** Whether a proxy has stored its cluster's peer URLs here, and so needs no discovery. */
+export function hasProxyData({ dataDir }: Folders): boolean {
+  return existsSync(`${dataDir}/proxy/cluster`);
+}
+
 /** Whether the member may have voted. etcd and the node both create their database before they can vote. */
 export function mayHaveVoted(folders: Folders): boolean {
   const { snapshots } = getDataPaths(folders);

@@ -13,12 +13,12 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { computeMemberId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
-import { mayHaveVoted } from "../member/has-data.ts";
+import { hasProxyData, mayHaveVoted } from "../member/has-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { createWaitLog } from "../support/wait-log.ts";
 import type { MemberStart } from "./join-cluster.ts";
@@ -84,6 +84,17 @@ export class OpenJoiner {
   }
 
   async #readSituation(): Promise<Situation> {
+    try {
+      return await this.#assessToken();
+    } catch (error) {
+      if (!hasCode(error, "token_unknown") || !hasProxyData(this.#options.config)) throw error;
+      // A cluster outlives its token, and its proxies must too.
+      const reason = "the token no longer exists, and this machine is a proxy of its cluster";
+      return { type: "full", cluster: buildInitialCluster([], this.#token.protocol.token), reason };
+    }
+  }
+
+  async #assessToken(): Promise<Situation> {
     const { size, values } = await this.#token.read();
     const cluster = buildInitialCluster(values, this.#token.protocol.token);
     const readViews = () => this.#probe.readViews([...cluster.members.values()].flat());

@@ -109,10 +109,13 @@ function reportFlagError(error: unknown, early: Logger): number {
   return 1;
 }
 
-/** Runs the proxy that `quorate join` falls back to. It never starts a member, even if the directory has a member's data. */
+/**
+ * Runs the proxy that `quorate join` falls back to. It never starts a member, even if the directory has a member's data.
+ * @param peerUrls If empty, the proxy uses the peer URLs that it stored in an earlier run.
+ */
 export function runProxy(config: NodeConfig, peerUrls: readonly string[]): Promise<number> {
   useNameServers(config.nameServers);
-  removeProxyFolder(config.dataDir);
+  if (peerUrls.length > 0) removeProxyFolder(config.dataDir);
   const log = new NodeLog(config);
   return runUntilStopped(config, log, () => startAsProxy(config, () => Promise.resolve(peerUrls), log));
 }
