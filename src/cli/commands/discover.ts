@@ -73,7 +73,11 @@ Does discovery on etcd's behalf, for example because etcd 3.7 ignores ETCD_DISCO
 output to etcd as environment variables. Only start etcd if this command has succeeded, because
 without those variables, etcd starts a cluster of its own:
 
-  quorate discover ... > etcd.env && env $(cat etcd.env) etcd --listen-peer-urls ... --listen-client-urls ...
+  { test -s etcd.env || quorate discover ... > etcd.env; } &&
+    env $(cat etcd.env) etcd --listen-peer-urls ... --listen-client-urls ...
+
+The test skips discovery when the member restarts, because this command fails once the token has
+expired. Delete etcd.env before you bootstrap another cluster.
 
 With etcd 3.7, you can also use etcd's own --discovery-token. With a join URL, use \`quorate join\`
 instead.
