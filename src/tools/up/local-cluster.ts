@@ -50,6 +50,9 @@ export interface LocalClusterOptions extends PlanOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** A kept folder can be resumed at any time, and its discovery URL must still work then. This is the longest lifetime. */
+const SERVICE_FLAGS = ["--token-ttl=3650d"];
+
 const NEEDED_STATES = {
   kill: ["running", "paused"],
   pause: ["running"],
@@ -136,7 +139,7 @@ export class LocalCluster {
         ...(await openPrivateNetwork(this.#plan, folder.getDataDir(NETWORK), this.supervisor.reaper)),
         ...this.#program,
       ];
-    await this.supervisor.startService(this.#plan, folder.getDataDir(SERVICE));
+    await this.supervisor.startService(this.#plan, folder.getDataDir(SERVICE), SERVICE_FLAGS);
     await this.#getToken();
     const plan = this.#plan;
     const isSigned = plan.bootstrap === "signed";
