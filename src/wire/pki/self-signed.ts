@@ -2,8 +2,8 @@
  * The self-signed certificate for `--auto-tls`, which is stored in the data directory and reused. It provides
  * encryption but no authentication. Source: etcd `client/pkg/transport/listener.go` `SelfCert`.
  */
-import { generateKeyPairSync } from "node:crypto";
-import { existsSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
@@ -15,7 +15,7 @@ import type { KeyPairFiles } from "./key-pair.ts";
 const YEAR_MS = 365 * 24 * 3_600_000;
 
 /**
- * Returns the paths of `cert.pem` and `key.pem` in a folder, and creates both if necessary.
+ * Returns the paths of `cert.pem` and `key.pem` in a folder, and creates both if they are missing or have expired.
  * @param hosts The certificate's names and addresses. Empty strings are skipped.
  * @throws EnvironmentError if the folder is not writable.
  */
@@ -27,7 +27,8 @@ export async function ensureSelfSigned(
 ): Promise<KeyPairFiles> {
   const files = { certFile: resolve(join(folder, "cert.pem")), keyFile: resolve(join(folder, "key.pem")) };
   // A power failure during the first start can leave an empty file.
-  if (Object.values(files).every((path) => existsSync(path) && statSync(path).size > 0)) return files;
+  const isComplete = Object.values(files).every((path) => existsSync(path) && statSync(path).size > 0);
+  if (isComplete && !hasExpired(files.certFile)) return files;
   const notBefore = new Date();
   const notAfter = new Date(notBefore.getTime() + validityYears * YEAR_MS);
   logger.warn("automatically generate certificates", { "certificate-validity-bound-not-after": notAfter });
@@ -65,4 +66,13 @@ export async function ensureSelfSigned(
     );
   }
   return files;
+}
+
+function hasExpired(certFile: string): boolean {
+  try {
+    return new X509Certificate(readFileSync(certFile)).validToDate.getTime() <= Date.now();
+  } catch {
+    // Loading the pair fails too, with an error that explains what is wrong with the file.
+    return false;
+  }
 }
