@@ -6,15 +6,11 @@ import { resolve } from "node:path";
 import { EnvironmentError, getErrorMessage, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
+import { APPLICATION_ORGANIZATION } from "#wire/pki/certificate-faults.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { DerivedAuthority } from "../member/derived-authority.ts";
 
-/**
- * Identifies the certificates that this command has written and may replace. It also keeps the subject from being
- * empty, which RFC 5280 forbids here.
- */
-const ORGANIZATION = "quorate application";
 const CLIENT_CA = /^CN=quorate client CA /;
 /** A member whose clock is behind by up to this much accepts a new certificate. */
 const BACKDATING_MS = 86_400_000;
@@ -76,7 +72,7 @@ async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<Wr
   const notAfter = new Date(Date.now() + validityMs);
   const identity = authority.issue(
     {
-      organization: ORGANIZATION,
+      organization: APPLICATION_ORGANIZATION,
       hosts: [],
       usages: ["client"],
       ...(name !== "" && { commonName: name }),
@@ -100,7 +96,7 @@ function readPresent(key: TokenKey, { caFile, certFile, keyFile }: TlsFiles): X5
   const ca = readCertificate(caFile);
   const certificate = readCertificate(certFile);
   if (ca !== undefined && !CLIENT_CA.test(ca.subject)) rejectForeign(caFile);
-  if (certificate !== undefined && certificate.toLegacyObject().subject?.O !== ORGANIZATION)
+  if (certificate !== undefined && certificate.toLegacyObject().subject?.O !== APPLICATION_ORGANIZATION)
     rejectForeign(certFile);
   if (isPresent(keyFile) && certificate === undefined) rejectForeign(keyFile);
   const authority = new DerivedAuthority(key, "client CA");

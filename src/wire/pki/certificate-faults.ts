@@ -24,6 +24,11 @@ export interface ExpectedUse {
 const DAY_MS = 24 * 3_600_000;
 /** This leaves enough time for a manual renewal. */
 export const EXPIRES_SOON_DAYS = 30;
+/**
+ * Identifies the certificates that `quorate credentials` has written and may replace. It also keeps their subject from
+ * being empty, which RFC 5280 forbids for them.
+ */
+export const APPLICATION_ORGANIZATION = "quorate application";
 const PURPOSES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
 const ANY_PURPOSE = "2.5.29.37.0";
 
@@ -83,12 +88,13 @@ function getNameAdvice(host: string): string {
     : `create a certificate for ${domain} and *.${domain}: add \`--discovery-srv ${domain}\` to \`quorate pki server\` and \`quorate pki peer\``;
 }
 
-function* findDateFaults(
-  { validFromDate, validToDate }: X509Certificate,
-  now: Date,
-): Generator<CertificateFault> {
+function* findDateFaults(certificate: X509Certificate, now: Date): Generator<CertificateFault> {
+  const { validFromDate, validToDate } = certificate;
   const days = countDaysUntil(validToDate, now);
-  const fix = "renew it (`quorate pki renew`); etcd and quorate read the new file without a restart";
+  const fix =
+    certificate.toLegacyObject().subject?.O === APPLICATION_ORGANIZATION
+      ? "renew it by running `quorate credentials` again with the same --dir, and restart the application"
+      : "renew it (`quorate pki renew`); etcd and quorate read the new file without a restart";
   if (validFromDate > now) {
     yield {
       code: "not_yet_valid",
