@@ -71,6 +71,15 @@ test("members and an observer get the same cluster, and an extra member is rejec
   expect(await client.status(url)).toMatchObject({ state: "complete", registered: 2 });
 });
 
+test("a declared member is unconfirmed until it has registered", async () => {
+  const client = new DiscoveryClient(await serve());
+  const { url } = await client.create({ size: 1, members: ["m1=http://10.0.0.1:2380"] });
+  expect((await client.status(url)).members[0]?.unconfirmed).toBe(true);
+  expect(await client.register(url, member(1))).toMatchObject({ wasRegistered: false });
+  expect((await client.status(url)).members[0]).not.toHaveProperty("unconfirmed");
+  expect(await client.register(url, member(1))).toMatchObject({ wasRegistered: true });
+});
+
 test.for([
   { name: "", peerUrls: ["http://10.0.0.1:2380"] },
   { name: "a=http://10.0.0.2:2380,b", peerUrls: ["http://10.0.0.1:2380"] },

@@ -180,7 +180,6 @@ const TOKEN: readonly Operation[] = [
       "The parameters `ttl`, `prevValue`, `prevIndex`, `dir` and `refresh` of etcd's v2 API are not supported, and cause an error.",
     query: REGISTRATION,
     form: REGISTRATION,
-    headers: { "X-Quorate-Connection": text("a load balancer's name for the client's connection") },
     statuses: [201],
     resultHeaders: { ...INDEX, ...WARNING },
     errors: WRITE_ERRORS,
@@ -191,7 +190,9 @@ const TOKEN: readonly Operation[] = [
     methods: ["GET"],
     path: "/{token}/{member}",
     summary: "Read a registration",
-    query: WAIT,
+    description:
+      "A poll whose `waitIndex` is the registration's `createdIndex` confirms the founder, so that a complete token rejects its next registration. If the body is empty, the confirmation is not stored yet, and the client must poll again.",
+    query: { ...WAIT, recursive: boolean("if true, the poll does not confirm the founder") },
   },
   { ...DELETE, id: "deleteMember", path: "/{token}/{member}", summary: "Delete a registration" },
 ];

@@ -124,6 +124,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     role: { ...text("a proxy registered after the cluster was full"), enum: ["member", "learner", "proxy"] },
     registered_at: optional(time("time of the registration; absent for a reported member")),
     from: optional(text("address that the registration came from")),
+    unconfirmed: optional(boolean("true for a founder that may still register after the token is complete")),
     condition: optional({
       ...text("the member's state at the last check; unknown while the cluster is silent"),
       enum: ["leader", "follower", "learner", "no-leader", "unreachable", "unknown"],

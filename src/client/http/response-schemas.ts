@@ -48,6 +48,7 @@ const MEMBER = defineObject<StatusMember>({
   client_urls: v.optional(v.array(TEXT)),
   registered_at: OPTIONAL_TEXT,
   from: OPTIONAL_TEXT,
+  unconfirmed: v.optional(v.boolean()),
   condition: v.optional(ANY_CHOICE),
   version: OPTIONAL_TEXT,
   db_bytes: v.optional(INTEGER),

@@ -82,7 +82,8 @@ export function createDuplicateIdError(id: string, cause: string): RefusedError 
     {
       advice:
         "check --data-dir; if the member lost its data, " +
-        "run `etcdctl member remove` and `member add`; otherwise give it a unique peer URL; " +
+        "run `etcdctl member remove` and `member add`; if the cluster never had a quorum, " +
+        "start all members with a new token and empty data directories; otherwise give it a unique peer URL; " +
         ADOPT_ADVICE,
     },
   );

@@ -3,9 +3,12 @@
  * (`server/etcdserver/api/v2discovery/discovery.go`): size, members, register, watch self, size and members again,
  * watch peers. etcd exits after a lost response, but we retry. That is safe because the member list shows whether the
  * registration succeeded.
+ *
+ * quorate's service lets a founder register again until it has watched its own key, so a member must never start before
+ * that watch has succeeded. Otherwise it could lose its data and start a second time with the same ID.
  */
 
-import { unreachable } from "#lib/assert.ts";
+import { must, unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
@@ -36,6 +39,7 @@ import {
 export type TokenRequest =
   /** Reads the size, and then the members. */
   | { readonly type: "read" }
+  | { readonly type: "readUnconfirmed" }
   | { readonly type: "register"; readonly id: string; readonly value: string }
   | { readonly type: "watchSelf"; readonly id: string; readonly waitIndex: number }
   | { readonly type: "watchPeers"; readonly waitIndex: number };
@@ -54,8 +58,9 @@ export interface RegistrationRequest extends Registrant {
   /** An observer is a proxy: it has no peer URLs, and waits for the members without registering. */
   readonly role?: "observer";
   /**
-   * With `rejected`, the registration fails if this member is already registered. The earlier registration belongs to
-   * another node, or to this node before it lost its data, and reusing it would break Raft's guarantees.
+   * With `rejected`, the registration fails if this member is already registered, unless the service knows that it has
+   * never started. The earlier registration belongs to another node, or to this node before it lost its data, and
+   * reusing it would break Raft's guarantees.
    */
   readonly earlierRegistration?: "rejected";
 }
@@ -74,12 +79,13 @@ export class V2Registration {
   /** 0 until the service has listed the members. */
   #size = 0;
   #nodes: readonly TokenNode[] = [];
-  /** The index of the registration that this process made. */
+  /** The index of the registration that this process has made, or has found in the list and taken over. */
   #registeredIndex: number | undefined;
   /** True if an attempt to register got no response, so the service may have stored it. */
   #mayHaveRegistered = false;
-  /** True if the member list showed our registration before this process made one. */
+  /** True if this process has taken over the registration of an earlier one, which may have started. */
   #before = false;
+  #hasWatchedSelf = false;
   #pauses = 0;
 
   constructor(request: RegistrationRequest) {
@@ -123,6 +129,8 @@ export class V2Registration {
         case "listing":
           this.#pauses = 0;
           return this.#onListing(response);
+        case "unconfirmed":
+          return this.#onUnconfirmed(response.ids.includes(this.#id));
         default:
           return unreachable(response);
       }
@@ -149,6 +157,8 @@ export class V2Registration {
   #onQuiet(afterMs: number, random: number): RegistrationStep {
     if (this.#pending.type !== "watchSelf" && this.#pending.type !== "watchPeers")
       return this.#tryAgain(EMPTY_RESPONSE_REASON, random);
+    // discovery.etcd.io never answers a watch for an event that has left its history.
+    if (this.#pending.type === "watchSelf" && this.#before) return this.#readAgain();
     if (afterMs >= QUIET_SHORTEST_MS) return this.#send(this.#pending);
     return { type: "pause", ms: QUIET_SHORTEST_MS, reason: undefined };
   }
@@ -162,32 +172,51 @@ export class V2Registration {
     }
     // The service cannot store anything right now, for example because its disk is full or it has no leader.
     if (errorCode === V2_ERROR.raftInternal) return this.#tryAgain(message, random);
-    if (errorCode === V2_ERROR.eventIndexCleared) return this.#send({ type: "read" });
+    if (errorCode === V2_ERROR.eventIndexCleared) return this.#readAgain();
     if (errorCode !== V2_ERROR.nodeExists || this.#pending.type !== "register")
       throw new RefusedError("refused_by_service", message);
     // An earlier attempt probably succeeded although its response was lost. The list will show it.
-    if (this.#mayHaveRegistered) return this.#send({ type: "read" });
+    if (this.#mayHaveRegistered && this.#findOwn() === undefined) return this.#send({ type: "read" });
     throw createDuplicateIdError(this.#id, response.cause === "" ? message : response.cause);
   }
 
   #onSuccess(response: NodeResponse): RegistrationStep {
     if (this.#pending.type === "watchPeers") return this.#onEvent(response);
-    if (this.#pending.type !== "register") return this.#send({ type: "read" });
-    this.#registeredIndex = response.node.createdIndex;
-    return this.#send({ type: "watchSelf", id: this.#id, waitIndex: this.#registeredIndex });
+    if (this.#pending.type !== "register") return this.#readAgain();
+    return this.#watchSelf(response.node.createdIndex);
+  }
+
+  #watchSelf(createdIndex: number): RegistrationStep {
+    this.#registeredIndex = createdIndex;
+    return this.#send({ type: "watchSelf", id: this.#id, waitIndex: createdIndex });
+  }
+
+  /** Continues after a watch that the service has answered. */
+  #readAgain(): RegistrationStep {
+    if (this.#pending.type === "watchSelf") this.#hasWatchedSelf = true;
+    return this.#send({ type: "read" });
+  }
+
+  /** Continues for a member that is listed, although this process has not seen its registration succeed. */
+  #onUnconfirmed(isUnconfirmed: boolean): RegistrationStep {
+    // The member is declared or has never started. Only quorate says so, and it accepts a second PUT.
+    if (isUnconfirmed) return this.#send({ type: "register", id: this.#id, value: this.#value });
+    this.#before = !this.#mayHaveRegistered;
+    if (this.#before && this.#request.earlierRegistration === "rejected")
+      throw createDuplicateIdError(this.#id, `${this.#value} registered before`);
+    return this.#watchSelf(must(this.#findOwn(), () => "the member is not listed").createdIndex);
   }
 
   #onListing(response: V2Listing): RegistrationStep {
     const size = readSize(response.size);
     this.#size = size;
     this.#nodes = response.members;
-    const own = this.#nodes.find((node) => node.id === this.#id);
+    const own = this.#findOwn();
     if (own !== undefined && own.value !== this.#value)
       throw createDuplicateIdError(this.#id, `${own.value} has that ID`);
-    if (own !== undefined && this.#registeredIndex === undefined && !this.#mayHaveRegistered)
-      this.#before = true;
-    if (this.#before && this.#request.earlierRegistration === "rejected")
-      throw createDuplicateIdError(this.#id, `${this.#value} registered before`);
+    if (own !== undefined && this.#registeredIndex === undefined)
+      return this.#send({ type: "readUnconfirmed" });
+    if (own !== undefined && !this.#hasWatchedSelf) return this.#watchSelf(own.createdIndex);
     const voters = this.#getVoters();
     const observes = this.#request.role === "observer";
     if (voters.length >= size && !observes && (own === undefined || !voters.includes(own)))
@@ -222,6 +251,10 @@ export class V2Registration {
       cluster: buildInitialCluster(values, this.#request.tokenUrl),
       before: this.#before,
     };
+  }
+
+  #findOwn(): TokenNode | undefined {
+    return this.#nodes.find((node) => node.id === this.#id);
   }
 
   #getVoters(): readonly TokenNode[] {

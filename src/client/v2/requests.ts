@@ -1,7 +1,11 @@
 /** The requests of the v2 discovery protocol, with the same parameters as etcd's client sends. */
 import { unreachable } from "#lib/assert.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
+import { TOKEN_STATUS } from "../http/response-schemas.ts";
 import { type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
+import { requestStatus } from "../http/token-status.ts";
 import type { TokenRequest } from "./registration.ts";
 import {
   type NodeResponse,
@@ -31,6 +35,8 @@ export function sendV2(service: TokenService, request: TokenRequest): Promise<To
   switch (request.type) {
     case "read":
       return readV2(service);
+    case "readUnconfirmed":
+      return readUnconfirmed(service);
     case "register":
       return exchange(service, {
         method: "PUT",
@@ -46,6 +52,20 @@ export function sendV2(service: TokenService, request: TokenRequest): Promise<To
     }
     default:
       return unreachable(request);
+  }
+}
+
+/** This request is not one of etcd's. A service that has no status has no unconfirmed founders either. */
+async function readUnconfirmed(service: TokenService): Promise<TokenResponse> {
+  try {
+    const status = await requestStatus(service);
+    const members = matchesSchema(TOKEN_STATUS, status) ? status.members : [];
+    return { type: "unconfirmed", ids: members.filter((each) => each.unconfirmed).map(({ id }) => id) };
+  } catch (error) {
+    service.signal?.throwIfAborted();
+    if (error instanceof EnvironmentError) return { type: "unavailable", reason: error.message, error };
+    if (error instanceof RefusedError) return { type: "unconfirmed", ids: [] };
+    throw error;
   }
 }
 

@@ -51,7 +51,13 @@ export type V2Failure =
   /** The server is not a discovery service. */
   | { readonly type: "foreign"; readonly reason: string };
 
-export type TokenResponse = NodeResponse | V2Listing | V2Failure;
+/** The IDs of the founders that may register although they are listed. Only quorate's service has any. */
+export interface UnconfirmedFounders {
+  readonly type: "unconfirmed";
+  readonly ids: readonly string[];
+}
+
+export type TokenResponse = NodeResponse | V2Listing | UnconfirmedFounders | V2Failure;
 
 /** The codes of etcd's v2 errors that the client reacts to. */
 export const V2_ERROR = {

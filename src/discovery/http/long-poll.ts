@@ -2,22 +2,53 @@
  * Serves `?wait=true`, which returns one event. Headers are sent at once, so that proxies and clients see that the poll
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
+import { constants, Http2ServerResponse } from "node:http2";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
-import { abortResponse } from "./connection-loss.ts";
-import { getNodeBindings, type HttpContext } from "./context.ts";
+import { getNodeBindings, type HttpContext, type NodeBindings } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
-import { quote } from "./parameters.ts";
+import { parseBooleanParameter, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
 import { V2Rejection, v2Response } from "./v2-error.ts";
 import { formatEventBody, memberNode } from "./v2-node.ts";
 
 /** Delays the end of a poll if the registry is unreadable, so that the client does not retry in a busy loop. */
 const UNREADABLE_PAUSE_MS = 2000;
+/**
+ * How long a founder's poll for its own key waits for the store. It must be shorter than the 1.5 s after which the load
+ * balancers in deploy/ give up on that poll.
+ */
+const CONFIRMATION_WAIT_MS = 1000;
+
+/**
+ * Serves a founder's poll for its own registration, which confirms the founder. Returns undefined for any other poll.
+ *
+ * etcd exits if this poll fails, although the confirmation may be stored, and the founder would then be locked out. So
+ * no limit applies, and if the store is slow or down, the poll ends with an empty body, after which etcd polls again for
+ * as long as it takes. Anybody can send such a poll, but it never stays open longer than CONFIRMATION_WAIT_MS.
+ */
+export async function serveOwnKeyPoll(
+  { discovery, logger }: HttpServices,
+  key: KeyName | undefined,
+  parameters: URLSearchParams,
+): Promise<Response | undefined> {
+  if (key?.node.type !== "member" || parseBooleanParameter(parameters, "recursive")) return undefined;
+  const waitIndex = parseWaitIndex(parameters);
+  if (waitIndex === 0) return undefined;
+  const { promise, resolve } = Promise.withResolvers<Response | undefined>();
+  const timer = setTimeout(() => resolve(v2Response(200, "", discovery.baseIndex)), CONFIRMATION_WAIT_MS);
+  discovery.confirm(key.token, key.node.id, waitIndex).then(
+    ({ result: member, index }) =>
+      resolve(member && v2Response(200, formatPollBody(key, { type: "event", member, index }), index)),
+    // Leave the response to the timer, so that etcd does not retry in a busy loop.
+    (error: unknown) => logFailure(logger, "GET /TOKEN/MEMBER?wait=true", error),
+  );
+  return promise.finally(() => clearTimeout(timer));
+}
 
 /**
  * Serves a long poll on a live token.
@@ -38,7 +69,7 @@ export async function servePoll(
   }
   const id = key.node.type === "member" ? key.node.id : undefined;
   const waitIndex = parseWaitIndex(parameters) || read.index + 1;
-  // Every member polls for its own registration, so half of all polls ask for a past event and need no waiter.
+  // A poll for a past event needs no waiter.
   const past = findPollResult(read.cluster, id, waitIndex);
   if (past.type === "event")
     return v2Response(200, formatPollBody(key, { ...past, index: read.index }), read.index);
@@ -98,6 +129,12 @@ export async function servePoll(
     },
   });
   return v2Response(200, body, index);
+}
+
+/** Aborts the response so that the client cannot mistake it for a complete one. */
+function abortResponse({ outgoing }: NodeBindings): void {
+  if (outgoing instanceof Http2ServerResponse) outgoing.stream.close(constants.NGHTTP2_CANCEL);
+  else outgoing.destroy();
 }
 
 /** Returns the event as JSON, or an empty body. If the token was deleted, the client's next request gets the 404. */

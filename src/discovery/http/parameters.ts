@@ -1,9 +1,9 @@
 /** Reads request parameters from the query string and from a URL-encoded body of limited size. */
 
+import { Http2ServerResponse } from "node:http2";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
-import { closeAfterResponse } from "./connection-loss.ts";
 import { getNodeBindings, type HttpContext } from "./context.ts";
 import { V2Rejection } from "./v2-error.ts";
 
@@ -95,7 +95,9 @@ export async function readBodyText(c: HttpContext): Promise<string> {
 }
 
 function createTooLargeError(c: HttpContext): V2Rejection {
-  closeAfterResponse(getNodeBindings(c));
+  // Close the connection after the response, leaving the request unread. An HTTP/2 stream ends anyway.
+  const outgoing = getNodeBindings(c)?.outgoing;
+  if (outgoing !== undefined && !(outgoing instanceof Http2ServerResponse)) outgoing.shouldKeepAlive = false;
   return new V2Rejection("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
 }
 

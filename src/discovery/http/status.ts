@@ -21,6 +21,7 @@ import {
   hasRegistered,
   isPermanent,
   isSealed,
+  isUnconfirmed,
   listRegisteredVoters,
   type TokenCluster,
 } from "../rules/cluster.ts";
@@ -137,6 +138,7 @@ function listStatusMembers(cluster: TokenCluster, health: HealthVerdict | undefi
     role: getMemberRole(cluster, rank),
     registered_at: hasRegistered(member) ? toIsoTime(member.registeredAt) : undefined,
     from: member.from || undefined,
+    unconfirmed: isUnconfirmed(member) || undefined,
   }));
 }
 

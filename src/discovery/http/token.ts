@@ -3,7 +3,6 @@
  * This is the subset of etcd's v2 keys API that its discovery client uses.
  */
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { identifyClient } from "#lib/limits/client.ts";
@@ -12,18 +11,17 @@ import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { CONNECTION_HEADER, parseConnectionName } from "../rules/connection-name.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
+import type { RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
-import { onResponseLost } from "./connection-loss.ts";
-import { getNodeBindings, getRequestLane, type HttpContext, type HttpHandler } from "./context.ts";
+import { getRequestLane, type HttpContext, type HttpHandler } from "./context.ts";
 import { getRequestCredentials } from "./credentials.ts";
 import { createUnknownCustomTokenError, putSize } from "./custom-keys.ts";
 import { toPlainErrorResponse, toV2Rejection } from "./error-response.ts";
 import { findCustomNameProblem, type KeyName, parseKeyNames } from "./key-path.ts";
-import { servePoll } from "./long-poll.ts";
+import { serveOwnKeyPoll, servePoll } from "./long-poll.ts";
 import {
   getFormParameters,
   getQueryParameters,
@@ -154,14 +152,12 @@ async function getKey(
   const names = parseRequestKeys(services, c);
   const isStatus = wantsStatus(c, parameters);
   if (!isStatus || parameters.has("wait")) checkNotSigned(names[0]?.token ?? "");
+  // A founder watches the path of its PUT, so interpret that path as `handlePutKey` does.
+  const own = isLongPoll(c) ? await serveOwnKeyPoll(services, names.at(-1), parameters) : undefined;
+  if (own !== undefined) return own;
   const { key, cluster, index } = requireLive(await lookUp(services, c, names));
   if (parseBooleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Rejection("keyNotFound", formatFullKey(key));
-    // The cached token may lack a member that registered at another front end, so fail now if this front end is not
-    // ready. A load balancer can retry a 503, but not a poll that is already open.
-    const awaited = key.node;
-    if (awaited.type === "member" && !cluster.members.some(({ id }) => id === awaited.id))
-      services.discovery.checkReady();
     return servePoll(services, c, key, parameters, { cluster, index });
   }
   const isDirectory = key.node.type === "directory";
@@ -240,30 +236,21 @@ async function register(
       throw new V2Rejection("keyNotFound", formatFullKey(key));
   }
   const { path } = c.req;
-  const registration = await discovery.register({
+  const request: RegisterRequest = {
     token: key.token,
     protocol: "v2",
     id,
     value,
     from: services.clients.getAddress(c),
-    connection: parseConnectionName(c.req.header(CONNECTION_HEADER)),
     discoveryUrls: services.urls.listCandidates(
       c,
       path.slice(0, path.lastIndexOf("/")),
       getDiscoveryUrlQuery(c),
     ),
     publicUrl: services.urls.publicUrl,
-  });
+  };
+  const registration = await discovery.register(request, c.req.raw.signal);
   metrics.countRegistration(registration.role, registration.created);
-  // The commit blocked the event loop. Wait one turn to notice a client that disconnected meanwhile.
-  await nextTurn();
-  const connection = getNodeBindings(c);
-  if (connection !== undefined) {
-    onResponseLost(connection, () => {
-      metrics.lostResponses.inc();
-      discovery.recordLostResponse(key.token, id, registration.member.createdIndex);
-    });
-  }
   const node = memberNode(key, registration.member);
   return v2Response(
     201,

@@ -11,6 +11,7 @@ import {
   getMemberRole,
   hasRegistered,
   isSealed,
+  isUnconfirmed,
   listRegisteredVoters,
   type MemberId,
   type MemberRole,
@@ -254,7 +255,7 @@ function addMember(
     registeredAt: now,
     from: request.from,
     discoveryUrl: isTrusted ? discoveryUrl : undefined,
-    answered: true,
+    answered: !needsConfirmation(request, role),
     connection: request.connection,
   };
   const after: TokenCluster = {
@@ -263,6 +264,11 @@ function addMember(
     sealedIndex: rank + 1 === cluster.size ? nextIndex : cluster.sealedIndex,
   };
   return { created: true, isFirstContact: true, cluster: after, member, rank, role };
+}
+
+/** A v2 founder confirms every registration by watching its own key. A proxy may register again in any case. */
+function needsConfirmation({ protocol }: RegisterRequest, role: MemberRole): boolean {
+  return protocol === "v2" && role === "member";
 }
 
 /** Finds the spelling of the discovery URL that hashes to the request's member ID. */
@@ -299,8 +305,9 @@ function repeatRegistration(
       { advice: "set --initial-advertise-peer-urls and --name on each" },
     );
   const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
+  const answered = !needsConfirmation(request, role);
   if (existing.answered) {
-    // Recognise a retry by its connection, because a front end that dies after its commit cannot record that the
+    // Recognise a v3 retry by its connection, because a front end that dies after its commit cannot record that the
     // response was lost.
     const isRetry = request.connection !== undefined && request.connection === existing.connection;
     if (isSealed(cluster) && role === "member" && !isRetry)
@@ -309,19 +316,20 @@ function repeatRegistration(
         `${describeMemberByName(existing)} has already joined this complete cluster from ${existing.from}`,
         {
           advice:
-            "if it lost its data, remove it with `etcdctl member remove`, then add it again with --initial-cluster-state existing",
+            "if it lost its data, remove it with `etcdctl member remove`, then add it again with --initial-cluster-state existing; " +
+            "if the cluster never had a quorum, start all members with a new token and empty data directories",
         },
       );
-    return { ...plan, cluster, member: existing };
   }
-  // The response counts as delivered until `markResponseLost` says otherwise.
+  if (!plan.isFirstContact && existing.answered === answered) return { ...plan, cluster, member: existing };
+  // A v3 response counts as delivered until `markResponseLost` says otherwise.
   const member: TokenMember = {
     ...existing,
     ...(!hasRegistered(existing) && request.protocol === "v3"
       ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
       : {}),
     registeredAt: hasRegistered(existing) ? existing.registeredAt : now,
-    answered: true,
+    answered,
     connection: request.connection,
     from: existing.from === "" ? request.from : existing.from,
   };
@@ -341,7 +349,25 @@ function replaceMember(cluster: TokenCluster, before: TokenMember, after: TokenM
 }
 
 /**
- * Records that the response to a registration was lost, so that the member may register again even after the cluster is
+ * Records that a v2 founder has watched its own key. etcd exits unless that watch succeeds, so from now on the founder
+ * may have run, and a complete token rejects its registration.
+ * @param waitIndex etcd watches from exactly the index of its registration. Any other watch confirms nothing.
+ * @returns undefined if this is not the watch of a registered member for its own key.
+ */
+export function confirmFounder(
+  cluster: TokenCluster,
+  id: MemberId,
+  waitIndex: number,
+): { readonly cluster: TokenCluster; readonly member: TokenMember } | undefined {
+  const found = cluster.members.find((each) => each.id === id && each.createdIndex === waitIndex);
+  if (found === undefined || !hasRegistered(found)) return undefined;
+  if (!isUnconfirmed(found)) return { cluster, member: found };
+  const member = { ...found, answered: true };
+  return { cluster: replaceMember(cluster, found, member), member };
+}
+
+/**
+ * Records that the response to a v3 registration was lost, so that the member may register again even after the cluster is
  * complete. A proxy may always register again, so nothing is recorded for it.
  * @param createdIndex Identifies the registration. A later registration with the same ID is not affected.
  * @returns undefined if nothing changes.

@@ -44,17 +44,23 @@ export interface TokenMember {
   /** The discovery URL that a v2 member was started with, if it could be derived from the member's ID. */
   readonly discoveryUrl: string | undefined;
   /**
-   * False if the response to the registration was lost, or if a declared member has not registered yet. Only then may
-   * the member register again on a new connection once the cluster is complete.
+   * False while the member cannot have started, which lets it register again after the cluster is complete. That holds
+   * for a declared member that has not registered, for a v2 founder until it watches its own key (`confirmFounder`),
+   * and for a v3 founder whose response was lost.
    */
   readonly answered: boolean;
-  /** The client connection that carried the registration, if a load balancer named it (connection-name.ts). */
+  /** The client connection that carried a v3 registration, if a load balancer named it (connection-name.ts). */
   readonly connection?: string | undefined;
 }
 
 /** Returns false for a declared member that has not contacted the service yet. */
 export function hasRegistered({ from, answered }: Pick<TokenMember, "from" | "answered">): boolean {
   return from !== "" || answered;
+}
+
+/** Whether a founder is declared, or has registered over v2 and has not watched its own key since. */
+export function isUnconfirmed({ protocol, answered }: TokenMember): boolean {
+  return protocol === "v2" && !answered;
 }
 
 /** A member that was deleted before the cluster was complete. Clients that have seen it must reread the token. */

@@ -1,6 +1,6 @@
 /**
- * A load balancer names each client connection in this header. A registration that is retried after a lost response has
- * the same name, while a registration from a restarted member has a different name. Nothing in etcd's own requests
+ * A load balancer names each client connection in this header. A v3 registration that is retried after a lost response
+ * has the same name, while a registration from a restarted member has a different name. Nothing in etcd's v3 requests
  * tells these cases apart.
  */
 export const CONNECTION_HEADER = "x-quorate-connection";

@@ -29,7 +29,7 @@ export class ServiceMetrics {
   readonly #metrics = new Metrics(this.registry);
   readonly lostResponses = this.#metrics.counter(
     "quorate_registration_answers_lost_total",
-    "Registrations whose response was lost because the connection closed",
+    "v3 registrations whose response was lost because the connection closed",
   );
   readonly shedReads = this.#metrics.counter(
     "quorate_reads_shed_total",

@@ -13,9 +13,16 @@ import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
 import type { HealthCounts } from "../registry/health-tally.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
-import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
+import {
+  isSealed,
+  type MemberId,
+  type Token,
+  type TokenCluster,
+  type TokenMember,
+} from "../rules/cluster.ts";
 import {
   applyExpiry,
+  confirmFounder,
   createCluster,
   createCustomCluster,
   isCluster,
@@ -237,9 +244,10 @@ export class Discovery extends LiveTokens {
 
   /**
    * Registers a member.
+   * @param abandoned Aborted when the client no longer waits for the response. A repeat then fails with an AbortError.
    * @throws RefusedError like `registerMember`, `rejectMissingToken` and `StorageReservation.charge`.
    */
-  async register(received: RegisterRequest): Promise<StoredRegistration> {
+  async register(received: RegisterRequest, abandoned?: AbortSignal): Promise<StoredRegistration> {
     this.checkNotClosing();
     // The member stays in a cache.
     const { token, id, value, from, connection } = received;
@@ -247,6 +255,10 @@ export class Discovery extends LiveTokens {
     const reservation = this.#storage.createReservation(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = requireLive(applyExpiry(this.rules, stored, this.now()));
+      // A load balancer's first try can still wait for the store when a later try has succeeded. It must not undo the
+      // confirmation that has followed, or the founder would run unconfirmed.
+      if (abandoned?.aborted === true && cluster.members.some((member) => member.id === request.id))
+        throw new DOMException("the client has abandoned its registration", "AbortError");
       const plan = registerMember(cluster, request, this.#getMoment(nextIndex));
       if (plan.cluster === cluster || !chargeRegistration(reservation, cluster, plan))
         return { result: plan };
@@ -275,7 +287,28 @@ export class Discovery extends LiveTokens {
     throw error;
   }
 
-  /** Records that the connection broke before the response to a registration was delivered. */
+  /**
+   * Applies `confirmFounder`, and resolves once the confirmation is durable. No storage limit applies, because the
+   * registration has paid for this write, and only another registration can cause another one.
+   */
+  async confirm(token: Token, id: MemberId, waitIndex: number): Promise<Updated<TokenMember | undefined>> {
+    // A cached confirmation is only final once the token is complete. Before that, another front end may have undone it.
+    const found = await this.find(token, "watched");
+    if (found.type === "live" && isSealed(found.cluster)) {
+      const known = confirmFounder(found.cluster, id, waitIndex);
+      if (known?.cluster === found.cluster) return { result: known.member, index: found.index };
+    }
+    // Fail at once during an outage, so that updates do not pile up and confirm a founder that has been stopped since.
+    this.checkReady();
+    return this.#update(token, (stored) => {
+      const state = applyExpiry(this.rules, stored, this.now());
+      const after = isCluster(state) ? confirmFounder(state, id, waitIndex) : undefined;
+      const states = after === undefined || after.cluster === state ? [] : [after.cluster];
+      return { result: after?.member, states };
+    });
+  }
+
+  /** Records that the connection broke before the response to a v3 registration was delivered. */
   recordLostResponse(token: Token, id: MemberId, createdIndex: number): void {
     if (this.closing.signal.aborted) return;
     this.#update(token, (stored) => {

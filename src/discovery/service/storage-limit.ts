@@ -76,7 +76,10 @@ const REJECTED_NETWORKS_MAX = 1000;
 const RETRY_SECONDS = 60;
 /** Creating a token is also charged for writing its tombstone, so that a deletion is never rejected. */
 export const CREATION_WRITES = 2;
-/** A voting member is charged for two more writes: recording that its response was sent, and then that it was lost. */
+/**
+ * A voting member is charged for two more writes. A v2 founder needs one for its confirmation, and a v3 founder may need
+ * both, to record that its response was sent and then that it was lost.
+ */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 
 const TOO_MANY_PERMANENT: Problem = {
@@ -153,8 +156,7 @@ export function chargeRegistration(
     return true;
   } catch (error) {
     if (plan.isFirstContact || !(error instanceof RetryLaterError)) throw error;
-    // A retry after a lost response must succeed even if there is no room. It is not recorded, so the member can retry
-    // once more.
+    // A repeated registration must succeed even if there is no room. It is not recorded, so the member stays as it was.
     return false;
   }
 }

@@ -19,6 +19,8 @@ export interface StatusMember {
   readonly registered_at?: string | undefined;
   /** The client's address. Absent for a reported member, and for a declared member that has not registered yet. */
   readonly from?: string | undefined;
+  /** True for a declared or v2 founder that has not confirmed a registration, and so may register although it is listed. */
+  readonly unconfirmed?: boolean | undefined;
   /** Present for a reported member, and `unknown` while its cluster is silent. */
   readonly condition?: "leader" | "follower" | "learner" | "no-leader" | "unreachable" | "unknown";
   /** This field and the next three come from the last health check, if the member reported them. */

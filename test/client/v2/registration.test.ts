@@ -31,6 +31,8 @@ class Service {
   index = 10;
   readonly entries: Entry[] = [];
   readonly size: string;
+  /** The founders that have not watched their own key. Undefined for a service that does not record this, such as etcd. */
+  unconfirmed: Set<string> | undefined;
 
   constructor(size: number | string) {
     this.size = String(size);
@@ -57,14 +59,20 @@ class Service {
         assert(size.type === "node" && list.type === "node");
         return toV2Listing(size, list);
       }
+      case "readUnconfirmed":
+        return { type: "unconfirmed", ids: [...(this.unconfirmed ?? [])] };
       case "register": {
-        if (this.entries.some(({ id }) => id === tokenRequest.id))
+        const existing = this.entries.find(({ id }) => id === tokenRequest.id);
+        if (existing !== undefined && this.unconfirmed?.has(existing.id) === true)
+          return this.#toResponse(201, { action: "create", node: this.#node(existing) });
+        if (existing !== undefined)
           return this.#toResponse(412, {
             errorCode: 105,
             message: "Key already exists",
             cause: `/t/${tokenRequest.id}`,
             index: this.index,
           });
+        this.unconfirmed?.add(tokenRequest.id);
         const [name = ""] = tokenRequest.value.split("=");
         return this.#toResponse(201, {
           action: "create",
@@ -73,6 +81,7 @@ class Service {
       }
       case "watchSelf":
       case "watchPeers": {
+        if (tokenRequest.type === "watchSelf") this.unconfirmed?.delete(tokenRequest.id);
         const event = this.entries.find(
           ({ id, createdIndex }) =>
             createdIndex >= tokenRequest.waitIndex &&
@@ -178,7 +187,18 @@ describe("a member that repeats its v2 registration", () => {
     const service = new Service(2);
     service.put("a");
     const { asked } = drive(new V2Registration(request("a")), service);
-    expect(asked).toEqual(["read", "watchPeers 12"]);
+    expect(asked).toEqual(["read", "readUnconfirmed", "watchSelf 11", "read", "watchPeers 12"]);
+  });
+
+  test.each<TokenResponse>([
+    { type: "rejected", errorCode: 401, message: "401: cleared", cause: "" },
+    { type: "quiet", afterMs: 3 },
+  ])("completes if another service has forgotten the event of its registration ($type)", (forgotten) => {
+    const service = new Service(1);
+    service.put("a");
+    const respond = service.respond.bind(service);
+    service.respond = (next) => (next.type === "watchSelf" ? forgotten : respond(next));
+    expect(drive(new V2Registration(request("a")), service).step).toMatchObject({ type: "complete" });
   });
 
   test("gets the same complete cluster and learns that it registered before", () => {
@@ -210,6 +230,15 @@ describe("a v2 registration that forbids an earlier registration", () => {
     expect(describeFailure(drive(strict("a"), service).step)).toMatch(
       /^duplicate_id: discovery: found duplicate id: .* a=http:\/\/a:2380 registered before/,
     );
+  });
+
+  test("registers and confirms a member that is listed but has never started", () => {
+    const service = new Service(1);
+    service.unconfirmed = new Set([service.put("a").id]);
+    const { asked, step } = drive(strict("a"), service);
+    expect(asked).toEqual(["read", "readUnconfirmed", "register", "watchSelf 11", "read"]);
+    expect(step).toMatchObject({ type: "complete", before: false });
+    expect(describeFailure(drive(strict("a"), service).step)).toMatch(/^duplicate_id: .* a new token/);
   });
 
   test("accepts its own registration when the response was lost", () => {
@@ -277,6 +306,17 @@ describe("after a failed request, a v2 registration", () => {
       type: "complete",
       before: false,
     });
+  });
+
+  test("does not complete until the watch for its own key has succeeded", () => {
+    const service = new Service(1);
+    const failures: TokenResponse[] = [unavailable, { type: "quiet", afterMs: 1000 }];
+    const respond = service.respond.bind(service);
+    service.respond = (next) => (next.type === "watchSelf" ? failures.shift() : undefined) ?? respond(next);
+    const registration = new V2Registration(request("a"));
+    expect(drive(registration, service).step.type).toBe("pause");
+    const { asked, step } = drive(registration, service, registration.resume());
+    expect([asked, step.type]).toEqual([["read", "watchSelf 11", "watchSelf 11", "read"], "complete"]);
   });
 
   test("registers again if its registration was not stored", () => {
@@ -445,13 +485,15 @@ test("in any order and with lost responses, members agree on the cluster and ext
     fc.property(
       fc.integer({ min: 1, max: 7 }),
       fc.integer({ min: 0, max: 3 }),
+      fc.boolean(),
       fc.infiniteStream(fc.nat(1_000_000)),
-      (size, extras, choices) => {
+      (size, extras, isQuorate, choices) => {
         const choose = (bound: number): number => (choices.next().value ?? 0) % bound;
         const service = new Service(size);
+        if (isQuorate) service.unconfirmed = new Set();
         const running = Array.from({ length: size + extras }, (_, i) => {
           const registration = new V2Registration(request(`m${i}`));
-          return { registration, step: registration.start() };
+          return { id: getMemberId(`m${i}`), registration, step: registration.start() };
         });
         let faults = 40;
         for (let turn = 0; turn < 5000; turn++) {
@@ -465,6 +507,7 @@ test("in any order and with lost responses, members agree on the cluster and ext
           const answer = fault === 0 ? unavailable : service.respond(one.step.request);
           if (fault === 1) one.step = one.registration.onResponse(unavailable, 0.5);
           else if (answer !== undefined) one.step = one.registration.onResponse(answer, 0.5);
+          expect(one.step.type === "complete" && service.unconfirmed?.has(one.id)).not.toBe(true);
         }
         const complete = running.flatMap(({ step }) => (step.type === "complete" ? [step.cluster.text] : []));
         const rejected = running.flatMap(({ step }) => (step.type === "failed" ? [step.error.code] : []));

@@ -22,7 +22,7 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { createV3Methods } from "#discovery/v3/service.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { openTestRegistry, STORE } from "#test/support/test-store.ts";
+import { openTestRegistry } from "#test/support/test-store.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 
 export interface HarnessOptions {
@@ -126,12 +126,9 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       if (response.status !== 200) throw new Error(`/new${query} answered ${response.status}`);
       return new URL(await response.text()).pathname;
     },
-    async put(path, value, env) {
-      const response = await app.request(path, { method: "PUT", body: form({ value }) }, env);
-      // Without a socket, a member has no address. It then looks declared until etcd has recorded the response.
-      if (env === undefined && STORE === "etcd") await registry.settled();
-      return response;
-    },
+    // A member without an address would look declared.
+    put: async (path, value, env = fakeConnection("10.0.0.1")) =>
+      app.request(path, { method: "PUT", body: form({ value }) }, env),
   };
 }
 
@@ -158,10 +155,10 @@ export function fakeConnection(
   headers: Readonly<Record<string, string>> = {},
   to = "192.0.2.1",
 ): HttpBindings {
-  const socket = { remoteAddress: address, localAddress: to, destroyed: false, readableEnded: false };
+  const socket = { remoteAddress: address, localAddress: to };
   const connection = {
     incoming: { socket, headers: { ...headers }, rawHeaders: [], resume: () => undefined },
-    outgoing: { closed: false, once: () => undefined, destroy: () => undefined },
+    outgoing: { once: () => undefined, destroy: () => undefined },
   };
   return connection as unknown as HttpBindings;
 }

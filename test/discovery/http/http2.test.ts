@@ -183,53 +183,6 @@ describe("a long poll over HTTP/2", () => {
   });
 });
 
-describe("a registration's response", () => {
-  test.each(["cancelled", "closed", "half-closed"])("is lost if the request was %s first", async (how) => {
-    const slow = holdRegistrations();
-    const harness = await openServer({ wrap: slow.wrap });
-    const path = await harness.createToken("?size=1");
-    const wire = await harness.connect();
-    wire.socket.write(openedWith);
-    wire.socket.write(putFrames(1, `${path}/a1`));
-    await slow.arrived;
-    const closed = new Promise((resolve) => harness.latestSocket().once("close", resolve));
-    if (how === "cancelled") wire.socket.write(reset(1));
-    else if (how === "closed") wire.socket.destroy();
-    else wire.socket.end();
-    if (how === "cancelled") await waitForPingAck(wire);
-    else await closed;
-    slow.release();
-    await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
-    expect((await harness.put(`${path}/a1`, M1)).status).toBe(201);
-  });
-
-  test("is lost if the client cancels without reading it", async () => {
-    const slow = holdRegistrations();
-    const harness = await openServer({ wrap: slow.wrap });
-    slow.release();
-    const path = await harness.createToken("?size=1");
-    const client = openClient(harness.url, { settings: { initialWindowSize: 0 } });
-    const put = client.send("PUT", `${path}/a1`, encodeRegistration(M1));
-    await put.headers;
-    expect(slow.lost).toEqual([]);
-    put.stream.close(CANCEL);
-    await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
-  });
-
-  test("is not lost if the client disconnects after receiving it", async () => {
-    const slow = holdRegistrations();
-    const harness = await openServer({ wrap: slow.wrap });
-    slow.release();
-    const path = await harness.createToken("?size=1");
-    const client = openClient(harness.url);
-    expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
-    client.session.destroy();
-    await client.closed;
-    expect((await harness.put(`${path}/a1`, M1)).status).toBe(412);
-    expect(slow.lost).toEqual([]);
-  });
-});
-
 describe("the HTTP/2 server", () => {
   test("resets a request with too many or too large headers", async () => {
     const { client } = await open();
@@ -447,7 +400,7 @@ describe("shutdown", () => {
     expect(await poll.answer).toMatchObject({ status: 200, text: "", resetCode: 0 });
     await idle.closed;
     await silent.closed;
-    slow.release();
+    await slow.release();
     expect(await put.answer).toMatchObject({ status: 201, resetCode: 0 });
     await busy.closed;
     await closed;
@@ -461,7 +414,7 @@ describe("shutdown", () => {
     await slow.arrived;
     await harness.server.close(20);
     expect((await put.answer).status).toBe(0);
-    slow.release();
+    await slow.release();
   });
 });
 
@@ -523,14 +476,6 @@ test("X-Forwarded headers from a trusted proxy are honoured over HTTP/2", async 
   const forwarded = { "x-forwarded-host": "d.test", "x-forwarded-proto": "https" };
   expect((await client.request("GET", "/new", undefined, forwarded)).text).toMatch(/^https:\/\/d\.test\//);
 });
-
-function putFrames(stream: number, path: string): Buffer {
-  const request = { ":method": "PUT", ":scheme": "http", ":authority": "q", ":path": path };
-  return Buffer.concat([
-    frame(FRAME.headers, FLAG.endHeaders, stream, fields(request)),
-    frame(FRAME.data, FLAG.endStream, stream, Buffer.from(encodeRegistration(M1))),
-  ]);
-}
 
 /** Sends a PING and waits for its acknowledgement, which shows that the server has read everything before it. */
 async function waitForPingAck(wire: Wire): Promise<void> {

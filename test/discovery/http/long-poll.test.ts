@@ -7,7 +7,14 @@ import { expect, test, vi } from "vitest";
 import type { WaitRequest } from "#discovery/service/long-polls.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { type Harness, openHarness, readJson, readRejection, type V2ResponseBody } from "./harness.ts";
+import {
+  fakeConnection,
+  type Harness,
+  openHarness,
+  readJson,
+  readRejection,
+  type V2ResponseBody,
+} from "./harness.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const M2 = "m2=http://10.0.0.2:2380";
@@ -30,15 +37,38 @@ test("a long poll for a past event is answered at once", async () => {
   expect((await readJson(app.request(`${path}/?wait=true&waitIndex=1`))).node?.key).toBe(`${path}/a1`);
 });
 
-test("a front end that lost its store rejects a wait for an unknown member, so that a balancer can retry", async () => {
-  const { app, discovery, createToken, put } = await openHarness();
-  const path = await createToken();
+test("a founder's poll for its own key is never rejected, and stays empty until its confirmation is stored", async () => {
+  const { app, discovery, polls, createToken, put } = await openHarness({ clientLimit: 1 });
+  const path = await createToken("?size=1");
   await put(`${path}/a1`, M1);
-  vi.spyOn(discovery, "checkReady").mockImplementation(() => {
-    throw new EnvironmentError("registry_unreachable", "no store");
-  });
-  expect((await app.request(`${path}/a1?wait=true&waitIndex=3`)).status).toBe(200);
-  expect((await app.request(`${path}/a2?wait=true&waitIndex=4`)).status).toBe(503);
+  polls.add("10.0.0.1", () => undefined);
+  const watch = async (): Promise<[number, string]> => {
+    const url = `${path}/a1?recursive=false&wait=true&waitIndex=3`;
+    const response = await app.request(url, {}, fakeConnection("10.0.0.1"));
+    return [response.status, await response.text()];
+  };
+  vi.spyOn(discovery, "confirm")
+    .mockRejectedValueOnce(new EnvironmentError("registry_unreachable", "no store"))
+    .mockReturnValueOnce(new Promise(() => undefined));
+  expect(await Promise.all([watch(), watch()])).toEqual([
+    [200, ""],
+    [200, ""],
+  ]);
+  expect((await put(`${path}/a1`, M1)).status).toBe(201);
+  expect(await watch()).toEqual([200, expect.stringContaining(M1)]);
+  expect((await put(`${path}/a1`, M1)).status).toBe(412);
+});
+
+test.each([
+  ["a read of its key", "/a1"],
+  ["a poll for its key from an earlier index", "/a1?wait=true&waitIndex=2"],
+  ["a poll for the whole token", "?recursive=true&wait=true&waitIndex=3"],
+])("%s does not confirm a founder", async (_what, request) => {
+  const { app, createToken, put } = await openHarness();
+  const path = await createToken("?size=1");
+  await put(`${path}/a1`, M1);
+  expect((await readJson(app.request(path + request))).node?.value).toBe(M1);
+  expect((await put(`${path}/a1`, M1)).status).toBe(201);
 });
 
 test("a long poll sends its headers at once, and the event when it happens", async () => {

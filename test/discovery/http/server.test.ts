@@ -251,47 +251,29 @@ test("32 unanswered requests may be pipelined, and a 33rd closes the connection"
   expect(hasty.text()).toBe("");
   hasty.write(get);
   expect(await hasty.closed).toBe("");
-  slow.release();
-  await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
+  await slow.release();
 });
 
-test.each(["closed", "reset", "half-closed"])(
-  "a registration's response counts as lost if the connection was %s before it was sent",
+test.each(["closed", "reset"])(
+  "a registration that waits for the store does not undo a confirmation once its connection is %s",
   async (how) => {
     const slow = holdRegistrations();
     const harness = await openServer({ wrap: slow.wrap });
-    const path = await harness.createToken("?size=1");
-    const wire = await harness.connect();
-    wire.write(formatRegistration(`${path}/a1`, M1));
+    const path = await harness.createToken("?size=2");
+    const firstTry = await harness.connect();
+    firstTry.write(formatRegistration(`${path}/a1`, M1));
     await slow.arrived;
-    // This test is about a server that sees the connection end before it responds, so wait for that.
-    const seen = new Promise((resolve) => {
-      for (const event of ["end", "close"]) harness.latestSocket().once(event, resolve);
-    });
-    if (how === "closed") wire.socket.destroy();
-    else if (how === "reset") wire.socket.resetAndDestroy();
-    else wire.socket.end();
+    const seen = new Promise((resolve) => harness.latestSocket().once("close", resolve));
+    if (how === "closed") firstTry.socket.destroy();
+    else firstTry.socket.resetAndDestroy();
     await seen;
-    slow.release();
-    await expect.poll(() => slow.lost, { interval: 5 }).toEqual(["a1 3"]);
-    // The response was lost, so the member may register again although the cluster is sealed.
-    expect((await harness.put(`${path}/a1`, M1)).status).toBe(201);
+    await harness.put(`${path}/a1`, M1);
+    await harness.app.request(`${path}/a1?wait=true&waitIndex=3`);
+    await slow.release();
+    await harness.put(`${path}/a2`, "m2=http://10.0.0.2:2380");
+    expect((await harness.put(`${path}/a1`, M1)).status).toBe(412);
   },
 );
-
-test("a registration's response does not count as lost if the client resets after receiving it", async () => {
-  const slow = holdRegistrations();
-  const harness = await openServer({ wrap: slow.wrap });
-  const path = await harness.createToken("?size=1");
-  slow.release();
-  const wire = await harness.connect();
-  wire.write(formatRegistration(`${path}/a1`, M1));
-  await wire.waitFor(/\}\}$/);
-  wire.socket.resetAndDestroy();
-  await wire.closed;
-  expect((await harness.put(`${path}/a1`, M1)).status).toBe(412);
-  expect(slow.lost).toEqual([]);
-});
 
 test("a connection that breaks inside a registration's body stores nothing", async () => {
   const harness = await openServer();
@@ -324,7 +306,7 @@ test("shutdown ends long polls, answers requests in flight, and refuses new conn
   expect(await poll.closed).toMatch(/\r\n\r\n0\r\n\r\n$/);
   await idle.closed;
   await expect(harness.connect()).rejects.toThrow("ECONNREFUSED");
-  slow.release();
+  await slow.release();
   expect(await put.closed).toMatch(/^HTTP\/1\.1 201 Created\r\n.*\}\}$/s);
   await closed;
 });
@@ -338,7 +320,7 @@ test("shutdown aborts requests that are still in flight at the deadline", async 
   await slow.arrived;
   await harness.server.close(20);
   expect(await put.closed).toBe("");
-  slow.release();
+  await slow.release();
 });
 
 test("a listen error says that the port is in use, or that the address is not local", async () => {

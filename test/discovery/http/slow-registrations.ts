@@ -1,42 +1,32 @@
-/** Wraps the service so that the test decides when a registration gets its response. */
+/** Wraps the service so that the test decides when a registration reaches the store. */
 import type { Discovery } from "#discovery/service/service.ts";
 
-/** Holds registrations back until `release` is called, and records which responses were lost. */
+/** Holds the first registration back until `release` is called, which resolves when that registration has ended. */
 export function holdRegistrations(): {
   readonly wrap: (discovery: Discovery) => Discovery;
-  readonly release: () => void;
+  readonly release: () => Promise<unknown>;
   readonly arrived: Promise<void>;
-  readonly lost: string[];
 } {
-  const lost: string[] = [];
-  let release = (): void => undefined;
-  let arrive = (): void => undefined;
-  const gate = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  const arrived = new Promise<void>((resolve) => {
-    arrive = resolve;
-  });
+  const gate = Promise.withResolvers<void>();
+  const arrived = Promise.withResolvers<void>();
+  let held: Promise<unknown> | undefined;
   const wrap = (discovery: Discovery): Discovery =>
     new Proxy(discovery, {
       get(target, name) {
-        if (name === "register") {
-          return async (request: Parameters<Discovery["register"]>[0]) => {
-            const result = await target.register(request);
-            arrive();
-            await gate;
-            return result;
-          };
-        }
-        if (name === "recordLostResponse") {
-          return (...args: Parameters<Discovery["recordLostResponse"]>) => {
-            lost.push(`${args[1]} ${args[2]}`);
-            target.recordLostResponse(...args);
+        if (name === "register" && held === undefined) {
+          return (...args: Parameters<Discovery["register"]>) => {
+            held = gate.promise.then(() => target.register(...args));
+            arrived.resolve();
+            return held;
           };
         }
         const value: unknown = Reflect.get(target, name);
         return typeof value === "function" ? (value.bind(target) as unknown) : value;
       },
     });
-  return { wrap, release: () => release(), arrived, lost };
+  const release = (): Promise<unknown> => {
+    gate.resolve();
+    return Promise.allSettled([held]);
+  };
+  return { wrap, release, arrived: arrived.promise };
 }

@@ -157,8 +157,8 @@ test("the error for an expired or deleted token says when that happened", async 
   }
 });
 
-test("a repeated registration succeeds until the token is complete, and then gets error 105", async () => {
-  const { createToken, put } = await openHarness();
+test("a repeated registration succeeds until the token is complete and the founder is confirmed, and then gets error 105", async () => {
+  const { app, createToken, put } = await openHarness();
   const path = await createToken("?size=2");
   const first = await readJson(put(`${path}/a1?prevExist=false`, M1));
   const again = await put(`${path}/a1?prevExist=false`, M1);
@@ -168,6 +168,8 @@ test("a repeated registration succeeds until the token is complete, and then get
   expect(other).toMatchObject({ status: 412, errorCode: 105 });
   expect(other.cause).toContain("m1");
   expect((await put(`${path}/a2?prevExist=false`, M2)).status).toBe(201);
+  expect(await readJson(put(`${path}/a1?prevExist=false`, M1))).toMatchObject({ node: first.node });
+  await app.request(`${path}/a1?recursive=false&wait=true&waitIndex=${first.node?.createdIndex}`);
   expect(await readRejection(put(`${path}/a1?prevExist=false`, M1))).toMatchObject({
     status: 412,
     errorCode: 105,

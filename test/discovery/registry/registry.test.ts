@@ -276,12 +276,13 @@ test.for([
   ["keeps running", new AbortController().signal, true],
   ["is stopping", AbortSignal.abort(), STORE !== "etcd"],
 ] as const)(
-  "a response is recorded as sent, except in etcd during shutdown (the front end %s)",
+  "a v3 response is recorded as sent, except in etcd during shutdown (the front end %s)",
   async ([, stopping, answered]) => {
     const { registry, peer } = await open();
     const { token } = await mint(registry);
     const decide: Decide<RegistrationPlan> = (state, nextIndex) => {
-      const plan = registerMember(state as TokenCluster, request(1, { token }), { now: NOW, nextIndex });
+      const v3 = request(1, { token, protocol: "v3" });
+      const plan = registerMember(state as TokenCluster, v3, { now: NOW, nextIndex });
       return { result: plan, states: [plan.cluster], events: 1 };
     };
     await registry.register(token, decide, stopping);

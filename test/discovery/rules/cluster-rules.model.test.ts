@@ -7,7 +7,7 @@ import {
   type MemberId,
   type TokenCluster,
 } from "#discovery/rules/cluster.ts";
-import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
+import { confirmFounder, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { findPollResult } from "#discovery/rules/poll-result.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
 import { buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
@@ -40,7 +40,7 @@ class Model {
     if (held !== undefined) {
       if (held.name !== name || held.url !== url) return "member_exists";
       if (this.sealed && place < this.size && held.answered) return "member_exists";
-      held.answered = true;
+      held.answered = place >= this.size;
       return `repeated ${held.index} ${place}`;
     }
     if (this.nodes.length < this.size) {
@@ -50,7 +50,7 @@ class Model {
       }
     }
     this.index++;
-    this.nodes.push({ id, name, url, index: this.index, answered: true });
+    this.nodes.push({ id, name, url, index: this.index, answered: this.sealed });
     if (this.nodes.length === this.size) this.sealed = true;
     return `created ${this.index} ${this.nodes.length - 1}`;
   }
@@ -63,16 +63,15 @@ class Model {
     return "removed";
   }
 
-  step(type: "register" | "remove" | "lose", id: string, name: string, url: string): string {
+  step(type: "register" | "remove" | "confirm", id: string, name: string, url: string): string {
     if (type === "register") return this.register(id, name, url);
-    return type === "remove" ? this.remove(id) : this.lose(id);
+    return type === "remove" ? this.remove(id) : this.confirm(id);
   }
 
-  lose(id: string): string {
-    // A proxy may always register again, so only a voting member's lost response is recorded.
-    const node = this.nodes.slice(0, this.size).find((candidate) => candidate.id === id);
-    if (node !== undefined) node.answered = false;
-    return "lost";
+  confirm(id: string): string {
+    const node = this.nodes.find((candidate) => candidate.id === id);
+    if (node !== undefined) node.answered = true;
+    return "confirmed";
   }
 }
 
@@ -85,7 +84,7 @@ const step = fc.oneof(
   // Like etcd, use a matching ID, name and URL.
   { weight: 6, arbitrary: few.map((n) => ({ type: "register" as const, id: n, name: n, url: n })) },
   { weight: 2, arbitrary: fc.record({ type: fc.constant("remove" as const), id: few }) },
-  { weight: 1, arbitrary: fc.record({ type: fc.constant("lose" as const), id: few }) },
+  { weight: 4, arbitrary: fc.record({ type: fc.constant("confirm" as const), id: few }) },
 );
 
 function toMemberId(n: number): MemberId {
@@ -151,11 +150,11 @@ test("the rules agree with the model on any sequence of requests", () => {
               cluster = removeMember(cluster, toMemberId(next.id), moment).cluster;
               index++;
               return "removed";
-            case "lose": {
+            case "confirm": {
               const member = cluster.members.find(({ id }) => id === toMemberId(next.id));
               if (member !== undefined)
-                cluster = markResponseLost(cluster, member.id, member.createdIndex) ?? cluster;
-              return "lost";
+                cluster = confirmFounder(cluster, member.id, member.createdIndex)?.cluster ?? cluster;
+              return "confirmed";
             }
             default:
               return unreachable(next);

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { isSealed, type MemberId, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   applyExpiry,
+  confirmFounder,
   createCustomCluster,
   EXTRAS_MAX,
   isCluster,
@@ -37,6 +38,18 @@ import {
 
 function register(cluster: TokenCluster, next: RegisterRequest) {
   return registerMember(cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
+}
+
+/** Lets every registered member watch its own key. */
+function confirmAll(cluster: TokenCluster): TokenCluster {
+  return cluster.members.reduce(
+    (before, { id, createdIndex }) => confirmFounder(before, id, createdIndex)?.cluster ?? before,
+    cluster,
+  );
+}
+
+function requestV3(n: number, changes: Partial<RegisterRequest> = {}): RegisterRequest {
+  return request(n, { protocol: "v3", id: computeDiscoveryMemberId([getNodeUrl(n)], TOKEN), ...changes });
 }
 
 describe("creating a token", () => {
@@ -109,12 +122,13 @@ describe("members declared at creation", () => {
   });
 
   test("can each register once, even after the token is complete", () => {
-    const cluster = newCluster(3, { declared });
+    // A watch for a declared member's key confirms nothing until that member has registered.
+    const cluster = confirmAll(newCluster(3, { declared }));
     const first = register(cluster, request(1, { value: `infra1=${getNodeUrl(1)}` }));
     expect(first).toMatchObject({ created: false, rank: 0, role: "member" });
-    expect(first.member).toMatchObject({ answered: true, from: getNodeAddress(1), createdIndex: 3 });
+    expect(first.member).toMatchObject({ answered: false, from: getNodeAddress(1), createdIndex: 3 });
     const again = catchRejection(() =>
-      register(first.cluster, request(1, { value: `infra1=${getNodeUrl(1)}` })),
+      register(confirmAll(first.cluster), request(1, { value: `infra1=${getNodeUrl(1)}` })),
     );
     expect(again.code).toBe("member_exists");
   });
@@ -266,45 +280,61 @@ describe("registering the same id again", () => {
     expect(register(cluster, request(1, { from: "10.9.9.9" })).created).toBe(false);
   });
 
-  test("with the same value after completion is rejected", () => {
-    const error = catchRejection(() => register(newCompleteCluster(3), request(2)));
+  test("with the same value after completion is rejected once the founder is confirmed", () => {
+    const unconfirmed = newCompleteCluster(3);
+    expect(register(unconfirmed, request(2))).toMatchObject({
+      created: false,
+      rank: 1,
+      cluster: unconfirmed,
+    });
+    const error = catchRejection(() => register(confirmAll(unconfirmed), request(2)));
+    expect(error.advice).toMatch(/never had a quorum, start all members with a new token/);
     expect(error.code).toBe("member_exists");
     expect(error.message).toContain('member "m2"');
     expect(error.message).toContain("from 10.0.0.2");
   });
 
-  test("after completion succeeds once if the first response is known to be lost", () => {
-    const cluster = newCompleteCluster(3);
+  test("before completion needs another confirmation", () => {
+    const confirmed = confirmAll(withRegistrations(newCluster(2), request(1)));
+    const complete = withRegistrations(confirmed, request(1), request(2));
+    expect(register(complete, request(1)).created).toBe(false);
+    expect(catchRejection(() => register(confirmAll(complete), request(1))).code).toBe("member_exists");
+  });
+
+  test("over v3 after completion succeeds once if the first response is known to be lost", () => {
+    const cluster = withRegistrations(newCluster(3), requestV3(1), requestV3(2), requestV3(3));
     const member = cluster.members[2];
-    const lost = markResponseLost(cluster, getNodeId(3), member?.createdIndex ?? 0);
+    const lost = markResponseLost(cluster, requestV3(3).id, member?.createdIndex ?? 0);
     expect(lost).toBeDefined();
-    const again = register(lost ?? cluster, request(3));
+    const again = register(confirmAll(lost ?? cluster), requestV3(3));
     expect(again).toMatchObject({ created: false, rank: 2, role: "member" });
     expect(again.member.createdIndex).toBe(member?.createdIndex);
-    expect(catchRejection(() => register(again.cluster, request(3))).code).toBe("member_exists");
+    expect(catchRejection(() => register(again.cluster, requestV3(3))).code).toBe("member_exists");
   });
 
   test.each([
     ["a new member", newCluster(1)],
     ["a declared member", newCluster(1, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] })],
-  ])("after completion succeeds for %s only on the same connection", (_who, empty) => {
-    const cluster = withRegistrations(empty, request(1, { connection: "a" }));
-    expect(register(cluster, request(1, { connection: "a" })).cluster).toBe(cluster);
+  ])("over v3 after completion succeeds for %s only on the same connection", (_who, empty) => {
+    const cluster = withRegistrations(empty, requestV3(1, { connection: "a" }));
+    expect(register(cluster, requestV3(1, { connection: "a" })).cluster).toBe(cluster);
     for (const connection of ["b", undefined])
-      expect(catchRejection(() => register(cluster, request(1, { connection }))).code).toBe("member_exists");
+      expect(catchRejection(() => register(cluster, requestV3(1, { connection }))).code).toBe(
+        "member_exists",
+      );
   });
 
   test("is not enabled by a lost response to a different registration", () => {
-    const cluster = newCompleteCluster(3);
-    expect(markResponseLost(cluster, getNodeId(3), 999)).toBeUndefined();
+    const cluster = withRegistrations(newCluster(1), requestV3(3));
+    expect(markResponseLost(cluster, requestV3(3).id, 999)).toBeUndefined();
     expect(markResponseLost(cluster, getNodeId(9), 3)).toBeUndefined();
   });
 
   test("after completion is rejected if the lost response was already retried before", () => {
-    const first = withRegistrations(newCluster(2), request(1));
-    const lost = markResponseLost(first, getNodeId(1), 3) ?? first;
-    const complete = withRegistrations(lost, request(1), request(2));
-    expect(catchRejection(() => register(complete, request(1))).code).toBe("member_exists");
+    const first = withRegistrations(newCluster(2), requestV3(1));
+    const lost = markResponseLost(first, requestV3(1).id, 3) ?? first;
+    const complete = withRegistrations(lost, requestV3(1), requestV3(2));
+    expect(catchRejection(() => register(complete, requestV3(1))).code).toBe("member_exists");
   });
 
   test.each([

@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
 import { tokenToKey } from "#discovery/registry/token-key.ts";
 import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { WaitOutcome, WaitRequest } from "#discovery/service/long-polls.ts";
 import type { Discovery } from "#discovery/service/service.ts";
@@ -435,14 +436,14 @@ describe("a long poll", () => {
     expect(await wait(discovery, token, { waitIndex: 5 })).toMatchObject({ member: { createdIndex: 5 } });
   });
 
-  test("is not woken by a repeated registration or a lost response", async () => {
+  test("is not woken by a repeated registration or a confirmation", async () => {
     const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery);
     const { member } = await joinAs(discovery, token, 1);
     const waiting = wait(discovery, token);
     await waitForPolls(discovery);
     await joinAs(discovery, token, 1);
-    discovery.recordLostResponse(token, getNodeId(1), member.createdIndex);
+    await discovery.confirm(token, getNodeId(1), member.createdIndex);
     await store.waitForBatch(3);
     await settled();
     expect(await discovery.find(token)).toMatchObject({ index: 3 });
@@ -583,31 +584,60 @@ describe("token expiry", () => {
   });
 });
 
-describe("a lost response", () => {
+describe("a confirmation", () => {
+  test("is durable, like the need for one", async () => {
+    const { discovery, folder } = await setUp();
+    const { token } = await create(discovery, 2);
+    const { member } = await joinAs(discovery, token, 1);
+    await joinAs(discovery, token, 2);
+    await discovery.confirm(token, member.id, member.createdIndex);
+    await discovery.close();
+    const again = await setUp({}, folder);
+    expect((await awaitRejection(joinAs(again.discovery, token, 1))).code).toBe("member_exists");
+    expect(await joinAs(again.discovery, token, 2)).toMatchObject({ created: false, rank: 1 });
+  });
+
+  test("that cannot be stored fails, and the founder may register again", async () => {
+    const { discovery, store } = await setUp();
+    const { token } = await create(discovery, 1);
+    const { member } = await joinAs(discovery, token, 1);
+    store.failure = diskFull;
+    await expect(discovery.confirm(token, member.id, member.createdIndex)).rejects.toThrow(EnvironmentError);
+    store.failure = undefined;
+    expect(await joinAs(discovery, token, 1)).toMatchObject({ created: false, rank: 0 });
+  });
+});
+
+describe("a lost v3 response", () => {
+  const joinOverV3 = (discovery: Discovery, token: Token) =>
+    discovery.register(
+      request(1, { token, protocol: "v3", id: computeDiscoveryMemberId([getNodeUrl(1)], token) }),
+    );
+
   test("allows one retry after the token is complete, even across a restart", async () => {
     const { discovery, store, folder } = await setUp();
     const { token } = await create(discovery, 1);
-    const { member } = await joinAs(discovery, token, 1);
-    expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("member_exists");
-    discovery.recordLostResponse(token, getNodeId(1), member.createdIndex);
+    const { member } = await joinOverV3(discovery, token);
+    expect((await awaitRejection(joinOverV3(discovery, token))).code).toBe("member_exists");
+    discovery.recordLostResponse(token, member.id, member.createdIndex);
     await store.waitForBatch(3);
     await discovery.close();
     const again = await setUp({}, folder);
-    expect(await joinAs(again.discovery, token, 1)).toMatchObject({ created: false, rank: 0 });
-    expect((await awaitRejection(joinAs(again.discovery, token, 1))).code).toBe("member_exists");
+    expect(await joinOverV3(again.discovery, token)).toMatchObject({ created: false, rank: 0 });
+    expect((await awaitRejection(joinOverV3(again.discovery, token))).code).toBe("member_exists");
   });
 
   test("that cannot be stored allows no retry, and the service continues", async () => {
     const { discovery, store, settled } = await setUp();
     const { token } = await create(discovery, 1);
-    const { member } = await joinAs(discovery, token, 1);
+    const { member } = await joinOverV3(discovery, token);
     await settled();
     store.failure = diskFull;
-    discovery.recordLostResponse(token, getNodeId(1), member.createdIndex);
+    discovery.recordLostResponse(token, member.id, member.createdIndex);
     await store.waitForBatch(3);
     await settled();
     store.failure = undefined;
-    expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("member_exists");
+    expect((await awaitRejection(joinOverV3(discovery, token))).code).toBe("member_exists");
   });
 });
 
@@ -667,7 +697,7 @@ describe("DNS data:", () => {
     expect(came).toMatchObject({
       created: false,
       rank: 0,
-      member: { from: getNodeAddress(1), answered: true },
+      member: { from: getNodeAddress(1), answered: false },
     });
   });
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { Usage } from "#discovery/registry/usage.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { markResponseLost, registerMember } from "#discovery/rules/cluster-rules.ts";
+import { confirmFounder, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { estimateStoredBytes, getPrepaidBytes } from "#discovery/rules/storage/stored-size.ts";
 import {
   type ChangeCost,
@@ -216,14 +216,15 @@ test("a token above 1 MiB takes only changes that cost nobody anything", () => {
   expect(usage.written).toEqual([[FROM, PRICE]]);
 });
 
-test("a full registry rejects a new proxy, but lets a member repeat a registration whose response was lost", () => {
+test("a full registry rejects a new proxy, but lets a member repeat its registration", () => {
   const { usage, limit } = open({ storageBytesMax: 0 });
   usage.keepsHistory = true;
   const pay = (cluster: TokenCluster, n: number, bill: StorageReservation = limit.createReservation(FROM)) =>
     chargeRegistration(bill, cluster, registerMember(cluster, request(n), { now: NOW, nextIndex: 9 }));
   const single = newCluster(1);
   const complete = withRegistrations(single, request(1));
-  const lost = markResponseLost(complete, getNodeId(1), 3) ?? complete;
-  expect([pay(single, 1), pay(lost, 1)]).toEqual([true, false]);
+  const waiting = withRegistrations(newCluster(2), request(1));
+  const confirmed = confirmFounder(waiting, getNodeId(1), 3)?.cluster ?? waiting;
+  expect([pay(single, 1), pay(confirmed, 1)]).toEqual([true, false]);
   expect(() => pay(complete, 2)).toThrow(expect.objectContaining({ code: "storage_full" }));
 });

@@ -112,8 +112,8 @@ test("in a full registry, existing tokens complete, report, announce and can be 
   for (const n of [1, 2, 3]) await send(discovery, key, registration(NOW, n));
   for (const n of [1, 2]) await register(n);
   const last = await register(3);
-  discovery.recordLostResponse(token, last.member.id, last.member.createdIndex);
   await register(3);
+  await discovery.confirm(token, last.member.id, last.member.createdIndex);
   const members = [1, 2, 3].map((n) => member(n));
   for (let hour = 0; hour < 6; hour++, clock.now += HOUR_MS)
     await send(discovery, key, report(clock.now, hour + 1, { members }));
@@ -207,8 +207,13 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
     await discovery.register(request(1, { token, from }));
     await discovery.deleteMember(token, getNodeId(1), caller);
   },
+  confirmations: async (discovery) => {
+    const stored = await discovery.register(request(1, { token, from, value: buildLongValue(1) }));
+    await discovery.confirm(token, stored.member.id, stored.member.createdIndex);
+  },
   "lost responses": async (discovery) => {
-    const { member: lost } = await discovery.register(request(1, { token, from, value: buildLongValue(1) }));
+    const v3 = request(1, { token, from, protocol: "v3", value: buildLongValue(1) });
+    const { member: lost } = await discovery.register(v3);
     await discovery.find(token);
     discovery.recordLostResponse(token, lost.id, lost.createdIndex);
   },

@@ -4,9 +4,9 @@ import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import type { StoreChange } from "#discovery/registry/store.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
+  confirmFounder,
   createCluster,
   createCustomCluster,
-  markResponseLost,
   toTombstoneAt,
 } from "#discovery/rules/cluster-rules.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
@@ -86,8 +86,8 @@ export function describeStoreContract(name: string, createLocation: () => Promis
 
     test("loads a cluster unchanged, before and after a restart", async () => {
       const first = withRegistrations(newCluster(3), request(1), request(2, { from: "", discoveryUrls: [] }));
-      const lost = markResponseLost(first, getNodeId(1), 3) ?? first;
-      const { cluster: two } = removeMember(lost, getNodeId(2), { now: NOW, nextIndex: 5 });
+      const confirmed = confirmFounder(first, getNodeId(1), 3)?.cluster ?? first;
+      const { cluster: two } = removeMember(confirmed, getNodeId(2), { now: NOW, nextIndex: 5 });
       const cluster = withRegistrations(two, request(3), request(4), request(5));
       expect(cluster).toMatchObject({ sealedIndex: 7, removed: [{ removedIndex: 5 }] });
       await store.commit([save(cluster)], 8);
@@ -115,11 +115,11 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       expect(store.load(declared.token)).toEqual(complete);
     });
 
-    test("keeps registrations, lost responses, retries, deletions, completion and proxies", async () => {
+    test("keeps registrations, confirmations, retries, deletions, completion and proxies", async () => {
       const steps: ((cluster: TokenCluster) => TokenCluster)[] = [
         (cluster) => withRegistrations(cluster, request(1)),
         (cluster) => withRegistrations(cluster, request(2)),
-        (cluster) => markResponseLost(cluster, getNodeId(1), 3) ?? cluster,
+        (cluster) => confirmFounder(cluster, getNodeId(1), 3)?.cluster ?? cluster,
         (cluster) => withRegistrations(cluster, request(1)),
         (cluster) => removeMember(cluster, getNodeId(1), { now: NOW, nextIndex: 5 }).cluster,
         (cluster) => withRegistrations(cluster, request(1), request(3)),

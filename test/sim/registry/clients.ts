@@ -38,6 +38,7 @@ export class Clients {
       const seen = joinNames(await this.#join(token, n + 1));
       const stored = joinNames(listRegisteredVoters(world.ledger.clusters.get(token) ?? cluster));
       check(seen === stored, "same-list", `m${n + 1} starts with ${seen}, but the cluster is ${stored}`);
+      if (seen.split(",").includes(`m${n + 1}`)) await this.#registerWiped(token, n + 1);
     });
     await Promise.all([...members, this.#removeMembers(token, size, spreadMs)]);
     world.states.add("clusters formed");
@@ -79,18 +80,21 @@ export class Clients {
 
   async #join(token: Token, n: number): Promise<readonly TokenMember[]> {
     let isRegistered = false;
-    let wasAcknowledged = false;
+    let wasConfirmed = false;
     for (;;) {
       if (!isRegistered) {
         const result = await this.#register(token, n);
         check(
-          result !== "member_exists" || wasAcknowledged,
+          result !== "member_exists" || wasConfirmed,
           "survivable-answer",
           `m${n} was refused as a duplicate of itself`,
         );
-        if (typeof result === "string" && result !== "member_exists") continue;
-        isRegistered = true;
-        wasAcknowledged = true;
+        if (typeof result !== "string") {
+          if (this.#isRestarted()) continue;
+          await this.#confirm(token, result.member);
+          wasConfirmed = true;
+          if (this.#isRestarted()) continue;
+        } else if (result !== "member_exists") continue;
       }
       const found = await this.#read(token);
       if (typeof found === "string") continue;
@@ -100,6 +104,28 @@ export class Clients {
       const list = isRegistered ? await this.#awaitOthers(token, [...members], size, found.index) : undefined;
       if (list !== undefined) return list;
     }
+  }
+
+  /** Decides whether a member exits at this point, and registers again. */
+  #isRestarted(): boolean {
+    return this.#world.isFaulty && this.#world.random.chance(250);
+  }
+
+  /** Watches the member's own key until a front end answers. */
+  async #confirm(token: Token, { id, createdIndex }: TokenMember): Promise<void> {
+    for (;;) {
+      const result = await this.#world.request(`confirm ${token} m${id}`, ({ discovery }) =>
+        discovery.confirm(token, id, createdIndex),
+      );
+      if (typeof result !== "string") return;
+    }
+  }
+
+  /** Registers a founder that has run and lost its data. */
+  async #registerWiped(token: Token, n: number): Promise<void> {
+    const result = await this.#register(token, n);
+    check(typeof result === "string", "starts-once", `m${n} has run, and was allowed to register again`);
+    if (result === "member_exists") this.#world.states.add("wiped founders rejected");
   }
 
   /** Waits for the other members. Returns undefined if the member must read the token again. */

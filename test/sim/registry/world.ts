@@ -24,6 +24,7 @@ export const REGISTRY_STATES = [
   "polls answered",
   "polls cut off",
   "repeated registrations",
+  "wiped founders rejected",
   "unknown outcomes",
   "domains refused",
   "tombstones forgotten",

@@ -154,8 +154,10 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
     isCanceled: random.chance(200),
     metadata: (_key: string): string | undefined => undefined,
   } as ServerCall;
+  const incoming = { socket: { remoteAddress: `192.0.2.${random.below(2)}` }, headers: {} };
   const http = async (path: string, init?: RequestInit): Promise<void> => {
-    const response = await app.request(url + path, init);
+    // A member without an address would look declared.
+    const response = await app.request(url + path, init, { incoming });
     assert.ok(response.status < 500, await response.text());
   };
   const putV2 = (path: string, text: string) =>
@@ -168,6 +170,14 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
     () => putV3("/_config/size", size),
     () => http(random.chance(200) ? "" : `/${id}`, { method: "DELETE" }),
     () => http(random.pick(["?sorted=true", "?status", `/${id}`])),
+    async () => {
+      const read = await app.request(`${url}/${id}`);
+      const { node } = (await read.json()) as { node?: { createdIndex: number } };
+      // The timer of a long poll does not keep the process alive, and there is no socket that would.
+      const keepAlive = setInterval(() => {}, 1000);
+      await http(`/${id}?wait=true&waitIndex=${node?.createdIndex ?? 1}`);
+      clearInterval(keepAlive);
+    },
     () => http("", { headers: { Accept: "text/html" } }),
     () =>
       kv.range(

@@ -40,10 +40,10 @@ export async function actOnce(
     must(createdIndex !== undefined, `the first registration of ${id} was refused`);
     ledger.recordRegistration(token, id, createdIndex);
     if (!random.chance(0.2)) return;
-    // Repeat the registration. Until the token is complete, and always for a proxy, it succeeds with the same index.
-    // Otherwise it is rejected.
+    // Repeat the registration. It has not been confirmed, so it succeeds with the same index.
     const again = await service.register(token, id, value);
-    if (again !== undefined) ledger.recordRegistration(token, id, again);
+    must(again !== undefined, `the repeated registration of ${id} was refused`);
+    ledger.recordRegistration(token, id, again);
   } else {
     await ledger.list(service, token);
   }

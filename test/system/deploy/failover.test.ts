@@ -70,16 +70,19 @@ test.for(BALANCERS)(
     for (const path of ["/metrics", "/metrics/", "//metrics?x", "/%6Detrics"])
       expect([path, await status(BASE + path)]).toEqual([path, "403"]);
 
-    // A registration that the balancer retries succeeds, although its first attempt has completed the token. The same
-    // registration on a new connection fails.
+    // A registration that the balancer retries succeeds, although its first attempt has completed the token. Once the
+    // founder has watched its key, the same registration fails.
     for (const fault of ["crash", "silence", "403", "503"]) {
       const token = await newToken();
       const put = ["--http1.1", "-XPUT", "-d", `value=${VALUE}`, `${token}/a1?fault=${fault}`];
-      expect([fault, await status(...put), await status(...put)]).toEqual([fault, "201", "412"]);
+      const { node } = JSON.parse(await curl("--fail", ...put)) as { node: { createdIndex: number } };
+      const watch = `${token}/a1?wait=true&recursive=false&waitIndex=${node.createdIndex}&fault=${fault}`;
+      expect([fault, await status("--http1.1", watch), await status(...put)]).toEqual([fault, "200", "412"]);
       expect(await listMembers(token)).toMatchObject([{ from: CLIENT }]);
     }
 
-    // The same holds for gRPC, where the client retries. HAProxy adds its X-Forwarded-For line after the forged one.
+    // With gRPC the client retries, which only succeeds on the same connection.
+    // HAProxy adds its X-Forwarded-For line after the forged one.
     const token = await newToken();
     const body = join(lab.dir, "put");
     writeFileSync(body, grpcPut(token));

@@ -3,7 +3,16 @@ import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { etcd35 } from "#test/support/lab/binaries.ts";
-import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
+import {
+  DUPLICATE,
+  etcdctl,
+  type Member,
+  startAgain,
+  startMember,
+  startSingleMember,
+  WAITING,
+  waitUntilReady,
+} from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -19,11 +28,44 @@ test("doctor shows only the refusals since a token became complete", async (cont
   const service = await Quorate.start(lab);
   const url = await service.newToken("size=1");
   const peerUrl = await getFreeUrl();
-  for (const value of ["early=nonsense", `a=${peerUrl}`, `a=${peerUrl}`])
-    await service.curl("-X", "PUT", "-d", `value=${value}`, `${url}/1`);
+  const put = (value: string): Promise<string> =>
+    service.curl("-X", "PUT", "-d", `value=${value}`, `${url}/1`);
+  await put("early=nonsense");
+  const { node } = JSON.parse(await put(`a=${peerUrl}`)) as { node: { createdIndex: number } };
+  await service.curl(`${url}/1?wait=true&waitIndex=${node.createdIndex}`);
+  await put(`a=${peerUrl}`);
   expect((await examine([url])).filter(({ code }) => code === "registration_refused")).toMatchObject([
     { severity: "warning", what: containing("has already joined") },
   ]);
+});
+
+test("doctor and the page advise a new token only for a founder that is locked out, and that token works", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const service = await Quorate.start(lab);
+  const url = await service.newToken("size=2");
+  const flags = [`--discovery=${url}`];
+  // This founder is confirmed, and is killed before it writes its log.
+  const first = await startMember(lab, etcd, { name: "first", flags });
+  await first.program.waitForOutput(WAITING);
+  await first.program.stop("SIGKILL");
+  const second = await startMember(lab, etcd, { name: "second", flags });
+  await second.program.waitForOutput(/added member/);
+  const again = await startAgain(lab, etcd, first, { flags });
+  await again.program.waitForOutput(DUPLICATE);
+  await again.program.waitForExit();
+
+  const advice = /never had a quorum, [^"]*new token/;
+  expect(await service.curl("-H", "Accept: text/html", url)).toMatch(advice);
+  const findings = await examine([], buildMemberCommand(first, ...flags));
+  expect(JSON.stringify(findings.find(({ code }) => code === "member_lost_data"))).toMatch(advice);
+
+  // A declared member is listed in a complete token too, but it may still register.
+  const declarations = [first, second].map(({ name, peerUrl }) => `member=${name}=${peerUrl}`).join("&");
+  const fresh = [`--discovery=${await service.newToken(`size=2&${declarations}`)}`];
+  expect(await examineCodes(buildMemberCommand(first, ...fresh))).not.toContain("member_lost_data");
+  const restart = (member: Member): Promise<Member> =>
+    startAgain(lab, etcd, member, { flags: fresh, dataDir: `${member.dataDir}-new` });
+  await waitUntilReady([await restart(second), await restart(again)]);
 });
 
 test("doctor reports an old data directory or a refusal before an incomplete token", async (context) => {

@@ -1,6 +1,6 @@
 /**
- * Stores a registration in two writes. A complete token rejects the retry of a voting member that has already received
- * its response, but a front end can die between the commit and that response. The first write therefore marks the
+ * Stores a v3 registration in two writes. A complete token rejects the retry of a voting member that has received its
+ * response, but a front end can die between the commit and that response. The first write therefore marks the
  * response as lost, which lets the member retry at another front end. The second write marks it as sent once it is on
  * its way.
  */
@@ -42,7 +42,7 @@ export async function storeRegistration(
 
 /**
  * Marks the response as lost in a decision. The decision stays unchanged if it stores nothing, or if it registers a
- * proxy, which may always retry.
+ * proxy or a v2 founder, which may retry anyway.
  */
 function withResponseLost(
   decision: Decision<RegistrationPlan>,

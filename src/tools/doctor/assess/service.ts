@@ -19,6 +19,8 @@ export interface ServiceFacts {
   readonly refusals: readonly StatusRefusal[];
   /** The names of the members that registered with another spelling of the token. */
   readonly otherSpelling: readonly string[];
+  /** The names of the founders that may register although they are listed, because they have never started. */
+  readonly unconfirmed?: readonly string[];
 }
 
 /**

@@ -181,7 +181,7 @@ function assessFound(
     ...assessRegistrations(values.slice(0, size)),
     ...assessReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : assessSpelling(newcomer, service?.otherSpelling ?? [])),
-    ...assessSelf(members, missing, self),
+    ...assessSelf(members, missing, self, service?.unconfirmed ?? []),
     ...(missing > 0 && !isUnused ? [describeIncomplete(names, missing, self)] : []),
     ...assessSize(size),
   );
@@ -253,17 +253,19 @@ function assessSelf(
   members: readonly AdvertisedMember[],
   missing: number,
   self: ExaminedMember | undefined,
+  unconfirmed: readonly string[],
 ): readonly Finding[] {
   if (self === undefined || self.mayReturn) return [];
   const isSame = ({ urls }: AdvertisedMember): boolean =>
     urls.toSorted().join() === self.urls.toSorted().join();
   const registration = members.find(isSame);
+  if (registration?.name === self.name && unconfirmed.includes(self.name)) return [];
   if (registration !== undefined && missing === 0) {
     return [
       error(
         "member_lost_data",
         `${self.name} has already registered but its data directory is empty, so it exits with "duplicate id"`,
-        `${USE_JOIN}; if the cluster never formed, ${NEW_TOKEN}`,
+        `${USE_JOIN}; if the cluster never had a quorum, ${NEW_TOKEN} and with empty data directories`,
       ),
     ];
   }

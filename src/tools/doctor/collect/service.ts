@@ -53,6 +53,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       otherSpelling: members
         .filter(({ from, id, peer_urls }) => from && id !== formatId(computeMemberId(peer_urls, spelling)))
         .map(({ name }) => name),
+      unconfirmed: members.filter(({ unconfirmed }) => unconfirmed).map(({ name }) => name),
     };
   } catch (failure) {
     if (!(failure instanceof UnreachableError)) throw failure;

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { ETCD } from "#test/discovery/support/crashable-store.ts";
-import { BASE_URL, request } from "#test/discovery/support/make.ts";
+import { BASE_URL, getNodeId, getNodeUrl, request } from "#test/discovery/support/make.ts";
 import { crashDuringCopy, crashDuringExpiry } from "#test/discovery/support/registry-crashes.ts";
 import { RegistryHistory } from "#test/discovery/support/registry-history.ts";
 import type { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
@@ -26,34 +27,43 @@ test("a copy from etcd to etcd is complete or unusable after a crash at any step
   expect((await crashDuringCopy(ETCD, ETCD)).at(-1)).toContain("put /quorate/updated");
 });
 
-test("the member that completes a token can retry at another front end, until its response is on its way", async () => {
-  const history = new RegistryHistory();
-  const etcd = ETCD.create();
-  const registry = await ETCD.open(etcd);
-  const discovery = await history.start(registry);
-  const { token } = await discovery.create({ size: 1, baseUrl: BASE_URL });
-  let allowed = ["rank 0"];
-  const steps = await crashAtEveryStep({
-    storage: ETCD.storage(etcd),
-    model: () => allowed,
-    async run() {
-      await discovery.register(request(1, { token }));
-      allowed = ["rank 0", "rejected"];
-      await registry.settled();
-      allowed = ["rejected"];
-    },
-    crashed: {
-      "the retry": async (copy) => {
-        const other = await history.start(await ETCD.open(copy));
-        const outcome = await other.register(request(1, { token })).then(
-          ({ rank }) => `rank ${rank}`,
-          () => "rejected",
-        );
-        await other.close();
-        return outcome;
+test.each(["v2", "v3"] as const)(
+  "the %s member that completes a token can retry at another front end, until it may have started",
+  async (protocol) => {
+    const history = new RegistryHistory();
+    const etcd = ETCD.create();
+    const registry = await ETCD.open(etcd);
+    const discovery = await history.start(registry);
+    const { token } = await discovery.create({ size: 1, baseUrl: BASE_URL });
+    const founder = request(1, {
+      token,
+      protocol,
+      id: protocol === "v2" ? getNodeId(1) : computeDiscoveryMemberId([getNodeUrl(1)], token),
+    });
+    let allowed = ["rank 0"];
+    const steps = await crashAtEveryStep({
+      storage: ETCD.storage(etcd),
+      model: () => allowed,
+      async run() {
+        const { member } = await discovery.register(founder);
+        allowed = ["rank 0", "rejected"];
+        if (protocol === "v2") await discovery.confirm(token, member.id, member.createdIndex);
+        else await registry.settled();
+        allowed = ["rejected"];
       },
-    },
-  });
-  await discovery.close();
-  expect(steps).toHaveLength(2);
-});
+      crashed: {
+        "the retry": async (copy) => {
+          const other = await history.start(await ETCD.open(copy));
+          const outcome = await other.register(founder).then(
+            ({ rank }) => `rank ${rank}`,
+            () => "rejected",
+          );
+          await other.close();
+          return outcome;
+        },
+      },
+    });
+    await discovery.close();
+    expect(steps).toHaveLength(2);
+  },
+);

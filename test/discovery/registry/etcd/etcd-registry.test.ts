@@ -48,6 +48,11 @@ function join({ discovery }: FrontEnd, token: Token, n: number) {
   return discovery.register(request(n, { token, discoveryUrls: [] }));
 }
 
+/** Confirms the first member of a token. */
+function confirm({ discovery }: FrontEnd, token: Token) {
+  return discovery.confirm(token, request(1).id, 3);
+}
+
 function poll({ discovery, machine }: FrontEnd, token: Token) {
   return discovery.wait({
     token,
@@ -190,7 +195,7 @@ describe("when the etcd store fails,", () => {
   );
 
   test(
-    "an unknown outcome is reported within etcd's 5 s, and the member may retry once",
+    "an unknown outcome is reported within etcd's 5 s, and the member may retry until it is confirmed",
     inSimulatedTime(async (a, b, { time }) => {
       const token = await create(a, 1);
       planWrites(a, { failsMs: 3000 });
@@ -198,7 +203,22 @@ describe("when the etcd store fails,", () => {
         "registry_uncertain",
       );
       expect(await join(b, token, 1)).toMatchObject({ created: false, rank: 0 });
+      await confirm(b, token);
       expect(await getOutcome(join(b, token, 1))).toBe("member_exists");
+    }),
+  );
+
+  test(
+    "a front end with an outdated cache confirms a founder that has registered again elsewhere",
+    inSimulatedTime(async (a, b) => {
+      const token = await create(a, 2);
+      await join(a, token, 1);
+      await confirm(b, token);
+      b.machine.failWatch("silent");
+      await join(a, token, 1);
+      await confirm(b, token);
+      await join(a, token, 2);
+      expect(await getOutcome(join(a, token, 1))).toBe("member_exists");
     }),
   );
 
@@ -236,7 +256,8 @@ describe("when the etcd store fails,", () => {
       const complete = await create(a, 1);
       const incomplete = await create(a);
       const backup = etcd.revision;
-      await Promise.all([join(a, complete, 1), join(a, incomplete, 1), time.sleep(100)]);
+      await Promise.all([join(a, complete, 1), join(a, incomplete, 1)]);
+      await Promise.all([confirm(a, complete), time.sleep(100)]);
       const resolve = createSrvCounter(b);
       const waiting = poll(b, incomplete);
       const serial = b.discovery.index;
