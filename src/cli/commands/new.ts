@@ -105,8 +105,9 @@ export const newToken = defineCommand({
     // because other discovery services have no DNS.
     const token = key?.token ?? url.replace(/.*\//, "");
     const status = await service.status(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
-    if (status?.domain !== undefined) printNote(`DNS domain: ${status.domain}`);
-    if (key === undefined && status?.lifetime !== undefined) printNote(status.lifetime);
+    if (status?.domain === undefined) return code;
+    printNote(`DNS domain: ${status.domain}`);
+    if (key === undefined && status.lifetime !== undefined) printNote(status.lifetime);
     return code;
   },
 });

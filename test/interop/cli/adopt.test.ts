@@ -173,7 +173,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   await eventually("the reporter has seen the size", () =>
     Promise.resolve(observe(second.memory.report)?.size === 3 || undefined),
   );
-  expect(await lab.ok(QUORATE, ["token", "delete", url])).toBe("Token deleted");
+  expect(await lab.ok(QUORATE, ["token", "delete", url, "--yes"])).toBe("Token deleted");
   await second.logs("deleted");
   await resolves("new", "");
   expect(await lab.ok(QUORATE, again)).toMatch(/The token follows cluster \w+ \(new\)/);

@@ -68,10 +68,16 @@ async function startByDiscover(
 test("the command in the help does not start etcd if quorate discover fails", async (context) => {
   const [lab] = openLab(context, etcd34);
   const [line = ""] =
-    /^ +.*quorate discover \.\.\..*/m.exec(await lab.ok(QUORATE, ["discover", "--help"])) ?? [];
+    /^ +.*quorate discover \.\.\..*\n.*/m.exec(await lab.ok(QUORATE, ["discover", "--help"])) ?? [];
   const script = line.replace("quorate discover ...", '"$@"').replace(/ etcd --.*/, " echo etcd started");
   const run = (url: string) =>
-    lab.run("sh", ["-c", script, "sh", QUORATE, ...discoverArgs(url, "a", "http://a:2380")]);
+    lab.run("sh", [
+      "-c",
+      `rm -f etcd.env; ${script}`,
+      "sh",
+      QUORATE,
+      ...discoverArgs(url, "a", "http://a:2380"),
+    ]);
   const service = await sharedService(lab);
   expect((await run(await service.newToken("size=1"))).output).toContain("etcd started");
   const failed = await run(await service.newSignedToken());

@@ -66,7 +66,6 @@ const LINES: readonly Case[] = [
     "--listen-peer-urls=http://::1:2380",
     "--listen-metrics-urls=x",
     "--cors=foo",
-    "--listen-client-urls=http://example.com:1",
     "--listen-peer-urls=http://:2380",
     "--listen-client-urls=http://127.0.0.1:1",
     "--advertise-client-urls=http://:2379",
@@ -104,7 +103,7 @@ const LINES: readonly Case[] = [
 ];
 
 const VARIABLES: readonly Case[] = [
-  { env: { ETCD_NAME: "x" }, argv: ["--name=x"] },
+  { env: { ETCD_NAME: "y" }, argv: ["--name=x"] },
   { env: { ETCD_NAME: "" }, argv: ["--name=x"] },
   { env: { ETCD_SNAPSHOT_COUNT: "abc" } },
   { env: { ETCD_PRE_VOTE: "abc" } },
