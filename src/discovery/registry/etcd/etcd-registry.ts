@@ -5,6 +5,7 @@ import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
 import {
   getLastCreationIndex,
+  isPermanent,
   isSealed,
   type Token,
   type TokenCluster,
@@ -80,8 +81,8 @@ export class EtcdRegistry implements Registry {
     max: CACHED_DOMAINS_MAX,
   });
   /**
-   * Tokens that may have been stored, and so hold a domain, although `/new` failed. No client knows them and they would
-   * never expire, so the next probe deletes them.
+   * Permanent tokens that may have been stored although `/new` failed. No client knows them and they would never
+   * expire, so the next probe deletes them.
    */
   readonly #abandoned: TokenCluster[] = [];
   #serialBase = 0;
@@ -260,7 +261,7 @@ export class EtcdRegistry implements Registry {
     } catch (error) {
       // A token with an idempotency key is not abandoned, because the client's retry will get it.
       const isLost = cluster.idempotencyHash === undefined && hasCode(error, "registry_uncertain");
-      if (cluster.domain !== undefined && isLost) this.#abandoned.push(cluster);
+      if (isPermanent(cluster) && isLost) this.#abandoned.push(cluster);
       throw error;
     }
   }

@@ -208,6 +208,20 @@ describe("when the etcd store fails,", () => {
     }),
   );
 
+  test.for([{ domain: "example.com" }, { declared: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] }])(
+    "a permanent token with %j is deleted again if its creator never learned its URL",
+    (settings) =>
+      inSimulatedTime(async (a, b, { time }) => {
+        planWrites(a, { failsMs: 3000 });
+        const creation = a.discovery.create({ size: 1, baseUrl: BASE_URL, ...settings });
+        expect(await getOutcome(creation)).toBe("registry_uncertain");
+        expect(await collectAll(b.discovery.all())).toHaveLength(1);
+        planWrites(a, {});
+        await time.sleep(60_000);
+        expect(await collectAll(b.discovery.all())).toEqual([]);
+      })(),
+  );
+
   test(
     "a front end with an outdated cache confirms a founder that has registered again elsewhere",
     inSimulatedTime(async (a, b) => {
