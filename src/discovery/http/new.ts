@@ -61,6 +61,7 @@ export function handleCreateToken(services: HttpServices): HttpHandler {
     const caller: Caller = isAnonymous ? { from } : await identifyCreator(services, c);
     const baseUrl = urls.getBaseUrl(c);
     const request = await parseCreateRequest(c, baseUrl);
+    checkNotFromOtherSite(c, request);
     const key = c.req.header(IDEMPOTENCY_HEADER);
     const idempotency = key === undefined ? undefined : deriveIdempotency(key, request, caller.keyName);
     const owner = access.generateOwnerKey(idempotency?.ownerKey);
@@ -85,6 +86,23 @@ export function handleCreateToken(services: HttpServices): HttpHandler {
     };
     return new Response(`${baseUrl}/${cluster.token}`, { headers });
   };
+}
+
+/**
+ * Any web page can make its visitors' browsers request `/new`. It must not create permanent tokens that way, because
+ * nobody would know their URLs, and they would use up the limit of the visitors' network for good.
+ */
+function checkNotFromOtherSite(c: HttpContext, { domain, declared = [] }: CreateRequest): void {
+  if (domain === undefined && declared.length === 0) return;
+  const site = c.req.header("sec-fetch-site");
+  if (site !== "cross-site" && site !== "same-site") return;
+  throw new RefusedError(
+    "bad_parameter",
+    "another website cannot create a token with declared members or a domain",
+    {
+      advice: "use curl, or open the URL yourself",
+    },
+  );
 }
 
 /**

@@ -206,3 +206,14 @@ test.each([
   expect(await statuses(`${field.repeat(most)}size=3`)).toEqual([200, 200]);
   expect(await statuses(`${field.repeat(most + 1)}size=3`)).toEqual([400, 400]);
 });
+
+test.each([
+  ["cross-site", "member=a=http://10.0.0.1:2380", 400],
+  ["same-site", "domain=blue.example.com", 400],
+  ["cross-site", "size=3", 200],
+  ["same-origin", "member=a=http://10.0.0.1:2380", 200],
+  ["none", "member=a=http://10.0.0.1:2380", 200],
+])("a browser's %s request for /new?%s gets status %i", async (site, query, status) => {
+  const { app } = await openHarness({ allowedDomains: ["example.com"] });
+  expect((await app.request(`/new?${query}`, { headers: { "Sec-Fetch-Site": site } })).status).toBe(status);
+});
