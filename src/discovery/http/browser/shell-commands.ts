@@ -100,12 +100,13 @@ export function formatDeclareCommand(
 ): string {
   const key = service.needsKey ? '-H "Authorization: Bearer $KEY" ' : "";
   const headers = service.isProtected ? `-D ${HEADERS_FILE} ` : "";
-  return joinContinuationLines([
+  const command = joinContinuationLines([
     `curl ${key}${headers}${quoteForShell(`${service.base}/new`)} -d size=${members.length}`,
     ...members.map(
       (member) => `-d ${quoteForShell(`member=${member.name}=${formatPlannedPeerUrl(member)}`)}`,
     ),
   ]);
+  return service.isProtected ? `(umask 077; ${command})` : command;
 }
 
 /**

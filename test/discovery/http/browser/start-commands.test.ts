@@ -230,5 +230,5 @@ test("a token that expires offers a token with declared members instead of --dis
 
 test("the command that declares members saves the owner key, if the service issues one", () => {
   const [offer] = startCommands(newCluster(3), { ...local, isProtected: true }, "DNS SRV");
-  expect(offer?.commands[0]?.text).toContain("curl -D token-headers.txt ");
+  expect(offer?.commands[0]?.text).toMatch(/^\(umask 077; curl -D token-headers.txt [^]*\)$/);
 });
