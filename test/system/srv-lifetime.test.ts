@@ -117,6 +117,7 @@ test("doctor names a deleted token as the cause, and its advice brings the clust
   const restarted = await startAll(domain);
   await restarted[0]?.program.waitForOutput(/no such host/);
   expect(await examineMember(domain)).toMatchObject(gone);
+  expect(await runDoctor(lab, ["--timeout=5s", "http://10.0.1.10:2380"], { place })).toMatchObject(gone);
 
   const listing = await lab.ok("curl", ["-fsS", "http://10.0.1.10:2380/members"], { place });
   const members = (JSON.parse(listing) as { peerURLs: string[]; clientURLs: string[] }[]).map((member) => ({
