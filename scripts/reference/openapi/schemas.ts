@@ -218,6 +218,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   PurgeCount: object<PurgeCount>({
     network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
     tokens: integer("tokens that were deleted, or would be without `confirm`"),
+    permanent: optional(integer("how many of those tokens are permanent")),
     tombstones: integer("tombstones that were deleted, or would be without `confirm`"),
     protected: integer("matches that are kept because they are protected"),
     bytes: integer("storage that the deletion frees"),

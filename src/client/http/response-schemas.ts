@@ -110,6 +110,7 @@ export const PURGE_RESULT = defineObject<PurgeResult>({
     defineObject<PurgeCount>({
       network: TEXT,
       tokens: INTEGER,
+      permanent: v.optional(INTEGER),
       tombstones: INTEGER,
       protected: INTEGER,
       bytes: INTEGER,

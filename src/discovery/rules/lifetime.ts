@@ -8,7 +8,7 @@ export const LIFETIME_MS_MAX = 87_600 * 3_600_000;
 
 /** The warning before a permanent token is deleted. */
 export const PERMANENT_DELETION_RISK =
-  "members that booted with --discovery-srv can no longer find each other without its DNS names, and clients that use those names fail";
+  "members that booted with --discovery-srv can no longer find each other without the DNS names, and clients that use those names fail";
 
 /** Says until when a token and its DNS names last, and who needs them. The text is ASCII, so it fits into a header. */
 export function describeLifetime(cluster: TokenCluster): string {

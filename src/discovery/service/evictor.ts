@@ -11,7 +11,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { addPurgeCounts, type PurgeCount, type PurgeResult } from "#wire/discovery/admin-api.ts";
 import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
-import type { TokenCluster, Tombstone } from "../rules/cluster.ts";
+import { isPermanent, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
 import type { Caller } from "../rules/requests.ts";
 import {
@@ -97,9 +97,12 @@ export class Evictor {
       forEachCharge(state, registry.usage.keepsHistory, (_, charge) => {
         bytes += charge;
       });
-      const none = { network, tokens: 0, tombstones: 0, protected: 0, bytes: 0 };
+      const none = { network, tokens: 0, permanent: 0, tombstones: 0, protected: 0, bytes: 0 };
       const field = isCluster(state) ? "tokens" : "tombstones";
-      addPurgeCounts(counts, [isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, bytes }]);
+      const permanent = isCluster(state) && isPermanent(state) ? 1 : 0;
+      addPurgeCounts(counts, [
+        isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, permanent, bytes },
+      ]);
     };
     const isChosen = (state: TokenCluster | Tombstone): boolean =>
       evaluatePurge(state, query, now()) === "deleted";

@@ -82,6 +82,9 @@ export const CREATION_WRITES = 2;
  */
 const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 
+/** While permanent tokens take all the room that they may, an existing one still gets this much for its proxies. */
+const PERMANENT_PROXIES_BYTES = 32 * 1024;
+
 const TOO_MANY_PERMANENT: Problem = {
   problem:
     "a token with declared members or a domain is permanent, and such tokens already take up half of the registry",
@@ -291,7 +294,9 @@ export class StorageLimit {
     const isLimitedPermanent = isAnonymousPermanent(after) && this.#options.trustsClients !== true;
     const permanentFor = isLimitedPermanent && !isAnonymousPermanent(before) ? getPayer(after) : undefined;
     if (permanentFor !== undefined) this.#checkPermanentCount(permanentFor);
-    if (isLimitedPermanent && grows && this.#usage.permanent.bytes >= room * PERMANENT_FRACTION)
+    const addsPermanentData =
+      permanentFor !== undefined || (isLimitedPermanent && grows && isPadded(after, size));
+    if (addsPermanentData && this.#usage.permanent.bytes >= room * PERMANENT_FRACTION)
       this.#reject(from, "total", TOO_MANY_PERMANENT);
     const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
     const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
@@ -422,6 +427,11 @@ export class StorageLimit {
       advice,
     });
   }
+}
+
+/** Whether proxies have made a token much larger than an ordinary one. @param size Its size in bytes. */
+function isPadded(cluster: TokenCluster, size: number): boolean {
+  return cluster.members.length > cluster.size && size > getPrepaidBytes(cluster) + PERMANENT_PROXIES_BYTES;
 }
 
 function sortByBytes(networks: readonly NetworkUse[]): NetworkUse[] {

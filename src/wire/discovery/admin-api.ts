@@ -55,6 +55,8 @@ export interface StorageUse {
 export interface PurgeCount {
   readonly network: string;
   readonly tokens: number;
+  /** How many of those tokens are permanent. Version 0.4 omits it. */
+  readonly permanent?: number | undefined;
   readonly tombstones: number;
   /** The matches that are kept because they are protected. */
   readonly protected: number;
@@ -98,9 +100,10 @@ export function addPurgeCounts(sums: Map<string, PurgeCount>, counts: readonly P
 
 export function sumPurgeCounts(counts: readonly PurgeCount[]): Omit<PurgeCount, "network"> {
   const sum = (field: Exclude<keyof PurgeCount, "network">): number =>
-    counts.reduce((total, count) => total + count[field], 0);
+    counts.reduce((total, count) => total + (count[field] ?? 0), 0);
   return {
     tokens: sum("tokens"),
+    permanent: sum("permanent"),
     tombstones: sum("tombstones"),
     protected: sum("protected"),
     bytes: sum("bytes"),

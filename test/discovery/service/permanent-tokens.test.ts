@@ -7,7 +7,15 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { must } from "#lib/assert.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import { awaitRejection, BASE_URL, getNodeUrl, HOUR_MS, NOW, request } from "../support/make.ts";
+import {
+  awaitRejection,
+  BASE_URL,
+  buildLongValue,
+  getNodeUrl,
+  HOUR_MS,
+  NOW,
+  request,
+} from "../support/make.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
@@ -64,6 +72,9 @@ test("eviction and a purge keep the permanent tokens of the heaviest network", a
   const everything = { networks: ["198.51.0.0/24"], includesProtected: false };
   await discovery.evictor.purge(everything, undefined, { from: "127.0.0.1", keyName: "ops" });
   expect(await Promise.all([waiting, booted].map(isLive))).toEqual([true, true]);
+  expect(await discovery.evictor.purge({ ...everything, includesProtected: true }, undefined)).toMatchObject({
+    networks: [{ tokens: 2, permanent: 2 }],
+  });
 });
 
 test("a network gets no more permanent tokens than its limit, also if it asks for them all at once", async () => {
@@ -96,7 +107,7 @@ test("the limit still holds after a restart, and does not apply on a trusted net
   expect(await getOutcome(trusting.create("192.0.2.1"))).toBe("ok");
 });
 
-test("permanent tokens from many networks leave room for other tokens, and their founders still register", async () => {
+test("permanent tokens from many networks leave room for other tokens, and their founders and proxies still register", async () => {
   const { discovery, usage, create } = await open({ storageBytesMax: MIB });
   const first = await create("192.0.2.1");
   let network = 0;
@@ -105,6 +116,21 @@ test("permanent tokens from many networks leave room for other tokens, and their
   expect(usage.heldTotal).toBeLessThan(MIB / 2);
   await create("203.0.113.1", {});
   await discovery.register(request(1, { token: first.token, id: getFirstMember(first).id }));
+  for (const n of [2, 3, 4]) await discovery.register(request(n, { token: first.token, discoveryUrls: [] }));
+  // Huge proxies would make the permanent tokens grow beyond their half.
+  const pad = (n: number) =>
+    discovery.register(request(n, { token: first.token, value: buildLongValue(n), from: `10.${n}.0.1` }));
+  await pad(5);
+  await expect(pad(6).then(() => pad(7))).rejects.toThrow("take up half of the registry");
+});
+
+test("the limit applies to new tokens while the old ones are still being counted", async () => {
+  const before = await open();
+  await Promise.all(Array.from({ length: 2000 }, () => before.create("198.51.100.1", {})));
+  await before.discovery.close();
+  const { create } = await open({ permanentTokensMax: 1 }, before.folder);
+  await create("192.0.2.1");
+  expect(await getOutcome(create("192.0.2.1"))).toBe("permanent_limit");
 });
 
 test("a declared member's registration has the time at which it registered, also after a restart", async () => {

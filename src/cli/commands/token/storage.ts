@@ -1,6 +1,7 @@
 /** `quorate token networks` shows who uses a service's storage, and `quorate token purge` deletes tokens in bulk. */
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
+import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
@@ -47,7 +48,7 @@ Shows the tokens that match all of your filters, and deletes them if you add --y
 which are the records of deleted and expired tokens, are included.
 
 The command keeps protected tokens unless you add --include-protected. A token is protected if it is
-new, is in the middle of a bootstrap, belongs to a cluster that keeps reporting, owns a domain, or
+new, is in the middle of a bootstrap, belongs to a cluster that keeps reporting, is permanent, or
 was created with a key.
 
 A purge leaves no tombstone, so a running cluster creates its signed token again with its next
@@ -98,6 +99,10 @@ report.
       counts,
       rows.length === 0 ? "No token matches" : `${formatEscapedTable([heads, ...rows])}\n\n${summary}`,
     );
+    if (total.permanent)
+      printNote(
+        `warning: this includes ${plural(total.permanent, "permanent token")}: ${PERMANENT_DELETION_RISK}`,
+      );
     if (total.protected > 0)
       printNote(
         `this keeps ${plural(total.protected, "protected token")}; to delete those too, add --include-protected`,

@@ -1,6 +1,7 @@
 /** The page that lists the networks by their use of storage, and deletes their tokens in bulk after a preview. */
 import { html } from "hono/html";
 import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
+import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
 import type { PurgeQuery } from "#discovery/rules/storage/purge.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
@@ -137,7 +138,7 @@ function renderPreview(query: PurgeQuery, counts: readonly PurgeCount[], path: s
   const tombstones = total.tombstones === 0 ? "" : ` and ${plural(total.tombstones, "tombstone")}`;
   const title = isEmpty ? "Nothing to delete" : `Delete ${plural(total.tokens, "token")}${tombstones}?`;
   const fields = renderFields(query);
-  const kept = html`A token is protected if it is new, is in the middle of a bootstrap, keeps reporting, owns a domain or was created with a key.
+  const kept = html`A token is protected if it is new, is in the middle of a bootstrap, keeps reporting, is permanent or was created with a key.
 <form action="${path}" class="actions"><input type="hidden" name="preview" value="true">${fields}<input type="hidden" name="include-protected" value="true"><button class="secondary">Preview with protected tokens…</button></form>`;
   const rows = counts
     .slice(0, ROWS_MAX)
@@ -145,6 +146,7 @@ function renderPreview(query: PurgeQuery, counts: readonly PurgeCount[], path: s
   const main = html`<h1>${title}</h1><p class="hint">${describeFilters(query)}</p>
 ${total.protected === 0 ? "" : banner("neutral", `${plural(total.protected, "protected token")} will be kept`, kept)}
 ${query.includesProtected ? banner("warning", "Protected tokens are included", html`Members that are still waiting will fail to start.`) : ""}
+${total.permanent ? banner("warning", `This includes ${plural(total.permanent, "permanent token")}`, formatMessageHtml(PERMANENT_DELETION_RISK)) : ""}
 ${isEmpty ? "" : html`<p>This frees ${formatBinarySize(total.bytes)} in ${plural(counts.length, "network")}. The discovery URLs and DNS records stop working. You cannot undo this.</p>${renderTable(["Network", "Tokens", "Storage"], rows)}`}
 ${total.tombstones === 0 ? "" : html`<p class="more">A tombstone is the record of a token that has expired or was deleted.</p>`}
 <form method="post" action="${path}" class="actions"><a href="${path}">Cancel</a>${isEmpty ? "" : html`${fields}<button class="danger">Delete tokens</button>`}</form>`;

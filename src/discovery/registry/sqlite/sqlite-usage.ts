@@ -15,6 +15,8 @@ export class SqliteUsage extends Usage {
   readonly #db: Database.Database;
   /** The rows up to this creation index are counted. */
   #counted = 0;
+  /** Later rows are counted as they are written, so that the limits apply to new tokens while the old ones are read. */
+  #lastOldRow = 0;
   #space: Space = { capacity: undefined, used: 0 };
   #measuredAt = Number.NEGATIVE_INFINITY;
 
@@ -22,8 +24,7 @@ export class SqliteUsage extends Usage {
     super();
     this.#db = db;
     const steps = this.#countAll(toState);
-    // Run the first step at once. New tokens are not charged until the count reaches them, so a small registry should
-    // be fully counted without waiting for a turn.
+    // Run the first step at once, so that a small registry is fully counted without waiting for a turn.
     if (steps.next().done !== true) void ownLane.runInSlices(steps);
   }
 
@@ -45,18 +46,20 @@ export class SqliteUsage extends Usage {
 
   /** Accounts for a durable change to the row with this creation index. */
   recordChange(createdIndex: number, before: StoredTokenState, after: StoredTokenState): void {
-    if (createdIndex > this.#counted) return;
+    if (createdIndex > this.#counted && createdIndex <= this.#lastOldRow) return;
     this.count(after, 1);
     this.count(before, -1);
   }
 
   *#countAll(toState: (row: ClusterRow) => StoredTokenState): Generator<void, void> {
     try {
-      const next = this.#db.prepare<[number], ClusterRow>(
-        "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT 1",
+      this.#lastOldRow = Number(this.#db.prepare("SELECT max(created_index) FROM clusters").pluck().get());
+      const select = this.#db.prepare<[number, number], ClusterRow>(
+        "SELECT * FROM clusters WHERE created_index > ? AND created_index <= ? ORDER BY created_index LIMIT 1",
       );
+      const readNext = (): ClusterRow | undefined => select.get(this.#counted, this.#lastOldRow);
       let rows = 0;
-      for (let row = next.get(0); row !== undefined; row = next.get(this.#counted)) {
+      for (let row = readNext(); row !== undefined; row = readNext()) {
         this.count(toState(row), 1);
         this.#counted = row.created_index;
         if (++rows % STEP_ROWS === 0) yield;

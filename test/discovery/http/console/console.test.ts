@@ -272,7 +272,7 @@ test("extending and deleting need a confirmation, and are logged with the key's 
   expect([await names("list"), (await post(`delete?id=${id}`)).status]).toEqual([[], 404]);
 });
 
-test("the confirmation of a deletion warns about a permanent token, and only about such a token", async () => {
+test("the confirmations of a deletion and of a purge warn about a permanent token, and only about such a token", async () => {
   const { createToken, discovery, firstId, text } = await open();
   const confirm = async (query: string): Promise<string> => {
     const path = await createToken(query);
@@ -284,6 +284,10 @@ test("the confirmation of a deletion warns about a permanent token, and only abo
     /This token is permanent\..*--discovery-srv<\/code> can no longer find each other/,
   );
   expect(await confirm("?size=1")).not.toContain("permanent");
+  await createToken("?label=old&member=m1=http://10.0.0.1:2380");
+  expect(await text("networks?preview&label=old&include-protected=true")).toMatch(
+    /This includes 1 permanent token.*can no longer find each other/,
+  );
 });
 
 test("names and searches cannot inject markup or reverse the text of a page", async () => {
