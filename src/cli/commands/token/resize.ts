@@ -43,12 +43,14 @@ export const resize = defineCommand({
     if (named === "") throw new UsageError("the join URL is empty");
     const size = Number(given);
     const joinUrl = named ?? resolveJoinUrl(values);
-    const signal = createDeadline(values.timeout, () => `the discovery service at ${toPageUrl(joinUrl)}`);
+    // A damaged join URL must be rejected here, and not later by the deadline's timer.
+    const page = toPageUrl(joinUrl);
+    const signal = createDeadline(values.timeout, () => `the discovery service at ${page}`);
     const token = openSignedToken(joinUrl, values, OPEN_TOKEN_SIZE, { signal });
     const { report } = await token.read();
     const shrinks = report !== undefined && report.members.length > size;
     if (shrinks) {
-      if (named === undefined) printNote(`shrinking the cluster of ${toPageUrl(joinUrl)}`);
+      if (named === undefined) printNote(`shrinking the cluster of ${page}`);
       const { openRemoval } = await import("#cli/support/open-removal.ts");
       await shrink(await openRemoval({ token, cluster: report, signal }, values), size);
     }
