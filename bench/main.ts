@@ -23,6 +23,7 @@ import { measureNew, measureNewOnAllCores } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
 import { measureOverload } from "./subjects/overload.ts";
 import { measureScaleOut } from "./subjects/scale-out.ts";
+import { measureStart } from "./subjects/start.ts";
 import { measureTokens } from "./subjects/tokens.ts";
 import { measureCompaction, measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
@@ -56,6 +57,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "wake/etcd": { heading: "Registrations, with the registry in etcd", measure: measureWakeOverEtcd },
   "scale-out": { heading: "The cost of more front ends", measure: measureScaleOut },
   tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
+  start: { heading: "The start of a large registry", measure: measureStart, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
   "etcd-start": { heading: "The start of three real etcd members", measure: measureEtcdStart },
@@ -84,8 +86,20 @@ const FLAGS = {
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
-    tokens: integer("Tokens that the registry grows to, in powers of ten", 1_000_000, 1000, 1_000_000),
+    tokens: integer(
+      "Tokens that the registry grows to, in powers of ten, and the most that start has",
+      1_000_000,
+      1000,
+      1_000_000,
+    ),
     waiters: integer("Waiting members that one process grows to, in powers of ten", 100_000, 100, 100_000),
+  },
+  "Beside what": {
+    baseline: text(
+      "Another checkout of quorate, which bootstrap, new, dns and start measure beside this one",
+      "",
+      "DIR",
+    ),
   },
   "How long": {
     quick: boolean("Two rounds of two seconds, unless --rounds or --seconds say otherwise"),
@@ -126,6 +140,7 @@ async function main(argv: readonly string[]): Promise<number> {
     megabytes: values.megabytes,
     tokens: values.tokens,
     waiters: values.waiters,
+    baseline: values.baseline === "" ? undefined : resolve(values.baseline),
   };
   process.on("exit", () => rmSync(run.folder, { recursive: true, force: true }));
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));

@@ -19,6 +19,8 @@ export interface Run {
   /** The most tokens and waiting members in the growth measurement. */
   readonly tokens: number;
   readonly waiters: number;
+  /** Another checkout of quorate, such as the last release, which is measured beside this one. */
+  readonly baseline: string | undefined;
 }
 
 /** Creates the folder of one server. */

@@ -1,6 +1,7 @@
-/** This checkout's `quorate serve`: durable, without rate limits. */
+/** `quorate serve` from this checkout or from the baseline: durable, without rate limits. */
 import { join } from "node:path";
-import { findFreePort } from "../processes.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { captureOutput, findFreePort } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
 import type { Etcd } from "./etcd.ts";
 
@@ -12,13 +13,42 @@ export interface Quorate {
   readonly stop: () => Promise<void>;
 }
 
+/** A version of quorate that a run measures. */
+export interface Checkout {
+  /** The name in the report. */
+  readonly name: string;
+  /** Keeps this version's data folders apart from the other's. */
+  readonly key: string;
+  readonly program: string;
+}
+
 const ZONE = "discovery.internal";
+export const THIS_CHECKOUT: Checkout = {
+  name: "quorate",
+  key: "quorate",
+  program: join(import.meta.dirname, "../../bin/quorate"),
+};
+
+/** Returns the checkout of `--baseline`, if there is one. Its first command also installs its dependencies. */
+export function findBaseline({ baseline }: Run): Checkout | undefined {
+  if (baseline === undefined) return undefined;
+  const program = join(baseline, "bin/quorate");
+  const version = /^quorate \S+/m.exec(captureOutput(program, ["--version"]))?.[0];
+  if (version === undefined)
+    throw new EnvironmentError("benchmark_failed", `--baseline ${baseline}: ${program} does not run`);
+  return { name: `${version} (baseline)`, key: "baseline", program };
+}
 
 /**
  * @param name The name of the data folder or key prefix. Each subject uses its own, so that it starts with an empty registry.
  * @param store The etcd that holds the registry. The default is SQLite.
  */
-export async function startQuorate(run: Run, name: string, store?: Etcd): Promise<Quorate> {
+export async function startQuorate(
+  run: Run,
+  name: string,
+  store?: Etcd,
+  { program } = THIS_CHECKOUT,
+): Promise<Quorate> {
   const httpPort = await findFreePort();
   const dnsPort = await findFreePort();
   const url = `http://127.0.0.1:${httpPort}`;
@@ -37,7 +67,7 @@ export async function startQuorate(run: Run, name: string, store?: Etcd): Promis
   };
   const { pid, stop } = await run.processes.start(
     "server",
-    join(import.meta.dirname, "../../bin/quorate"),
+    program,
     ["serve", ...Object.entries(flags).flat()],
     async () => (await fetch(`${url}/health`)).ok,
   );

@@ -10,7 +10,7 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { type Checkout, findBaseline, startQuorate, THIS_CHECKOUT } from "../servers/quorate.ts";
 
 /** The target ratios over etcd-discovery. */
 const AIMS = { sqlite: 4, etcd: 1.5 } as const;
@@ -24,6 +24,8 @@ interface Contender {
   readonly url: string;
   readonly pids: readonly number[];
   readonly etcdPids: readonly number[];
+  /** The target ratio over this contender. */
+  readonly aim?: number;
 }
 
 export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Promise<Report> {
@@ -34,10 +36,10 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
   const rounds = await alternate(contenders, run.rounds, (contender) => measure(run, contender));
 
   const title = `whole bootstraps, ${CONCURRENCY} at once, --store ${store}`;
-  const lines = contenders.map(({ name }, at) => ({
+  const lines = contenders.map(({ name, aim }, at) => ({
     server: name,
     sample: summarizeRounds(rounds[at] ?? []),
-    ...(at === 0 ? {} : { aim: AIMS[store] }),
+    ...(aim !== undefined && { aim }),
   }));
   const rows = contenders.map(({ name }, at) => {
     const own = rounds[at] ?? [];
@@ -59,13 +61,19 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
 
 /** Each service has an etcd of its own, so that it does not pay for the other's watches and history. */
 async function startContenders(run: Run, store: keyof typeof AIMS): Promise<readonly Contender[]> {
-  const ours = store === "etcd" ? await startEtcd(run, "bootstrap-store") : undefined;
-  const quorate = await startQuorate(run, `bootstrap-${store}`, ours);
+  const startCheckout = async (checkout: Checkout): Promise<Contender> => {
+    const name = `bootstrap-${store}-${checkout.key}`;
+    const etcd = store === "etcd" ? await startEtcd(run, name) : undefined;
+    const { url, pids } = await startQuorate(run, name, etcd, checkout);
+    return { name: checkout.name, url, pids, etcdPids: etcd === undefined ? [] : [etcd.pid] };
+  };
+  const baseline = findBaseline(run);
   const theirs = await startEtcd(run, `bootstrap-${store}-peer`);
   const peer = await startEtcdDiscoveryOver(run, theirs);
   return [
-    { name: "quorate", ...quorate, etcdPids: ours === undefined ? [] : [ours.pid] },
-    { name: getEtcdDiscoveryName(), ...peer, etcdPids: [theirs.pid] },
+    await startCheckout(THIS_CHECKOUT),
+    { name: getEtcdDiscoveryName(), ...peer, etcdPids: [theirs.pid], aim: AIMS[store] },
+    ...(baseline === undefined ? [] : [await startCheckout(baseline)]),
   ];
 }
 

@@ -8,8 +8,8 @@ import type { Comparison, Report } from "../report.ts";
 import { alternate, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
-import { startQuorate } from "../servers/quorate.ts";
-import { checkAnswers, listQueries, publish } from "../zone.ts";
+import { findBaseline, startQuorate } from "../servers/quorate.ts";
+import { checkAnswers, listQueries, type PublishedZone, publish } from "../zone.ts";
 
 /**
  * The target ratio over dnsmasq, for one cluster. There is no target for a large zone, because dnsmasq slows down with
@@ -22,6 +22,7 @@ interface Contender {
   readonly port: number;
   readonly pids: readonly number[];
   readonly aim: number | undefined;
+  readonly zone: PublishedZone;
 }
 
 export async function measureDns(run: Run): Promise<Report> {
@@ -35,10 +36,8 @@ export async function measureDns(run: Run): Promise<Report> {
 async function measureZone(run: Run, clusters: number, missing: Set<string>): Promise<Comparison> {
   const quorate = await startQuorate(run, `dns-${clusters}-quorate`);
   const zone = await publish(quorate, clusters);
-  const queryFile = join(run.folder, `dns-${clusters}-queries`);
-  writeFileSync(queryFile, `${listQueries(zone).join("\n")}\n`);
   const contenders: Contender[] = [
-    { name: "quorate", port: quorate.dnsPort, pids: quorate.pids, aim: undefined },
+    { name: "quorate", port: quorate.dnsPort, pids: quorate.pids, aim: undefined, zone },
   ];
   for (const [key, peer] of Object.entries(DNS_PEERS)) {
     if (findProgram(peer.program) === undefined) {
@@ -47,12 +46,27 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
     }
     const { port, pid } = await startDnsPeer(run, peer, zone, `dns-${clusters}-${key}`);
     const aim = key === "dnsmasq" && clusters === 1 ? AIM : undefined;
-    contenders.push({ name: `${key} ${peer.version()}`, port, pids: [pid], aim });
+    contenders.push({ name: `${key} ${peer.version()}`, port, pids: [pid], aim, zone });
   }
-  for (const { name, port } of contenders) await checkAnswers(port, zone, name);
+  const baseline = findBaseline(run);
+  if (baseline !== undefined) {
+    // The baseline mints tokens of its own, so its zone has the same shape but other names.
+    const other = await startQuorate(run, `dns-${clusters}-${baseline.key}`, undefined, baseline);
+    const otherZone = await publish(other, clusters);
+    contenders.push({
+      name: baseline.name,
+      port: other.dnsPort,
+      pids: other.pids,
+      aim: undefined,
+      zone: otherZone,
+    });
+  }
+  for (const contender of contenders) await checkAnswers(contender.port, contender.zone, contender.name);
 
   const title = `DNS, SRV and A in equal parts, ${clusters} cluster${clusters === 1 ? "" : "s"} of three`;
-  const measure = async ({ name, port, pids }: Contender, seconds: number) => {
+  const measure = async ({ name, port, pids, zone: asked }: Contender, seconds: number) => {
+    const queryFile = join(run.folder, "dns-queries");
+    writeFileSync(queryFile, `${listQueries(asked).join("\n")}\n`);
     const measured = await runDnsperf(run.processes, { port, queryFile, seconds }, pids);
     printProgress(`  ${title}: ${name} ${Math.round(measured.value)}/s`);
     return measured;

@@ -10,7 +10,7 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscovery,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { type Checkout, findBaseline, startQuorate, THIS_CHECKOUT } from "../servers/quorate.ts";
 import { type HttpLoad, runWrk } from "../wrk.ts";
 
 /** The target ratio over etcd-discovery, with 100 connections. */
@@ -68,14 +68,20 @@ async function startServices(
   run: Run,
   name: string,
 ): Promise<{ contenders: Contender[]; missing: string[] }> {
-  const { url, pids } = await startQuorate(run, `${name}-quorate`);
-  const contenders = [{ name: "quorate", pids, load: { url: `${url}/new?size=3` }, isRival: false }];
+  const startCheckout = async (checkout: Checkout): Promise<Contender> => {
+    const { url, pids } = await startQuorate(run, `${name}-${checkout.key}`, undefined, checkout);
+    return { name: checkout.name, pids, load: { url: `${url}/new?size=3` }, isRival: false };
+  };
+  const contenders = [await startCheckout(THIS_CHECKOUT)];
   const reason = explainMissingEtcdDiscovery();
-  if (reason !== undefined) return { contenders, missing: [`/new against ${reason}`] };
-  const peer = await startEtcdDiscovery(run, `${name}-etcd-discovery`);
-  const load = { url: `${peer.url}/new?size=3` };
-  contenders.push({ name: getEtcdDiscoveryName(), pids: peer.pids, load, isRival: true });
-  return { contenders, missing: [] };
+  if (reason === undefined) {
+    const peer = await startEtcdDiscovery(run, `${name}-etcd-discovery`);
+    const load = { url: `${peer.url}/new?size=3` };
+    contenders.push({ name: getEtcdDiscoveryName(), pids: peer.pids, load, isRival: true });
+  }
+  const baseline = findBaseline(run);
+  if (baseline !== undefined) contenders.push(await startCheckout(baseline));
+  return { contenders, missing: reason === undefined ? [] : [`/new against ${reason}`] };
 }
 
 async function measureRounds(
