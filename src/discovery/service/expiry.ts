@@ -13,6 +13,11 @@ import type { TokenCluster } from "../rules/cluster.ts";
 
 /** The number of clusters or tombstones per batch. Deleting one takes well under a millisecond. */
 const BATCH_SIZE = 50;
+/**
+ * A collection logs this many tokens one by one, and the rest only in its summary. After a long outage or a flood,
+ * hundreds of thousands can expire at once.
+ */
+const LOGGED_TOKENS_MAX = 1000;
 /** How often `collectPromptly` looks for expired tokens. */
 const CHECK_INTERVAL_MS = 1000;
 /** Its pause after a collection that left tokens behind, so that a full disk does not cause a warning every second. */
@@ -27,7 +32,7 @@ export interface CollectorOptions {
   readonly batchSize?: number | undefined;
   readonly logger: Logger;
   /** Replaces an expired cluster with its tombstone, and resolves when that is durable. */
-  readonly deleteExpired: (cluster: TokenCluster) => Promise<void>;
+  readonly deleteExpired: (cluster: TokenCluster, isLogged: boolean) => Promise<void>;
 }
 
 export class ExpiryCollector {
@@ -85,7 +90,9 @@ export class ExpiryCollector {
       while (!stopped.aborted) {
         const batch = await tokens.listExpired(now(), batchSize);
         if (batch.length === 0) break;
-        await Promise.all(batch.map(deleteExpired));
+        await Promise.all(
+          batch.map((cluster, at) => deleteExpired(cluster, deleted + at < LOGGED_TOKENS_MAX)),
+        );
         deleted += batch.length;
         await nextTurn();
       }
@@ -103,6 +110,7 @@ export class ExpiryCollector {
       else if (!stopped.aborted && !isOutage(error))
         this.#logger.warn("could not finish deleting expired tokens", { error });
     }
-    if (deleted + forgotten > 0) this.#logger.info("deleted expired tokens", { deleted, forgotten });
+    const skipped = deleted > LOGGED_TOKENS_MAX ? deleted - LOGGED_TOKENS_MAX : undefined;
+    if (deleted + forgotten > 0) this.#logger.info("deleted expired tokens", { deleted, forgotten, skipped });
   }
 }

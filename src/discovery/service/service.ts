@@ -120,7 +120,7 @@ export class Discovery extends LiveTokens {
       intervalMs: options.gcIntervalMs ?? 5 * 60_000,
       batchSize: options.gcBatchSize,
       logger,
-      deleteExpired: (cluster) => this.#deleteExpired(cluster),
+      deleteExpired: (cluster, isLogged) => this.#deleteExpired(cluster, isLogged),
     });
     if (options.hasDnsSecondaries === true) void this.#collector.collectPromptly(registry);
     this.evictor = new Evictor({
@@ -408,7 +408,7 @@ export class Discovery extends LiveTokens {
     return this.#collector.collect();
   }
 
-  async #deleteExpired({ token, createdIndex }: TokenCluster): Promise<void> {
+  async #deleteExpired({ token, createdIndex }: TokenCluster, isLogged: boolean): Promise<void> {
     const { result } = await this.#update<TokenCluster | undefined>(token, (stored) => {
       const now = this.now();
       // Since the store was read, the token may have been extended, deleted or even created again.
@@ -416,7 +416,7 @@ export class Discovery extends LiveTokens {
         return { result: undefined };
       return { result: stored, states: [toTombstoneAt(this.rules, stored, now)], events: 1 };
     });
-    if (result !== undefined) this.#events.logExpiry(result);
+    if (result !== undefined && isLogged) this.#events.logExpiry(result);
   }
 
   /** @throws EnvironmentError if a registration could not be stored now. */

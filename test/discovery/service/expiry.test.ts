@@ -39,6 +39,25 @@ function waitForDeletions(discovery: Discovery, count: number): Promise<ClusterC
   });
 }
 
+test("a mass expiry logs the first thousand tokens, and then a summary", async () => {
+  const clock = { now: NOW };
+  const lines: string[] = [];
+  const discovery = await createDiscovery({
+    registry: await openTestRegistry(createTemporaryFolder()),
+    now: () => clock.now,
+    monotonicNow: () => clock.now,
+    tokenTtlMs: HOUR_MS,
+    gcIntervalMs: 0,
+    logger: createLogger("info", (line) => lines.push(line)),
+  });
+  onTestFinished(() => discovery.close());
+  await Promise.all(Array.from({ length: 1020 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })));
+  clock.now = NOW + HOUR_MS;
+  await discovery.collectExpired();
+  expect(lines.filter((line) => line.includes('"token expired"'))).toHaveLength(1000);
+  expect(JSON.parse(lines.at(-1) ?? "")).toMatchObject({ deleted: 1020, skipped: 20 });
+});
+
 test("expired tokens are collected in batches, and listeners are notified", async () => {
   const { discovery, store, clock } = await setUp();
   const made = await Promise.all(
