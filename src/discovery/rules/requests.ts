@@ -62,6 +62,11 @@ export interface TokenQuery {
   readonly hash?: string | undefined;
   /** Selects the tokens that have an open refusal (see `listOpenRefusals`). */
   readonly refused?: boolean | undefined;
+  /**
+   * Allows the store to skip the open tokens that have no refusals, and either no members or exactly their size. Those
+   * cannot need attention, and most tokens are like that.
+   */
+  readonly skipsOrdinary?: boolean | undefined;
   readonly olderThanMs?: number | undefined;
   readonly newerThanMs?: number | undefined;
   /** A result of `parseSearch`. */

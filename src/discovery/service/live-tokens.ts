@@ -107,6 +107,8 @@ export class LiveTokens {
     let next = query.cursor;
     let bytes = 0;
     for (let reads = 0; reads < READS_MAX && bytes < READ_BYTES_MAX; reads++) {
+      // A search may outlast the service, and must then report a shutdown instead of a closed store.
+      this.checkNotClosing();
       const page = await this.registry.readPage({ ...query, cursor: next });
       for (const cluster of page.clusters) {
         bytes += estimateBytes(cluster);

@@ -1,18 +1,19 @@
 /**
  * Finds the clusters that need attention. They cannot be indexed, because a cluster becomes silent through the passage
  * of time, without any write. A small registry is scanned on every visit. A large registry is scanned in the
- * background, and visitors get the previous result.
+ * background, only for the pages that show the result, and visitors get the previous result.
  */
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { hasCode } from "#lib/errors.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { findTokenProblem } from "../token-summary.ts";
 
 export const SCAN_LIMITS = {
-  /** A page request waits until this many tokens and members have been read. A registry with more counts as large. */
-  awaitedRowsMax: 5000,
+  /** The number of tokens in one step. A page request waits for the first step, and a registry that needs more is large. */
+  stepTokens: 1000,
   /** The maximum number of clusters to list. Less urgent clusters are only counted. */
   listedMax: 1000,
 };
@@ -58,7 +59,7 @@ export function rankAttention(cluster: TokenCluster, now: number): number | unde
 }
 
 export class AttentionScan {
-  readonly #discovery: Pick<Discovery, "all" | "systemNow">;
+  readonly #discovery: Pick<Discovery, "list" | "systemNow">;
   readonly #logger: Logger;
   readonly #isPublic: boolean;
   readonly #limits: typeof SCAN_LIMITS;
@@ -67,7 +68,7 @@ export class AttentionScan {
   #awaited: Promise<AttentionResult> | undefined;
   #nextAt = 0;
 
-  constructor(discovery: Pick<Discovery, "all" | "systemNow">, logger: Logger, options: ScanOptions) {
+  constructor(discovery: Pick<Discovery, "list" | "systemNow">, logger: Logger, options: ScanOptions) {
     this.#discovery = discovery;
     this.#logger = logger;
     this.#isPublic = options.isPublic;
@@ -107,12 +108,11 @@ export class AttentionScan {
   }
 
   async #scan(onLarge: (first: AttentionResult) => void): Promise<AttentionResult> {
-    const { awaitedRowsMax, listedMax } = this.#limits;
+    const { stepTokens, listedMax } = this.#limits;
     const readAt = this.#discovery.systemNow();
     let found: FoundCluster[] = [];
     let count = 0;
     let ownCount = 0;
-    let rows = 0;
     const selectUrgent = (): FoundCluster[] => found.toSorted(compareUrgency).slice(0, listedMax);
     const summarize = (): AttentionResult => ({
       tokens: selectUrgent().map(({ token }) => token),
@@ -121,19 +121,22 @@ export class AttentionScan {
       isReading: false,
       readAt,
     });
-    for await (const cluster of this.#discovery.all()) {
-      const rank = rankAttention(cluster, readAt);
-      if (rank !== undefined) {
+    let cursor: string | undefined;
+    do {
+      const step = await this.#discovery.list({ skipsOrdinary: true, limit: stepTokens, cursor });
+      for (const cluster of step.clusters) {
+        const rank = rankAttention(cluster, readAt);
+        if (rank === undefined) continue;
         const isOwn = !this.#isPublic || cluster.createdBy !== undefined;
         count++;
         if (isOwn) ownCount++;
         found.push({ token: cluster.token, createdAt: cluster.createdAt, isOwn, rank });
         if (found.length === 2 * listedMax) found = selectUrgent();
       }
-      if (rows > awaitedRowsMax) continue;
-      rows += 1 + cluster.members.length;
-      if (rows > awaitedRowsMax) onLarge(summarize());
-    }
+      if (cursor === undefined && step.next !== undefined) onLarge(summarize());
+      cursor = step.next;
+      await ownLane.nextTurn();
+    } while (cursor !== undefined);
     return summarize();
   }
 }

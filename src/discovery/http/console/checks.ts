@@ -149,7 +149,8 @@ export function checkClusters({ count, ownCount, isReading }: AttentionResult): 
     anonymousCount === 0 ? "" : `, not counting ${formatCount(anonymousCount)} created without a key`;
   if (ownCount > 0) {
     const subject = ownCount === 1 ? "1 cluster needs" : `${formatCount(ownCount)} clusters need`;
-    return { link, tone: "warning", summary: `${subject} attention${note}` };
+    const unfinished = isReading ? "; still reading the registry" : "";
+    return { link, tone: "warning", summary: `${subject} attention${note}${unfinished}` };
   }
   if (isReading) return { link, tone: "pending", summary: "Reading the registry" };
   return { link, tone: "good", summary: `No cluster needs attention${note}` };

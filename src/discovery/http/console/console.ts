@@ -20,7 +20,7 @@ import { toPlainErrorResponse } from "../error-response.ts";
 import { parseKeyNames, parseUrlPath } from "../key-path.ts";
 import { getAllParameters, getFormParameters, getQueryParameters } from "../parameters.ts";
 import type { HttpServices } from "../services.ts";
-import { type AttentionResult, AttentionScan } from "./attention-scan.ts";
+import { type AttentionResult, AttentionScan, SCAN_LIMITS } from "./attention-scan.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
 import {
   formatListPath,
@@ -93,21 +93,14 @@ export function createConsole(services: HttpServices): App {
     );
   });
   app.get("/admin/sign-in", (c) => seeOther(`${getRootPath(c)}admin`));
-  app.get("/admin/list", async (c) =>
-    serveConsolePage(
-      c,
-      renderListPage(
-        await loadListView(
-          services,
-          c,
-          getLinks(c),
-          await scan.read(),
-          readListQuery(getQueryParameters(c)),
-          PAGE_TOKENS,
-        ),
-      ),
-    ),
-  );
+  app.get("/admin/list", async (c) => {
+    const query = readListQuery(getQueryParameters(c));
+    // The other lists use the scan only for the number on its tab, which is not worth reading a large registry.
+    const isSmall = (await discovery.stats()).clusters < SCAN_LIMITS.stepTokens;
+    const attention = isSmall || usesScan(query) ? await scan.read() : undefined;
+    const view = await loadListView(services, c, getLinks(c), attention, query, PAGE_TOKENS);
+    return serveConsolePage(c, renderListPage(view));
+  });
   app.on(["GET", "POST"], "/admin/networks", serveNetworks(services, serveConsolePage));
   app.post("/admin/list", (c) => handleSearch(services, c, getLinks(c)));
   app.get(
@@ -153,26 +146,32 @@ export function createConsole(services: HttpServices): App {
   return app;
 }
 
+function usesScan({ filter, search }: ListQuery): boolean {
+  return filter === "attention" && search === "";
+}
+
 async function loadListView(
   { discovery }: HttpServices,
   c: HttpContext,
   links: TokenLinks,
-  attention: AttentionResult,
+  attention: AttentionResult | undefined,
   query: ListQuery,
   size: number,
 ): Promise<ListView> {
   const lane = getRequestLane(c);
   // A position that was encrypted for another admin key leads to the first page.
   const after = links.decrypt(query.after) ?? "";
-  const usesScan = query.filter === "attention" && query.search === "";
-  const { clusters, next } = usesScan
-    ? await selectAttention(discovery, attention, after, size, lane)
-    : await searchStore(discovery, { ...query, after }, size, lane);
+  const listed = usesScan(query) ? attention : undefined;
+  const { clusters, next } =
+    listed === undefined
+      ? await searchStore(discovery, { ...query, after }, size, lane)
+      : await selectAttention(discovery, listed, after, size, lane);
   const { clusters: all, complete } = await discovery.stats();
-  const counts = { all, attention: attention.count, waiting: all - complete, complete };
+  const attentionCount = attention?.isReading === false ? attention.count : undefined;
+  const counts = { all, attention: attentionCount, waiting: all - complete, complete };
   const now = discovery.systemNow();
   const deleted = getQueryParameters(c).has("deleted") ? banner("good", "Token deleted", html``) : "";
-  const notice = html`${deleted}${usesScan ? renderScanNotice(attention, now) : ""}`;
+  const notice = html`${deleted}${listed === undefined ? "" : renderScanNotice(listed, now)}`;
   return {
     root: getRootPath(c),
     query,

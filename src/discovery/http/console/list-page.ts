@@ -26,7 +26,8 @@ export interface ListView {
   readonly root: string;
   readonly query: ListQuery;
   readonly links: TokenLinks;
-  readonly counts: Readonly<Record<TokenFilter, number>>;
+  /** A filter has no number until all its tokens have been counted. */
+  readonly counts: Readonly<Record<TokenFilter, number | undefined>>;
   readonly clusters: readonly TokenCluster[];
   /** The `after` of the next page. Undefined on the last page. */
   readonly next: string | undefined;
@@ -60,8 +61,10 @@ export function renderListPage(view: ListView): PageContent {
       main: html`<h1>${title}</h1>${notice}<div class="empty"><p>There are no tokens. Each new cluster appears here.</p><a class="button" href="${root}">Create a token</a></div>`,
     };
   // The counts ignore the search, so they would contradict its results.
-  const count = (filter: TokenFilter): Markup | "" =>
-    query.search === "" ? html` <b>${formatCount(counts[filter])}</b>` : "";
+  const count = (filter: TokenFilter): Markup | "" => {
+    const known = query.search === "" ? counts[filter] : undefined;
+    return known === undefined ? "" : html` <b>${formatCount(known)}</b>`;
+  };
   const tab = (filter: TokenFilter): Markup =>
     html`<a href="${href({ filter })}"${filter === query.filter ? html` aria-current="true"` : ""}>${FILTER_NAMES[filter]}${count(filter)}</a>`;
   const nothing =
@@ -80,7 +83,8 @@ ${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing :
 export function renderAttentionSection(view: ListView): Markup | "" {
   const { root, query, counts, clusters, next, notice } = view;
   if (clusters.length === 0) return notice;
-  const more = html`<p class="pager"><a href="${root}${formatListPath(query)}">Show all ${formatCount(counts.attention)}</a></p>`;
+  const total = counts.attention === undefined ? "" : ` ${formatCount(counts.attention)}`;
+  const more = html`<p class="pager"><a href="${root}${formatListPath(query)}">Show all${total}</a></p>`;
   return html`${notice}<section aria-labelledby="attention"><h2 id="attention">${FILTER_NAMES.attention}</h2>${renderTable(view)}${next === undefined ? "" : more}</section>`;
 }
 

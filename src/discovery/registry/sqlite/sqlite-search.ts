@@ -55,6 +55,8 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
        AND (:createdBy IS NULL OR created_by = :createdBy)
        AND (:state IS NULL OR (:state = 'waiting') = (sealed_index IS NULL))
        AND (NOT :refused OR refusals IS NOT NULL)
+       AND (NOT :skipsOrdinary OR refusals IS NOT NULL OR signed IS NOT NULL
+         OR (SELECT count(*) FROM members WHERE cluster = clusters.created_index) NOT IN (0, size))
        AND (:hash IS NULL OR token_hash(token) = :hash)
        AND (:word IS NULL OR domain_path IS NOT NULL OR instr(lower(${SEARCHED_FIELDS}), :word)
          OR (:word NOT GLOB '*[^0-9a-f]*' AND instr(token_hash(token), :word)))
@@ -62,15 +64,13 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
   );
   return (
     after,
-    { label = null, createdBy = null, state = null, hash = null, refused, limit, words = [] },
+    { label = null, createdBy = null, state = null, hash = null, refused, skipsOrdinary, limit, words = [] },
   ) => {
     const until = windowEnd.get(after, (limit === undefined ? WALK_ROWS : WINDOW_ROWS) - 1);
     const end = until ?? (isDescending ? 0 : Number.MAX_SAFE_INTEGER);
     // The longest word is likely to exclude the most rows. The caller checks the others.
     const word = words.toSorted((a, b) => b.length - a.length)[0] ?? null;
-    return {
-      rows: candidates.all({ after, end, label, createdBy, state, hash, word, refused: refused ? 1 : 0 }),
-      until,
-    };
+    const flags = { refused: refused ? 1 : 0, skipsOrdinary: skipsOrdinary ? 1 : 0 };
+    return { rows: candidates.all({ after, end, label, createdBy, state, hash, word, ...flags }), until };
   };
 }

@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AttentionScan } from "#discovery/http/console/attention-scan.ts";
 import { startSession } from "#discovery/http/console/session.ts";
+import type { ClusterPage } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
@@ -332,41 +333,56 @@ test("a visit does not wait for the scan of a large registry, which keeps only t
   const late = await create("late", 1, "a", "b");
   for (const label of ["a", "b", "c"]) await create(label, 2, "a");
   const gate = Promise.withResolvers<void>();
-  const all = vi.fn<typeof discovery.all>(async function* () {
-    yield* discovery.all();
-    await gate.promise;
+  const list = vi.fn<typeof discovery.list>(async (query) => {
+    if (query.cursor !== undefined) await gate.promise;
+    return discovery.list(query);
   });
-  const limits = { awaitedRowsMax: 1, listedMax: 1 };
-  const scan = new AttentionScan({ all, systemNow: discovery.systemNow }, silentLogger, {
+  const limits = { stepTokens: 1, listedMax: 1 };
+  const scan = new AttentionScan({ list, systemNow: discovery.systemNow }, silentLogger, {
     isPublic: false,
     limits,
   });
   expect(await scan.read()).toMatchObject({ isReading: true });
   await scan.read();
-  expect(all).toHaveBeenCalledTimes(1);
+  expect(list.mock.calls.filter(([{ cursor }]) => cursor === undefined)).toHaveLength(1);
   gate.resolve();
   await expect.poll(() => scan.read()).toMatchObject({ count: 4, tokens: [late.slice(1)] });
 });
 
+test("the first page of a large registry reads only its own tokens, and gives no number that it has not counted", async () => {
+  const { create, discovery, text } = await open();
+  await Promise.all(Array.from({ length: 1000 }, () => discovery.create({ size: 3, baseUrl: "" })));
+  await create("late", 1, "a", "b");
+  const list = vi.spyOn(discovery, "list");
+  const all = vi.spyOn(discovery, "all");
+  const countRead = async (): Promise<number> => {
+    const pages = await Promise.all(list.mock.results.map(({ value }) => value as Promise<ClusterPage>));
+    list.mockClear();
+    return pages.flatMap(({ clusters }) => clusters).length;
+  };
+  expect(await text("list")).toContain("Needs attention</a>");
+  // One more token tells whether there is a next page.
+  expect(await countRead()).toBe(26);
+  // SQLite can also skip the ordinary tokens when it looks for problems.
+  await expect.poll(() => text("list?filter=attention")).toContain("Needs attention <b>1</b>");
+  if (selectByStore({ sqlite: true, etcd: false })) expect(await countRead()).toBe(1);
+  expect(all).not.toHaveBeenCalled();
+});
+
 test("stopping the service during the scan of a large registry logs no failure", async () => {
-  const { discovery } = await open();
-  await Promise.all(Array.from({ length: 60 }, () => discovery.create({ size: 3, baseUrl: "" })));
+  const { create, discovery } = await open();
+  for (const label of ["a", "b", "c"]) await create(label, 2, "a");
   const logged: string[] = [];
   const ended = Promise.withResolvers<void>();
-  const all = async function* () {
-    try {
-      for await (const cluster of discovery.all()) {
-        await discovery.close();
-        yield cluster;
-      }
-    } finally {
-      ended.resolve();
-    }
+  const list: typeof discovery.list = async (query) => {
+    if (query.cursor === undefined) return discovery.list(query);
+    await discovery.close();
+    return discovery.list(query).finally(ended.resolve);
   };
   const logger = createLogger("debug", (line) => logged.push(line));
-  await new AttentionScan({ all, systemNow: discovery.systemNow }, logger, {
+  await new AttentionScan({ list, systemNow: discovery.systemNow }, logger, {
     isPublic: false,
-    limits: { awaitedRowsMax: 0, listedMax: 1 },
+    limits: { stepTokens: 1, listedMax: 1 },
   }).read();
   await ended.promise;
   await nextTurn();
