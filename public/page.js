@@ -6,7 +6,6 @@
  */
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
-const live = main.getAttribute("data-live");
 const line = document.getElementById("line");
 const spoken = /** @type {HTMLElement} */ (document.getElementById("spoken"));
 
@@ -28,14 +27,15 @@ let events;
 
 function listen() {
   events?.close();
-  // An expensive page is updated only while it is visible.
-  if (live === "seen" && document.hidden) return;
+  // A browser opens only six HTTP/1.1 connections to a host, so six hidden tabs would otherwise block all others.
+  if (document.hidden) return;
   const source = new EventSource(location.pathname);
   events = source;
   source.addEventListener("open", () => setStatus("Updates live", "good"));
   source.addEventListener("view", (event) => show(event.data));
   source.addEventListener("over", (event) => {
     source.close();
+    document.removeEventListener("visibilitychange", listen);
     show(event.data);
     setStatus("", "");
   });
@@ -103,5 +103,5 @@ function patchAttributes(next, old) {
   }
 }
 
-if (live !== null) listen();
-if (live === "seen") document.addEventListener("visibilitychange", listen);
+document.addEventListener("visibilitychange", listen);
+listen();

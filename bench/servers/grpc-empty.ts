@@ -45,7 +45,7 @@ if (which === "grpc-js") {
     ]),
     limits: { receiveBytesMax: 2_097_152, concurrentStreamsMax: 2 ** 32 - 1 },
     keepalive: { minTimeMs: 5000, intervalMs: 7_200_000, timeoutMs: 20_000 },
-    fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),
+    fallback: (socket) => socket.destroy(),
     logger: silentLogger,
   });
   createServer({ noDelay: true }, (socket) => grpc.serve(socket)).listen(port, "127.0.0.1");

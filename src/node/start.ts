@@ -11,6 +11,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
+import { createFallback } from "#wire/grpc/bridge.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -251,7 +252,7 @@ class MemberLifecycle {
         intervalMs: v3.grpcKeepaliveIntervalMs,
         timeoutMs: v3.grpcKeepaliveTimeoutMs,
       },
-      fallback: api.listener,
+      fallback: createFallback(api.listener),
       metrics: v3Api.getMethodMetrics,
       logger,
     });

@@ -1,6 +1,6 @@
+import type { HttpBindings } from "@hono/node-server";
 import { expect, test, vi } from "vitest";
 import { bootstrap, repeatBootstraps } from "#bench/load/bootstraps.ts";
-import type { NodeBindings } from "#discovery/http/context.ts";
 import { openHarness } from "#test/discovery/http/harness.ts";
 import { openServer } from "#test/discovery/http/socket.ts";
 
@@ -12,7 +12,7 @@ test("a simulated bootstrap sends 22 requests over four connections, and its fir
     const { pathname, searchParams } = new URL(request.url);
     const key = pathname.replace(/[0-9a-f]{32}/, "TOKEN").replace(/\/[0-9a-f]+$/, "/ID");
     requests.push(`${request.method} ${key}${searchParams.has("wait") ? " wait" : ""}`);
-    sockets.add((env as NodeBindings).incoming.socket);
+    sockets.add((env as HttpBindings).incoming.socket);
     return app.fetch(request, env);
   };
   const { url } = await openServer({}, { app: { fetch } });

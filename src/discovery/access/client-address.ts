@@ -1,7 +1,6 @@
 /** Determines a client's address. Anyone can forge X-Forwarded-* headers, so they count only from `--trust-proxy`. */
 
 import type { IncomingMessage } from "node:http";
-import type { Http2ServerRequest } from "node:http2";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
@@ -16,12 +15,10 @@ const PROXY_CHAIN_MAX = 32;
 const PROXY_HEADER = /^(?:x-forwarded-|forwarded$|x-real-ip$|via$)/;
 const LOOPBACK = "127.0.0.1";
 
-type Incoming = IncomingMessage | Http2ServerRequest;
-
 /** The parts of hono's context that tell where a request came from. Without a socket, as in tests, it has no `env`. */
 export interface HttpOrigin {
   readonly req: { readonly url: string };
-  readonly env: { readonly incoming?: Incoming } | undefined;
+  readonly env: { readonly incoming?: IncomingMessage } | undefined;
 }
 
 export class ClientAddresses {
@@ -52,7 +49,7 @@ export class ClientAddresses {
   }
 
   /** Like `getAddress`, but returns undefined unless the request came through a trusted proxy. */
-  getForwardedAddress(incoming: Incoming): string | undefined {
+  getForwardedAddress(incoming: IncomingMessage): string | undefined {
     if (this.#proxies === undefined || this.getDirectAddress(incoming.socket) !== undefined) return undefined;
     return this.getAddress({ env: { incoming } });
   }
@@ -107,7 +104,7 @@ export class ClientAddresses {
  * Whether the client runs on this machine. A connection to one of the machine's own addresses has that same address as
  * its source.
  */
-function isOwn({ socket }: Incoming, address: string): boolean {
+function isOwn({ socket }: IncomingMessage, address: string): boolean {
   return address !== "" && address === normalise(socket.localAddress ?? "");
 }
 

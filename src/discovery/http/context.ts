@@ -1,15 +1,12 @@
 /** The service's types for hono: what routes and middleware find in a request's context. */
 
-import type { Http2Bindings, HttpBindings } from "@hono/node-server";
+import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
 import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { Caller } from "../rules/requests.ts";
 
-/** Node's request and response objects, for HTTP/1.1 or HTTP/2. */
-export type NodeBindings = HttpBindings | Http2Bindings;
-
 export interface HttpEnv {
-  Bindings: NodeBindings & {
+  Bindings: HttpBindings & {
     /** Set for a HEAD request (head.ts). */
     readonly onGetResponse?: (response: Response) => void;
   };
@@ -34,10 +31,10 @@ export type HttpHandler = (c: HttpContext) => Response | Promise<Response>;
 export type HttpMiddleware = MiddlewareHandler<HttpEnv>;
 
 /** Returns Node's request and response, or undefined in tests that call the app without a socket. */
-export function getNodeBindings(c: HttpContext): NodeBindings | undefined {
+export function getNodeBindings(c: HttpContext): HttpBindings | undefined {
   // `app.request()` passes no env, despite the type.
-  const env = c.env as Partial<NodeBindings> | undefined;
-  return env?.incoming !== undefined && env.outgoing !== undefined ? (env as NodeBindings) : undefined;
+  const env = c.env as Partial<HttpBindings> | undefined;
+  return env?.incoming !== undefined && env.outgoing !== undefined ? (env as HttpBindings) : undefined;
 }
 
 /** Returns the request's lane. Use it for work that follows an `await` and may take long. */

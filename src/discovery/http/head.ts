@@ -2,13 +2,14 @@
  * Gives HEAD exactly the headers of GET, as etcd does. hono answers HEAD with a copy of the GET response that lacks
  * Content-Length and has lower-case header names. Node omits the body by itself, so the server sends the original.
  */
-import { type App, type HttpMiddleware, type NodeBindings } from "./context.ts";
+import type { HttpBindings } from "@hono/node-server";
+import type { App, HttpMiddleware } from "./context.ts";
 
 /** Like `app.fetch`, but returns the GET route's own response, including its body. */
 export async function fetchHead(
   app: Pick<App, "fetch">,
   request: Request,
-  env?: NodeBindings,
+  env?: HttpBindings,
 ): Promise<Response> {
   let original: Response | undefined;
   const copy = await app.fetch(request, {

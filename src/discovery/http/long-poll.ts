@@ -2,14 +2,13 @@
  * Serves `?wait=true`, which returns one event. Headers are sent at once, so that proxies and clients see that the poll
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
-import { constants, Http2ServerResponse } from "node:http2";
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
-import { getNodeBindings, type HttpContext, type NodeBindings } from "./context.ts";
+import { getNodeBindings, type HttpContext } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { parseBooleanParameter, quote } from "./parameters.ts";
 import type { HttpServices } from "./services.ts";
@@ -75,10 +74,7 @@ export async function servePoll(
     return v2Response(200, formatPollBody(key, { ...past, index: read.index }), read.index);
 
   const ended = new AbortController();
-  const connection = getNodeBindings(c);
-  const cutOff = (): void => {
-    if (connection !== undefined) abortResponse(connection);
-  };
+  const outgoing = getNodeBindings(c)?.outgoing;
   const address = services.clients.getAddress(c);
   const waited = waitForOutcome(services, {
     token: key.token,
@@ -92,7 +88,7 @@ export async function servePoll(
   const settled = await Promise.race([waited, nextTurn(undefined)]);
   const index = settled?.type === "event" ? settled.index : read.index;
   if (settled !== undefined) {
-    if (settled.type === "stale") cutOff();
+    if (settled.type === "stale") outgoing?.destroy();
     return v2Response(200, formatPollBody(key, settled), index);
   }
 
@@ -117,7 +113,7 @@ export async function servePoll(
       forget();
       if (cancelled) return;
       // The headers are already sent, so only an aborted response makes etcd reread the token.
-      if (outcome.type === "stale") cutOff();
+      if (outcome.type === "stale") outgoing?.destroy();
       const text = formatPollBody(key, outcome);
       if (text !== "") controller.enqueue(utf8Encode(text));
       controller.close();
@@ -129,12 +125,6 @@ export async function servePoll(
     },
   });
   return v2Response(200, body, index);
-}
-
-/** Aborts the response so that the client cannot mistake it for a complete one. */
-function abortResponse({ outgoing }: NodeBindings): void {
-  if (outgoing instanceof Http2ServerResponse) outgoing.stream.close(constants.NGHTTP2_CANCEL);
-  else outgoing.destroy();
 }
 
 /** Returns the event as JSON, or an empty body. If the token was deleted, the client's next request gets the 404. */

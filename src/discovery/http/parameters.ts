@@ -1,6 +1,5 @@
 /** Reads request parameters from the query string and from a URL-encoded body of limited size. */
 
-import { Http2ServerResponse } from "node:http2";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
@@ -80,7 +79,7 @@ export async function readBodyText(c: HttpContext): Promise<string> {
   const declared = c.req.header("content-length");
   if (declared !== undefined) {
     if (declared === "0") return "";
-    // Node's HTTP/1.1 and HTTP/2 parsers both enforce the declared length.
+    // Node's parser enforces the declared length.
     if (Number(declared) > BODY_BYTES_MAX) throw createTooLargeError(c);
     return c.req.text();
   }
@@ -95,9 +94,9 @@ export async function readBodyText(c: HttpContext): Promise<string> {
 }
 
 function createTooLargeError(c: HttpContext): V2Rejection {
-  // Close the connection after the response, leaving the request unread. An HTTP/2 stream ends anyway.
+  // Close the connection after the response, leaving the request unread.
   const outgoing = getNodeBindings(c)?.outgoing;
-  if (outgoing !== undefined && !(outgoing instanceof Http2ServerResponse)) outgoing.shouldKeepAlive = false;
+  if (outgoing !== undefined) outgoing.shouldKeepAlive = false;
   return new V2Rejection("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
 }
 

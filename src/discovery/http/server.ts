@@ -2,14 +2,14 @@
  * Serves HTTP/1.1, HTTP/2 and gRPC on every listen address, with limits for untrusted clients and graceful shutdown.
  */
 
-import type { RequestListener } from "node:http";
-import { Http2ServerRequest, Http2ServerResponse } from "node:http2";
+import type { IncomingMessage, RequestListener } from "node:http";
 import type { Socket } from "node:net";
-import { getRequestListener } from "@hono/node-server";
+import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import { must } from "#lib/assert.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { ClientLevel } from "#lib/limits/client.ts";
-import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.ts";
+import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
@@ -21,20 +21,19 @@ import {
   type HttpRejection,
   type HttpRejectionReason,
 } from "#wire/server/http-rejection.ts";
-import { Http2Server } from "#wire/server/http2.ts";
-import { Http2Splitter } from "#wire/server/http2-split.ts";
 import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { OpenConnections } from "#wire/server/open-connections.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/open-polls.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
-import type { App, NodeBindings } from "./context.ts";
+import type { App } from "./context.ts";
 import { fetchHead } from "./head.ts";
 import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./v2-error.ts";
 
 /** The size limit of the request line and headers together. */
 const HEADER_BYTES_MAX = 16 * 1024;
 const HEADER_COUNT_MAX = 100;
+const HEADERS_TOO_LARGE = `the request has ${HEADER_COUNT_MAX} headers or more, or its line and headers are longer than ${HEADER_BYTES_MAX} bytes`;
 /** How long a client may take to send a request. */
 export type RequestTimeouts = Pick<ListenerLimits, "headersMs" | "requestMs" | "checkMs">;
 
@@ -44,12 +43,16 @@ const TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkM
 const KEEP_ALIVE_MS = 75_000;
 /** A connection is closed if its response makes no progress for `--wait-timeout` plus this time. */
 const STALLED_MS = 60_000;
-/** The limit for all listen addresses together. An idle connection costs about 30 KB (measured). */
+/**
+ * The limit for all listen addresses together. An idle connection costs about 30 KB (measured). An HTTP/2 request that is
+ * not gRPC counts as a connection too.
+ */
 const CONNECTIONS_MAX = 20_000;
 
 /** The largest incoming gRPC message. A registration has a few hundred bytes. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
-const CALLS_MAX = 100;
+/** Concurrent calls and requests per HTTP/2 connection. RFC 9113 §6.5.2 recommends at least 100. */
+const STREAMS_MAX = 100;
 /** Allows the pings that etcd's discovery client sends every 10 s, and detects clients that have vanished. */
 const GRPC_KEEPALIVE = { minTimeMs: 5_000, intervalMs: 60_000, timeoutMs: 20_000 };
 
@@ -85,12 +88,11 @@ export interface HttpServerOptions {
 
 export class HttpServer {
   readonly #options: HttpServerOptions;
-  readonly #onRequest: RequestListener;
-  readonly #http2: Http2Server;
   readonly #grpc: GrpcServer;
-  readonly #split: Http2Splitter;
   readonly #connections: PerClientLimit;
   readonly #listeners: Listener[] = [];
+  /** Serves the HTTP/2 requests of all addresses. Any listener of the API will do, because they have the same limits. */
+  #apiListener: Listener | undefined;
   #grpcClosed: Promise<void> | undefined;
 
   /** @throws EnvironmentError if any address cannot be bound, after closing the others. */
@@ -106,49 +108,30 @@ export class HttpServer {
   }
 
   constructor(options: HttpServerOptions) {
-    const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
-    const respond = createRequestHandler(options);
+    const { timeouts = TIMEOUTS, clients, logger } = options;
     const requests = new PerClientLimit(options.clientLimit);
-    const getSlots = (socket: Socket): ClientSlots | undefined => {
-      const client = options.clients.getDirectAddress(socket);
-      if (client === undefined) return undefined;
-      return requests.getSlots(client, (level) => options.onClientLimit("polls", client, level));
-    };
     this.#options = options;
-    this.#onRequest = (incoming, outgoing) => void respond(incoming, outgoing);
     this.#connections = new PerClientLimit(options.clientLimit);
-    this.#http2 = new Http2Server({
-      onRequest: respond,
-      forwardedFor: (incoming) => options.clients.getForwardedAddress(incoming),
-      onFlood: (socket) => this.#grpc.serve(socket),
-      // This matches HTTP/1.1, which has one active request per connection.
-      requestsMax: CONNECTIONS_MAX,
-      getSlots,
-      headerBytesMax: HEADER_BYTES_MAX,
-      headerCountMax: HEADER_COUNT_MAX,
-      headersMs: timeouts.headersMs,
-      requestMs: timeouts.requestMs,
-      keepAliveMs: KEEP_ALIVE_MS,
-      stalledMs: waitTimeoutMs + STALLED_MS,
-      logger,
-    });
     this.#grpc = new GrpcServer({
       methods: options.grpcMethods,
-      limits: { receiveBytesMax: MESSAGE_BYTES_MAX, concurrentStreamsMax: CALLS_MAX, rejectsGzip: true },
+      limits: {
+        receiveBytesMax: MESSAGE_BYTES_MAX,
+        concurrentStreamsMax: STREAMS_MAX,
+        rejectsGzip: true,
+        // The listener limits the requests that have started, and as many again may wait for their turn.
+        bridgedRequestsMax: 2 * CONNECTIONS_MAX,
+      },
       keepalive: GRPC_KEEPALIVE,
-      getSlots,
-      forwardedFor: (call) => options.clients.getForwardedCallAddress(call),
-      fallback: this.#onRequest,
+      idle: { beforeFirstMs: timeouts.headersMs, betweenMs: KEEP_ALIVE_MS },
+      getSlots(socket) {
+        const client = clients.getDirectAddress(socket);
+        if (client === undefined) return undefined;
+        return requests.getSlots(client, (level) => options.onClientLimit("polls", client, level));
+      },
+      forwardedFor: (call) => clients.getForwardedCallAddress(call),
+      fallback: (socket, client) =>
+        must(this.#apiListener, () => "HTTP/2 arrived before a listener").serveBridged(socket, client),
       logger,
-    });
-
-    this.#split = new Http2Splitter({
-      grpc: (socket) => this.#grpc.serve(socket),
-      http: (socket) => this.#http2.serve(socket),
-      // Hosts in the DNS zone can plant cookies for a public service, and HSTS prevents that only after a browser's
-      // first visit.
-      clearsCookies: options.hsts !== undefined && options.tls !== undefined,
-      headersMs: timeouts.headersMs,
     });
   }
 
@@ -161,8 +144,6 @@ export class HttpServer {
   async close(deadlineMs: number): Promise<void> {
     const closed = this.#listeners.map((listener) => listener.close(deadlineMs));
     this.#options.polls.endAll();
-    this.#split.close();
-    this.#http2.close();
     this.#grpcClosed ??= this.#grpc.close(deadlineMs);
     await Promise.all([...closed, this.#grpcClosed]);
   }
@@ -182,10 +163,12 @@ export class HttpServer {
     };
     warnIfConnectionLimitLow(logger);
     const connections = new OpenConnections();
+    const respond = createRequestHandler(options);
     const redirect = options.redirectApp && createRequestHandler({ ...options, app: options.redirectApp });
     for (const { scheme, host, port } of options.listen) {
       const secure = scheme === "https";
       if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
+      const redirects = redirect !== undefined && isExposed({ scheme, host, port });
       const listener = await Listener.open({
         address: { host, port },
         namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
@@ -196,13 +179,13 @@ export class HttpServer {
         budget: options.budget,
         admits: (socket) => this.#admit(socket),
         forwardedFor: (incoming) => options.clients.getForwardedAddress(incoming),
-        onRequest: this.#onRequest,
-        onHttp2: (socket) => this.#split.serve(socket),
-        ...(redirect !== undefined &&
-          isExposed({ scheme, host, port }) && {
-            onRequest: (incoming, outgoing) => void redirect(incoming, outgoing),
-            onHttp2: undefined,
-          }),
+        onRequest: redirects ? redirect : respond,
+        onHttp2: redirects ? undefined : (socket) => this.#grpc.serve(socket),
+        // gRPC offers only h2. Browsers and curl offer both, and HTTP/1.1 saves their requests the bridge.
+        preferHttp1: true,
+        // Hosts in the DNS zone can plant cookies for a public service, and HSTS prevents that only after a browser's
+        // first visit.
+        checkFirstBytes: secure && options.hsts !== undefined ? rejectExcessCookies : undefined,
         hostOptional: true,
         hasSmallBodies: true,
         buildRejection: (reason) => buildJsonRejection(reason, options.index()),
@@ -210,6 +193,7 @@ export class HttpServer {
         logger,
       });
       this.#listeners.push(listener);
+      if (!redirects) this.#apiListener ??= listener;
     }
   }
 
@@ -225,61 +209,91 @@ export class HttpServer {
   }
 }
 
-/** Returns a handler that validates and normalises the Host header before it calls the app. */
-function createRequestHandler(
-  options: HttpServerOptions,
-): (incoming: NodeBindings["incoming"], outgoing: NodeBindings["outgoing"]) => Promise<void> {
+/** Returns a handler that validates the headers and normalises Host before it calls the app. */
+function createRequestHandler(options: HttpServerOptions): RequestListener {
   const { app, hsts } = options;
   // If the service has no https address of its own, a load balancer in front of it terminates TLS.
   const isBehindBalancer = options.tls === undefined;
-  const fetch = (request: Request, env: NodeBindings): Response | Promise<Response> =>
-    request.method === "HEAD" ? fetchHead(app, request, env) : app.fetch(request, env);
+  const fetch = (request: Request, env: unknown): Response | Promise<Response> =>
+    request.method === "HEAD"
+      ? fetchHead(app, request, env as HttpBindings)
+      : app.fetch(request, env as HttpBindings);
   const listener = getRequestListener(fetch, {
     // This handles an invalid request target or Host header, before routing.
     errorHandler: () =>
       v2Error("invalidField", "the request's target and host do not form a valid URL", options.index()),
   });
   return (incoming, outgoing) => {
-    if (!(outgoing instanceof Http2ServerResponse)) {
-      const hostProblem = checkHostHeader(incoming.rawHeaders, incoming.httpVersion);
-      if (hostProblem !== undefined) {
-        const body = formatV2ErrorBody("invalidField", hostProblem, options.index());
-        // Respond after any earlier pipelined requests, then close the connection.
-        outgoing.shouldKeepAlive = false;
-        outgoing.writeHead(400, {
-          "Content-Type": JSON_TYPE,
-          "Content-Length": Buffer.byteLength(body),
-          "X-Etcd-Index": options.index(),
-        });
-        outgoing.end(body);
-        return Promise.resolve();
-      }
+    const problem = checkHeaders(incoming);
+    if (problem !== undefined) {
+      const body = formatV2ErrorBody("invalidField", problem.cause, options.index());
+      // Respond after any earlier pipelined requests, then close the connection.
+      outgoing.shouldKeepAlive = false;
+      outgoing.writeHead(problem.status, {
+        "Content-Type": JSON_TYPE,
+        "Content-Length": Buffer.byteLength(body),
+        "X-Etcd-Index": options.index(),
+      });
+      outgoing.end(body);
+      return;
     }
     // Simple health probes use HTTP/1.0 without a Host header, so substitute the local address.
     if (incoming.headers.host === undefined && incoming.httpVersion === "1.0") {
       const { localAddress = "localhost", localPort } = incoming.socket;
       incoming.headers.host = joinHostPort(withoutZone(localAddress), localPort ?? 0);
     }
-    if (incoming instanceof Http2ServerRequest) incoming.headers.host = incoming.authority;
     // `OPTIONS *` asks about the server as a whole (RFC 9110 §9.3.7).
     if (incoming.url === "*" && incoming.method === "OPTIONS") incoming.url = "/";
     if (hsts !== undefined && (isBehindBalancer || "encrypted" in incoming.socket))
       outgoing.setHeader("Strict-Transport-Security", hsts);
-    return listener(incoming, outgoing);
+    void listener(incoming, outgoing);
   };
 }
 
-/** Returns an error message unless the request has exactly one Host header, as HTTP/1.1 requires (RFC 9112 §3.2). */
-function checkHostHeader(rawHeaders: readonly string[], httpVersion: string): string | undefined {
+/** Returns an error if the request has too many headers, or not exactly one Host header (RFC 9112 §3.2). */
+function checkHeaders({
+  rawHeaders,
+  httpVersion,
+}: IncomingMessage): { status: number; cause: string } | undefined {
+  // Older versions of Node hide the headers beyond the limit instead of rejecting them, so a client could push out the
+  // X-Forwarded-For that a proxy has appended.
+  if (rawHeaders.length >= HEADER_COUNT_MAX * 2) return { status: 431, cause: HEADERS_TOO_LARGE };
   let hosts = 0;
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const name = rawHeaders[at];
     if (name?.length === 4 && name.toLowerCase() === "host") hosts++;
   }
   // A proxy may have routed the request by a different Host header than the one that we would use.
-  if (hosts > 1) return `the request has ${hosts} Host headers; send one`;
-  if (hosts === 0 && httpVersion !== "1.0") return "the request has no Host header; HTTP/1.1 requires one";
+  if (hosts > 1) return { status: 400, cause: `the request has ${hosts} Host headers; send one` };
+  if (hosts === 0 && httpVersion !== "1.0")
+    return { status: 400, cause: "the request has no Host header; HTTP/1.1 requires one" };
   return undefined;
+}
+
+/**
+ * This leaves room for the other headers in a request of 16 KiB. Only the cookies count, because otherwise a link with a
+ * long URL would sign a visitor out of the whole domain.
+ */
+const COOKIE_BYTES_MAX = 10 * 1024;
+
+/**
+ * Makes a browser delete cookies that would lock it out. Any website on the same domain can set cookies for our host,
+ * and a browser then sends up to 180 of them, with 4 KiB each.
+ * @param firstBytes The first TLS record, which has up to 16 KiB and may end in the middle of a header.
+ */
+function rejectExcessCookies(firstBytes: Buffer): HttpRejection | undefined {
+  if (firstBytes.length <= COOKIE_BYTES_MAX) return undefined;
+  const [head = ""] = firstBytes.toString("latin1").split("\r\n\r\n", 1);
+  const [, cookies = ""] = /\r\ncookie: ([^\r]*)/i.exec(head) ?? [];
+  if (cookies.length <= COOKIE_BYTES_MAX) return undefined;
+  return {
+    status: getRejectionStatus("headersTooLong"),
+    contentType: "text/plain; charset=utf-8",
+    headers: 'Clear-Site-Data: "cookies"\r\nCache-Control: no-store\r\nRefresh: 1\r\n',
+    body:
+      "Your browser sent too many cookies, so we asked it to delete the cookies of this domain.\n" +
+      "If this page stays, close the domain's other tabs, and delete its cookies in the browser's settings.\n",
+  };
 }
 
 /** Builds etcd's JSON error for a malformed, oversized or slow request. */
@@ -300,10 +314,7 @@ const REJECTIONS: Readonly<
   malformed: MALFORMED,
   cutShort: MALFORMED,
   noHost: MALFORMED,
-  headersTooLong: [
-    "invalidField",
-    `the request's line and headers are longer than ${HEADER_BYTES_MAX} bytes`,
-  ],
+  headersTooLong: ["invalidField", HEADERS_TOO_LARGE],
   chunkExtensionsTooLong: ["invalidField", "the body's chunk extensions are too long"],
   tooSlow: ["invalidField", "the request did not arrive in time"],
   connect: [

@@ -73,16 +73,6 @@ export function getBudgetAccount(socket: object): BudgetAccount | undefined {
   return accounts.get(socket);
 }
 
-/**
- * Lets `getBudgetAccount` find a connection's account by one of its streams, because node:http2 hides the socket from
- * handlers.
- */
-export function shareAccount(socket: object, stream: object): BudgetAccount | undefined {
-  const account = accounts.get(socket);
-  if (account !== undefined) accounts.set(stream, account);
-  return account;
-}
-
 export class SlowClientBudget {
   readonly room: ResponseRoom;
   readonly #limits: BudgetLimits;

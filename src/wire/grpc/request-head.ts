@@ -97,6 +97,8 @@ export function parseRequestHead(headers: readonly string[]): RequestHead | unde
   const [length] = lengths;
   if (lengths.some((each) => each !== length || !/^\d{1,15}$/.test(each))) return undefined;
   const grpc = parseGrpcHead(method, fields);
+  // HTTP/1.1 would accept a whole URL, whose host need not be the one that a proxy has checked.
+  if (grpc === undefined && method !== "CONNECT" && !path.startsWith("/") && path !== "*") return undefined;
   return {
     method,
     path,

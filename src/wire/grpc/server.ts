@@ -1,6 +1,8 @@
-/** Serves gRPC on sockets that a listener has accepted. This file and `connection.ts` set the transport's limits. */
+/**
+ * Serves HTTP/2 on sockets that a listener has accepted: gRPC itself, and other requests through the bridge. This file and
+ * `connection.ts` set the transport's limits.
+ */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "#lib/assert.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
@@ -8,18 +10,18 @@ import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { RpcType } from "../proto/rpc-method.ts";
-import { Bridge } from "./bridge.ts";
+import { Bridge, type Fallback } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { GrpcCall } from "./call.ts";
 import type { CallHost, ServedMethod } from "./call-host.ts";
 import { CallDeadlines } from "./deadlines.ts";
-import { type ConnectionHost, Http2Connection } from "./http2/connection.ts";
+import { type ConnectionHost, Http2Connection, type IdleTimes } from "./http2/connection.ts";
 import { ConnectionError } from "./http2/http2.ts";
 import type { KeepaliveTimes } from "./http2/keepalive.ts";
 import type { Stream } from "./http2/stream.ts";
 import type { MethodMetrics } from "./metrics.ts";
 import { RejectedRequest } from "./rejected-request.ts";
-import type { RequestHead } from "./request-head.ts";
+import { getHeaderValues, type RequestHead } from "./request-head.ts";
 import type { Methods, ServerCall } from "./service.ts";
 
 /** Bounds on what a client can make the server keep. */
@@ -30,18 +32,22 @@ export interface GrpcLimits {
   readonly concurrentStreamsMax: number;
   /** Rejects compressed calls, because one compressed byte can cause a thousand times the usual work. */
   readonly rejectsGzip?: boolean;
+  /** Replaces the bridge's limit on the open requests of all connections. */
+  readonly bridgedRequestsMax?: number;
 }
 
 export interface GrpcServerOptions {
   readonly methods: Methods;
   readonly limits: GrpcLimits;
   readonly keepalive: KeepaliveTimes;
+  /** Without it, a connection may stay open without requests for as long as it answers pings. */
+  readonly idle?: IdleTimes;
   /** Returns the limit on the streams that a client may have open across its connections, if it has one. */
   readonly getSlots?: (socket: Socket) => ClientSlots | undefined;
-  /** Returns the address of the client behind a trusted proxy, or undefined for a direct call. */
-  readonly forwardedFor?: (call: ServerCall) => string | undefined;
+  /** Returns the address of the client behind a trusted proxy, or undefined for a direct request. */
+  readonly forwardedFor?: (call: Pick<ServerCall, "remoteAddress" | "metadataAll">) => string | undefined;
   /** Handles HTTP/2 requests that are not gRPC. */
-  readonly fallback: (incoming: IncomingMessage, outgoing: ServerResponse) => void;
+  readonly fallback: Fallback;
   /** Called once for each method. */
   readonly metrics?: (path: string, type: RpcType) => MethodMetrics;
   readonly logger: Logger;
@@ -55,7 +61,7 @@ const STREAMS_MAX = 65_536;
 const ALL_STREAMS_MAX = 400_000;
 /** SETTINGS_MAX_HEADER_LIST_SIZE. It is generous because auth tokens can be long. */
 const HEADER_LIST_BYTES_MAX = 65_536;
-/** Connections check their timers `TICKS` times in the shortest keepalive period, within these bounds. */
+/** Connections check their timers `TICKS` times in the shortest keepalive or idle period, within these bounds. */
 const TICK_MS_MAX = 1000;
 const TICK_MS_MIN = 10;
 const TICKS = 4;
@@ -64,6 +70,7 @@ export class GrpcServer {
   readonly #connections = new Set<Http2Connection>();
   readonly #calls: CallHost;
   readonly #bridge: Bridge;
+  readonly #forwardedFor: GrpcServerOptions["forwardedFor"];
   readonly #host: ConnectionHost;
   readonly #tickMs: number;
   #ticker: NodeJS.Timeout | undefined;
@@ -71,17 +78,23 @@ export class GrpcServer {
   #onAllClosed: (() => void) | undefined;
 
   constructor(options: GrpcServerOptions) {
-    const { limits, keepalive } = options;
+    const { limits, keepalive, idle } = options;
     const logger = options.logger.named("wire/grpc");
     const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
-    const shortestMs = Math.min(keepalive.intervalMs || TICK_MS_MAX, keepalive.timeoutMs || TICK_MS_MAX);
+    const shortestMs = Math.min(
+      keepalive.intervalMs || TICK_MS_MAX,
+      keepalive.timeoutMs || TICK_MS_MAX,
+      ...(idle === undefined ? [] : [idle.beforeFirstMs, idle.betweenMs]),
+    );
     this.#tickMs = Math.max(TICK_MS_MIN, Math.min(TICK_MS_MAX, shortestMs / TICKS));
     this.#calls = createCallHost(options);
-    this.#bridge = new Bridge(options.fallback, HEADER_LIST_BYTES_MAX);
+    this.#bridge = new Bridge(options.fallback, limits.bridgedRequestsMax);
+    this.#forwardedFor = options.forwardedFor;
     this.#host = {
       streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
       headerListBytesMax: HEADER_LIST_BYTES_MAX,
       keepalive,
+      idle,
       open: { streams: 0, streamsMax: ALL_STREAMS_MAX },
       getSlots: options.getSlots,
       accept: (connection, id, head) => this.#accept(connection, id, head),
@@ -135,11 +148,15 @@ export class GrpcServer {
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
     if (head.method === "CONNECT") return new RejectedRequest(connection, id, NO_TUNNEL);
-    const seconds = connection.lane.checkBacklog();
+    const client = this.#forwardedFor?.({
+      remoteAddress: connection.client.address,
+      metadataAll: (name) => getHeaderValues(head.fields, name),
+    });
+    const request = new BridgedRequest(connection, id, head, this.#bridge, client);
+    const seconds = request.lane.checkBacklog();
     if (seconds > 0)
       return new RejectedRequest(connection, id, [":status", "429", "retry-after", `${seconds}`]);
-    if (!this.#bridge.hasRoomFor(connection)) return new RejectedRequest(connection, id, BUSY);
-    return new BridgedRequest(connection, id, head, this.#bridge);
+    return this.#bridge.hasRoomFor(connection) ? request : new RejectedRequest(connection, id, BUSY);
   }
 
   #remove(connection: Http2Connection): void {

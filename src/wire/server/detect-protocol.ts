@@ -22,7 +22,7 @@ const RECORD_BYTES_MAX = 16_384;
 export function detectProtocol(
   socket: Socket,
   timeoutMs: number,
-  onDetected: (protocol: DetectedProtocol) => void,
+  onDetected: (protocol: DetectedProtocol, firstBytes: Buffer) => void,
   onFailed?: (isLate: boolean) => void,
 ): void {
   let seen: Buffer | undefined;
@@ -41,7 +41,7 @@ export function detectProtocol(
     cleanUp();
     socket.pause();
     socket.unshift(seen);
-    onDetected(protocol);
+    onDetected(protocol, seen);
   };
   const timer = new IoTimeout(timeoutMs, () => {
     onFailed?.(true);

@@ -1,15 +1,10 @@
 /** Ends an HTTP request whose handler threw an unexpected exception. */
 import type { ServerResponse } from "node:http";
-import type { Http2ServerResponse } from "node:http2";
 import { INTERNAL_ERROR, logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 /** Logs the exception and responds with status 500. If the response has already begun, it is aborted. */
-export function failRequest(
-  logger: Logger,
-  outgoing: ServerResponse | Http2ServerResponse,
-  error: unknown,
-): void {
+export function failRequest(logger: Logger, outgoing: ServerResponse, error: unknown): void {
   const { method = "", url = "" } = outgoing.req;
   logBug(logger, `${method} ${url.split("?", 1)[0]}`, error);
   if (outgoing.headersSent) {

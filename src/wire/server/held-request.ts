@@ -1,13 +1,10 @@
 /** Node keeps an HTTP request in memory for as long as its response lasts, which is indefinitely for a watch. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Http2ServerRequest } from "node:http2";
 import { getBudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { getHeaderListBytes, ORDINARY_HEAD_BYTES } from "../grpc/request-head.ts";
 
-type Incoming = IncomingMessage | Http2ServerRequest;
-
 /** Drops the URL and the headers. Call it once a handler has read all that it needs for a long-lived response. */
-export function forgetHead(incoming: Incoming): void {
+export function forgetHead(incoming: IncomingMessage): void {
   const { headers, rawHeaders } = incoming;
   // Both are emptied instead of replaced, because other objects refer to them too.
   for (const name of Reflect.ownKeys(headers)) Reflect.deleteProperty(headers, name);
@@ -16,13 +13,13 @@ export function forgetHead(incoming: Incoming): void {
 }
 
 /** Like `forgetHead`, for a handler that does not read the body either. */
-export function forgetRequest(incoming: Incoming): void {
+export function forgetRequest(incoming: IncomingMessage): void {
   forgetHead(incoming);
   incoming.resume();
 }
 
 /** Returns the size of a request's URL and headers, or 0 if they are small enough to be part of its fixed cost. */
-export function measureLargeHead({ url = "", rawHeaders }: Incoming): number {
+export function measureLargeHead({ url = "", rawHeaders }: IncomingMessage): number {
   const bytes = url.length + getHeaderListBytes(rawHeaders);
   return bytes > ORDINARY_HEAD_BYTES ? bytes : 0;
 }

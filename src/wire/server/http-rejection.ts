@@ -56,15 +56,31 @@ const REASONS: Readonly<Record<string, HttpRejectionReason>> = {
 };
 
 /** Responds and closes the connection. */
-export function sendHttpRejection(
-  socket: Socket,
-  { status, contentType, body, headers = "" }: HttpRejection,
-): void {
+export function sendHttpRejection(socket: Socket, rejection: HttpRejection): void {
   // Node has already removed its error handler from some of these sockets.
   socket.on("error", () => socket.destroy());
-  socket.end(
+  socket.end(formatRejection(rejection), () => socket.destroySoon());
+}
+
+/** A browser's largest request has 180 cookies of 4 KiB each. */
+const DISCARDED_BYTES_MAX = 1024 * 1024;
+
+/**
+ * Responds on an unread connection, and discards the request until the client closes. Closing with unread input would
+ * reset the connection, and a browser would never see the response.
+ */
+export function rejectUnreadRequest(socket: Socket, rejection: HttpRejection, timeoutMs: number): void {
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  socket.once("close", () => clearTimeout(timer));
+  socket.on("data", () => {
+    if (socket.bytesRead > DISCARDED_BYTES_MAX) socket.destroy();
+  });
+  socket.resume().end(formatRejection(rejection));
+}
+
+function formatRejection({ status, contentType, body, headers = "" }: HttpRejection): string {
+  return (
     `HTTP/1.1 ${status}\r\nContent-Type: ${contentType}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n` +
-      `${headers}Connection: close\r\n\r\n${body}`,
-    () => socket.destroySoon(),
+    `${headers}Connection: close\r\n\r\n${body}`
   );
 }

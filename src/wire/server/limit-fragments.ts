@@ -1,5 +1,5 @@
 /**
- * Protects a server from bodies that come in thousands of chunks or frames. Node's parsers call into
+ * Protects a server from bodies that come in thousands of chunks. Node's parser calls into
  * JavaScript for each fragment and cannot be interrupted, so such bodies would block the event loop for seconds.
  */
 import type { Socket } from "node:net";
@@ -29,33 +29,24 @@ export const STREAMED_BODIES: FragmentLimit = { burst: 2000, perSecond: 1000, fr
 const buckets = new WeakMap<Socket, TokenBucket>();
 
 /**
- * Counts the fragments that a parser pushes into `body`, whether or not a handler reads them.
+ * Counts the fragments that the parser pushes into `body`, whether or not a handler reads them.
  *
- * Node internals: `push`, `_dump` and `readableBuffer`. No public event reports the fragments of an unread body.
+ * Node internals: `push` and `_dump`. No public event reports the fragments of an unread body.
  * Measured on Node 26: a body of 350,000 one-byte chunks costs 28 ms of CPU instead of 547.
  * `test/discovery/http/floods.test.ts` fails if they change.
  */
-export function limitFragments(
-  body: Readable & { readonly readableBuffer?: ArrayLike<unknown> },
-  socket: Socket,
-  limit: FragmentLimit,
-): void {
+export function limitFragments(body: Readable, socket: Socket, limit: FragmentLimit): void {
   const push = body.push.bind(body);
   let fragments = 0;
   let isCut = false;
-  const count = (): void => {
-    if (isCut || ++fragments <= FREE_FRAGMENTS || countFragment(socket, limit)) return;
-    isCut = true;
-    socket.destroy();
-  };
-  // node:http2 parses the first bytes of a connection before it announces their streams.
-  for (let left = body.readableBuffer?.length ?? 0; left > 0; left--) count();
   Object.assign(body, {
     push(chunk: Buffer | null): boolean {
       if (!isCut && chunk !== null && chunk.length >= limit.freeBytes) return push(chunk);
-      count();
-      // node:http2 pushes views, so a single byte could pin a whole socket buffer.
-      return isCut || push(chunk && Buffer.from(chunk));
+      if (isCut) return true;
+      isCut = ++fragments > FREE_FRAGMENTS && !countFragment(socket, limit);
+      if (!isCut) return push(chunk);
+      socket.destroy();
+      return true;
     },
     // node:http discards an unread body with this method. Its own version bypasses `push`.
     _dump: () => body.removeAllListeners("data").resume(),

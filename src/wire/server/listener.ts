@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
-import { assignLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
+import { assignLane, getAddressLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
@@ -23,13 +23,13 @@ import {
   getRejectionReason,
   type HttpRejection,
   type HttpRejectionReason,
+  rejectUnreadRequest,
   sendHttpRejection,
 } from "./http-rejection.ts";
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
 import { getBoundAddress, type ListenOptions, listen } from "./listen.ts";
 import { OpenConnections } from "./open-connections.ts";
 import { admitPipelined, hasPendingRequest, runInPipelineOrder } from "./pipeline.ts";
-import { type ForwardedFor, runInLane } from "./run-in-lane.ts";
 import { getTcpSocket, TlsAcceptor } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
 
@@ -70,7 +70,8 @@ export interface ListenerOptions extends ListenOptions {
    * process.
    */
   readonly connections?: OpenConnections;
-  readonly forwardedFor?: ForwardedFor;
+  /** Returns the address of the client behind a trusted proxy, or undefined for a direct request. */
+  readonly forwardedFor?: (incoming: IncomingMessage) => string | undefined;
   /** Makes the scheduler account for these connections separately from API clients in the same network. */
   readonly isForPeers?: boolean;
   readonly limits: ListenerLimits;
@@ -97,6 +98,8 @@ export interface ListenerOptions extends ListenOptions {
   readonly hasSmallBodies?: boolean;
   /** Builds the response to a request that never reaches the handler. The default is Go's response. */
   readonly buildRejection?: (reason: HttpRejectionReason) => HttpRejection;
+  /** May reject an HTTP/1.1 connection by its first bytes, which the parser does not show if they exceed its limit. */
+  readonly checkFirstBytes?: ((bytes: Buffer) => HttpRejection | undefined) | undefined;
   /** Called with etcd's log fields for each client that fails the TLS handshake. */
   readonly onRejected: (fields: LogFields) => void;
   readonly logger: Logger;
@@ -201,6 +204,18 @@ export class Listener {
     clearTimeout(deadline);
   }
 
+  /**
+   * Serves an HTTP/2 request that the bridge has turned into an HTTP/1.1 connection (`wire/grpc/bridge.ts`). It counts
+   * towards `connectionsMax`, and has the same limits as any other request.
+   * @param client The address of the client behind a trusted proxy.
+   */
+  serveBridged(socket: Socket, client: string | undefined): void {
+    this.#connections.add(socket, this.#isIdle);
+    if (client !== undefined) this.#connections.assign(socket, client);
+    this.#makeRoom(socket);
+    if (!socket.destroyed) this.#parseHttp1(socket);
+  }
+
   #accept(socket: Socket): void {
     noteNewConnection();
     // Nothing else handles the socket's errors while it waits for its turn. They can be ignored, because a `close`
@@ -252,14 +267,14 @@ export class Listener {
     detectProtocol(
       socket,
       this.#options.limits.headersMs,
-      (protocol) =>
+      (protocol, firstBytes) =>
         getLane(socket).run(() => {
           if (socket.destroyed) return;
           // The HTTP parser rejects TLS inside TLS as a malformed request.
           const tls = socket === raw && (protocol === "tls" || !this.#options.plain) ? this.#tls : undefined;
           if (tls !== undefined) return tls.accept(socket);
           this.#undetected.delete(raw);
-          return protocol === "http2" ? this.#serveHttp2(socket) : this.#serveHttp1(socket);
+          return protocol === "http2" ? this.#serveHttp2(socket) : this.#serveHttp1(socket, firstBytes);
         }),
       (isLate) => {
         if (socket === raw && !this.#options.plain) this.#tls?.rejectEarly(socket, isLate);
@@ -282,13 +297,18 @@ export class Listener {
     else onHttp2(socket);
   }
 
-  #serveHttp1(socket: Socket): void {
-    const { budget, limits, onRequest } = this.#options;
+  #serveHttp1(socket: Socket, firstBytes: Buffer): void {
+    const { budget, limits, onRequest, checkFirstBytes } = this.#options;
     if (onRequest === undefined) {
       socket.destroy();
       return;
     }
     this.#http1Sockets.set(getTcpSocket(socket), socket);
+    const rejection = checkFirstBytes?.(firstBytes);
+    if (rejection !== undefined) {
+      rejectUnreadRequest(socket, rejection, limits.headersMs);
+      return;
+    }
     enforceDeadlines(socket, { ...limits, reading: () => isAwaitingBody(this.#latestRequests.get(socket)) });
     if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
     this.#parseHttp1(socket);
@@ -314,8 +334,11 @@ export class Listener {
   #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const { hostOptional, onRequest, forwardedFor, logger } = this.#options;
     const client = forwardedFor?.(incoming);
-    if (client !== undefined) this.#connections.assign(getTcpSocket(incoming.socket), client);
-    runInLane(incoming, outgoing, forwardedFor, () => {
+    if (client !== undefined) {
+      this.#connections.assign(getTcpSocket(incoming.socket), client);
+      assignLane(incoming, getAddressLane(client));
+    }
+    runInLane(incoming, outgoing, () => {
       try {
         if (hostOptional !== true && lacksHost(incoming))
           writeRejection(outgoing, this.#buildRejection("noHost"));
@@ -328,6 +351,34 @@ export class Listener {
 }
 
 const ignore = (): void => undefined;
+
+/** Runs `handle` in the client's lane, or responds with status 429 if too much of its work is already waiting. */
+function runInLane(incoming: IncomingMessage, outgoing: ServerResponse, handle: () => void): void {
+  const lane = getLane(incoming);
+  const seconds = lane.checkBacklog();
+  if (seconds > 0) {
+    outgoing.statusCode = 429;
+    outgoing.setHeader("Content-Type", "text/plain; charset=utf-8");
+    outgoing.setHeader("Retry-After", seconds);
+    outgoing.end(`too many requests from this address are waiting; try again in ${seconds} s\n`);
+    return;
+  }
+  const { socket } = incoming;
+  let state: "waiting" | "paused" | "started" = "waiting";
+  lane.run(() => {
+    if (state === "paused") socket.resume();
+    state = "started";
+    if (!socket.destroyed) handle();
+  });
+  if (state !== "waiting" || "upgrade" in incoming.headers) return;
+  // Pause the socket while the request waits, because Node would drop the response if it saw the client half-close.
+  // This has to wait for the next tick, because Node's parser undoes an earlier pause.
+  process.nextTick(() => {
+    if (state === "started") return;
+    state = "paused";
+    socket.pause();
+  });
+}
 
 function createHttp1Server({ limits, webSockets, endsEmptyBodies }: ListenerOptions): Server {
   const server = http.createServer({

@@ -22,8 +22,8 @@ export interface Page {
   readonly main: Markup;
   /** The style sheets in `public/` that follow base.css. The default is page.css. */
   readonly styles?: readonly string[];
-  /** Enables live updates from the page's own URL, either while it is open or only while it is visible. */
-  readonly live?: "open" | "seen";
+  /** Enables live updates from the page's own URL while the page is visible. */
+  readonly isLive?: boolean;
   /** Extra header content, such as a sign-out button. */
   readonly aside?: Markup;
   /** The HTTP status. The default is 200. */
@@ -75,7 +75,7 @@ function renderDocument({
   root,
   main,
   styles = ["page.css"],
-  live,
+  isLive = false,
   aside = html``,
 }: Page): Markup {
   const asset = (file: string): string => `${root}assets/${getAssetName(file)}`;
@@ -91,16 +91,16 @@ function renderDocument({
 <link rel="icon" href="${asset("icon.svg")}">
 ${["base.css", ...styles].map((style) => html`<link rel="stylesheet" href="${asset(style)}">`)}
 <script type="module" src="${asset("copy.js")}"></script>
-${live === undefined ? "" : html`<script type="module" src="${asset("page.js")}"></script>`}
+${isLive ? html`<script type="module" src="${asset("page.js")}"></script>` : ""}
 </head>
 <body>
 <header>
 <a class="brand" href="${root || "./"}"><img src="${asset("icon.svg")}" alt="" width="22" height="22">quorate</a>
 <nav aria-label="Pages">${links.map(link)}</nav>
 ${aside}
-${live !== undefined ? html`<p id="line" role="status">Live updates are off. <a href="">Reload</a></p>` : ""}
+${isLive ? html`<p id="line" role="status">Live updates are off. <a href="">Reload</a></p>` : ""}
 </header>
-<main id="main"${live === undefined ? "" : html` data-live="${live}"`}>${main}</main>
+<main id="main">${main}</main>
 <p class="spoken" id="spoken" role="status"></p>
 <footer>quorate ${VERSION}</footer>
 </body>

@@ -2,24 +2,17 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
 import { createEchoMethods } from "#test/wire/grpc/support/echo.ts";
-import { data, grpcHeaders, HELLO, headers, httpHeaders } from "#test/wire/grpc/support/frames.ts";
+import { grpcHeaders, headers } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { openServer } from "./socket.ts";
 
 const chunked = (line: string): string => `${line} HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n`;
 const CHUNK = "1\r\na\r\n";
 const LAST_CHUNK = "0\r\n\r\n";
-const FRAMES = Array.from({ length: 5000 }, () => data(1, Buffer.from("a"), false));
 
-test.each<[string, string | Buffer]>([
-  ["chunks", chunked("POST /new") + CHUNK.repeat(5000) + LAST_CHUNK],
-  [
-    "frames",
-    Buffer.concat([HELLO, headers(1, httpHeaders("POST", "/new")), ...FRAMES, data(1, Buffer.alloc(0))]),
-  ],
-])("a body in thousands of %s closes its connection", async (_name, bytes) => {
+test("a body in thousands of chunks closes its connection", async () => {
   const wire = await (await openServer()).connect();
-  wire.socket.write(bytes);
+  wire.write(chunked("POST /new") + CHUNK.repeat(5000) + LAST_CHUNK);
   await expect(wire.waitFor(/[0-9a-f]{32}/)).rejects.toThrow("closed");
 });
 

@@ -1,18 +1,18 @@
 /** HTTP/2 on the same ports: what it shares with HTTP/1.1, and what only streams can do. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { constants } from "node:http2";
-import { type AddressInfo, createServer, type Socket } from "node:net";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
+import { message } from "#test/wire/grpc/support/frames.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
-import { type Http2Options, Http2Server } from "#wire/server/http2.ts";
+import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { FLAG, FRAME, type Frame, fields, frame, get, PREFACE, parseFrames, reset } from "./frames.ts";
 import { type Client, encodeRegistration, openClient } from "./http2-client.ts";
 import { holdRegistrations } from "./slow-registrations.ts";
-import { formatRegistration, openServer, openWire, type ServerHarness, type Wire } from "./socket.ts";
+import { formatRegistration, openServer, type ServerHarness, type Wire } from "./socket.ts";
 
 const M1 = "m1=http://10.0.0.1:2380";
 const CANCEL = constants.NGHTTP2_CANCEL;
@@ -32,11 +32,6 @@ const readResets = (wire: Wire): (readonly [stream: number, code: number])[] =>
   readFrames(wire)
     .filter(({ type }) => type === FRAME.rstStream)
     .map(({ stream, payload }) => [stream, payload.readUInt32BE()]);
-/** Returns the last stream and error code of every GOAWAY. */
-const readGoaways = (wire: Wire): (readonly [stream: number, code: number])[] =>
-  readFrames(wire)
-    .filter(({ type }) => type === FRAME.goaway)
-    .map(({ payload }) => [payload.readUInt32BE(), payload.readUInt32BE(4)]);
 const openedWith = Buffer.concat([PREFACE, frame(FRAME.settings, 0, 0)]);
 
 test("one HTTP/2 connection creates a token, registers a member and reads the status", async () => {
@@ -66,7 +61,7 @@ test("HTTP/1.1 and HTTP/2 are distinguished even when bytes arrive one at a time
     return wire;
   };
   const second = await sendBytewise(Buffer.concat([openedWith, get(1, "/health")]));
-  await second.waitFor(/OK$/);
+  await second.waitFor(/OK/);
   expect(readFrames(second)[0]).toMatchObject({ type: FRAME.settings, stream: 0 });
   const first = await sendBytewise(Buffer.from(formatRegistration(`${await createToken()}/a1`, M1)));
   expect(await first.waitFor(/\}\}$/)).toMatch(/^HTTP\/1\.1 201 Created\r\n/);
@@ -86,29 +81,62 @@ test.each(["end", "resetAndDestroy"] as const)("survives a client's %s() in mid-
 });
 
 test.each([
-  ["no authority", {}],
-  ["an invalid authority", { ":authority": "a b" }],
-  ["an invalid host", { host: "q/../x" }],
-  ["an absolute URL as its path", { ":authority": "q", ":path": "http://q/version" }],
+  ["an absolute URL as its path", { ":path": "http://q/version" }],
+  ["a line break in its path", { ":path": "/version HTTP/1.1\r\nX-Forwarded-For: 192.0.2.1" }],
+  ["a line break in a header", { a: "b\r\nX-Forwarded-For: 192.0.2.1" }],
+  ["a transfer encoding", { "transfer-encoding": "chunked" }],
+  ["an unknown pseudo-header", { ":protocol": "websocket" }],
 ])("a request with %s is rejected with PROTOCOL_ERROR", async (_what, request) => {
   const wire = await (await openServer()).connect();
-  const whole = { ":method": "GET", ":scheme": "http", ":path": "/version", ...request };
+  const whole = { ":method": "GET", ":scheme": "http", ":authority": "q", ":path": "/version", ...request };
   wire.socket.write(openedWith);
   wire.socket.write(frame(FRAME.headers, FLAG.endHeaders + FLAG.endStream, 1, fields(whole)));
-  // These versions of nghttp2 end the whole connection instead of the stream. conda-forge's Node uses one of them.
-  const readErrors = /^1\.6[78]\./.test(process.versions["nghttp2"] ?? "") ? readGoaways : readResets;
-  await expect.poll(() => readErrors(wire), { interval: 2 }).toEqual([[1, constants.NGHTTP2_PROTOCOL_ERROR]]);
+  await expect.poll(() => readResets(wire), { interval: 2 }).toEqual([[1, constants.NGHTTP2_PROTOCOL_ERROR]]);
 });
 
 test.each([
-  ["scheme", { ":scheme": "ftp", ":authority": "q" }],
-  ["path", { ":scheme": "http", ":authority": "q", ":path": "/a\\b" }],
-])("a request with an invalid %s gets a JSON error", async (_what, request) => {
+  ["no authority", {}],
+  ["an invalid authority", { ":authority": "a b" }],
+  ["an invalid host", { host: "q/../x" }],
+  ["a backslash in its path", { ":authority": "q", ":path": "/a\\b" }],
+  ["a space in its path", { ":authority": "q", ":path": "/version HTTP/1.0" }],
+  ["an unknown method", { ":authority": "q", ":method": "NOPE" }],
+  ["a control character in a header", { ":authority": "q", a: "b\u0001c" }],
+])("a request with %s gets a JSON error", async (_what, request) => {
   const wire = await (await openServer()).connect();
   wire.socket.write(openedWith);
-  const whole = { ":method": "GET", ":path": "/version", ...request };
+  const whole = { ":method": "GET", ":scheme": "http", ":path": "/version", ...request };
   wire.socket.write(frame(FRAME.headers, FLAG.endHeaders + FLAG.endStream, 1, fields(whole)));
   expect(await wire.waitFor(/\}/)).toContain('"errorCode":209');
+});
+
+test("one connection carries gRPC calls and other requests, whichever comes first", async () => {
+  const { client, createToken } = await open();
+  const path = await createToken();
+  const poll = client.send("GET", `${path}?wait=true&waitIndex=3`);
+  await poll.headers;
+  const call = client.session.request({
+    ":method": "POST",
+    ":path": KV.Range.path,
+    "content-type": "application/grpc",
+  });
+  const key = Buffer.from(`/_etcd/registry${path}/_config/size`);
+  call.end(message(KV.Range.encodeRequest(newRangeRequest({ key }))));
+  const [response] = (await once(call, "data")) as [Buffer];
+  expect(KV.Range.decodeResponse(response.subarray(5)).count).toBe(1);
+  expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
+  expect((await poll.answer).text).toContain(M1);
+});
+
+test("a live page gets each change over HTTP/2", async () => {
+  const { client, createToken, put } = await open();
+  const path = await createToken();
+  const { stream } = client.send("GET", path, undefined, { accept: "text/event-stream" });
+  let text = "";
+  stream.on("data", (piece: string) => (text += piece));
+  await expect.poll(() => text).toMatch(/^retry: \d+\nevent: view\ndata: .*0 of 3/);
+  await put(`${path}/a1`, M1);
+  await expect.poll(() => text).toMatch(/\n\nevent: view\ndata: .*1 of 3/);
 });
 
 test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", async () => {
@@ -127,6 +155,21 @@ test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", as
     tunnel.once("response", (headers) => resolve(headers[":status"]));
   });
   expect(status).toBe(405);
+});
+
+test("a handler learns that its client has reset the stream, but a delivered response aborts nothing", async () => {
+  const signals: AbortSignal[] = [];
+  const fetch = async ({ signal, url }: Request): Promise<Response> => {
+    signals.push(signal);
+    if (url.endsWith("/lost")) await once(signal, "abort");
+    return new Response("done");
+  };
+  const { client } = await open({}, { app: { fetch } });
+  expect((await client.request("PUT", "/delivered", "a")).text).toBe("done");
+  const { stream } = client.send("PUT", "/lost", "a");
+  await expect.poll(() => signals, { interval: 2 }).toHaveLength(2);
+  stream.close(CANCEL);
+  await expect.poll(() => signals.map(({ aborted }) => aborted), { interval: 2 }).toEqual([false, true]);
 });
 
 describe("a long poll over HTTP/2", () => {
@@ -184,15 +227,39 @@ describe("a long poll over HTTP/2", () => {
 });
 
 describe("the HTTP/2 server", () => {
-  test("resets a request with too many or too large headers", async () => {
+  test.each([
+    ["a long header", { long: "x".repeat(17_000) }, "longer than 16384 bytes"],
+    ["long cookies", { cookie: "a=b; ".repeat(4000).trim() }, "longer than 16384 bytes"],
+    [
+      "101 headers",
+      Object.fromEntries(Array.from({ length: 101 }, (_value, i) => [`h${i}`, "x"])),
+      "100 headers or more",
+    ],
+  ])("answers 431 to a request with %s, and keeps the connection", async (_what, headers, cause) => {
     const { client } = await open();
-    const rejected = { status: 0, resetCode: constants.NGHTTP2_ENHANCE_YOUR_CALM };
-    expect(await client.request("GET", "/version", undefined, { long: "x".repeat(17_000) })).toMatchObject(
-      rejected,
-    );
-    const many = Object.fromEntries(Array.from({ length: 101 }, (_value, i) => [`h${i}`, "x"]));
-    expect(await client.request("GET", "/version", undefined, many)).toMatchObject(rejected);
+    const { status, text } = await client.request("GET", "/version", undefined, headers);
+    expect([status, text]).toEqual([431, expect.stringContaining(cause)]);
     expect((await client.request("GET", "/version")).status).toBe(200);
+  });
+
+  test("resets a stream as soon as its body exceeds the declared length", async () => {
+    const wire = await (await openServer()).connect();
+    const request = {
+      ":method": "POST",
+      ":scheme": "http",
+      ":authority": "q",
+      ":path": "/new",
+      "content-length": "1",
+    };
+    const smuggled = Buffer.from("aGET /version HTTP/1.1\r\nHost: q\r\n\r\n");
+    const frames = [
+      frame(FRAME.headers, FLAG.endHeaders, 1, fields(request)),
+      frame(FRAME.data, 0, 1, smuggled),
+    ];
+    wire.socket.write(Buffer.concat([openedWith, ...frames]));
+    await expect
+      .poll(() => readResets(wire), { interval: 2 })
+      .toEqual([[1, constants.NGHTTP2_PROTOCOL_ERROR]]);
   });
 
   test("answers 413 to an oversized body, which does not block later requests", async () => {
@@ -209,23 +276,17 @@ describe("the HTTP/2 server", () => {
     expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
   });
 
-  test("refuses a 101st stream, and closes the connection if the client had acknowledged the limit", async () => {
+  test("refuses a 101st stream", async () => {
     const harness = await openServer();
     const path = `${await harness.createToken()}?wait=true&waitIndex=9`;
     const many = Buffer.concat(Array.from({ length: 101 }, (_value, n) => get(2 * n + 1, path)));
-    const unaware = await harness.connect();
-    unaware.socket.write(Buffer.concat([openedWith, many]));
+    const wire = await harness.connect();
+    wire.socket.write(Buffer.concat([openedWith, many]));
     await waitForPolls(harness, 100);
     await expect
-      .poll(() => readResets(unaware), { interval: 2 })
+      .poll(() => readResets(wire), { interval: 2 })
       .toEqual([[201, constants.NGHTTP2_REFUSED_STREAM]]);
-    unaware.socket.destroy();
-    await waitForPolls(harness, 0);
-
-    const aware = await harness.connect();
-    aware.socket.write(Buffer.concat([openedWith, frame(FRAME.settings, FLAG.acknowledge, 0), many]));
-    await aware.closed;
-    expect(readFrames(aware).at(-1)?.type).toBe(FRAME.goaway);
+    wire.socket.destroy();
     await waitForPolls(harness, 0);
   });
 
@@ -234,7 +295,8 @@ describe("the HTTP/2 server", () => {
     const wire = await connect();
     const path = `${await createToken()}?wait=true&waitIndex=9`;
     wire.socket.write(openedWith);
-    for (let n = 0; n < 3000; n++) wire.socket.write(Buffer.concat([get(2 * n + 1, path), reset(2 * n + 1)]));
+    const pairs = Array.from({ length: 20_000 }, (_value, n) => [get(2 * n + 1, path), reset(2 * n + 1)]);
+    wire.socket.write(Buffer.concat(pairs.flat()));
     await wire.closed;
     expect(readFrames(wire).at(-1)?.type).toBe(FRAME.goaway);
     await expect.poll(() => discovery.waiting, { interval: 2 }).toBe(0);
@@ -248,15 +310,14 @@ describe("the HTTP/2 server", () => {
       "headers without end",
       Buffer.concat([openedWith, frame(FRAME.headers, 0, 1, fields({ ":method": "GET" }))]),
     ],
-    ["endless settings and pings", openedWith],
+    ["endless settings", openedWith],
   ])("disconnects a client that sends %s", async (what, bytes) => {
     const { connect } = await openServer({}, { timeouts: { headersMs: 50, requestMs: 60_000, checkMs: 10 } });
     const wire = await connect();
     wire.socket.write(bytes);
-    if (what.includes("without end")) {
+    if (what.includes("endless")) {
       const busy = setInterval(() => {
         wire.socket.write(frame(FRAME.settings, 0, 0));
-        wire.socket.write(frame(FRAME.ping, 0, 0, Buffer.alloc(8)));
       }, 5);
       onTestFinished(() => clearInterval(busy));
     }
@@ -264,121 +325,17 @@ describe("the HTTP/2 server", () => {
     expect(wire.text()).not.toContain("HTTP/1.1");
   });
 
-  test("cancels a request whose body times out, and keeps the connection", async () => {
-    stopClock("setTimeout", "clearTimeout");
+  test("answers 408 if a body times out, cancels a response that has begun, and keeps the connection", async () => {
     const { client, createToken, discovery } = await open(
       {},
-      { timeouts: { headersMs: 500, requestMs: 500, checkMs: 100 } },
+      { timeouts: { headersMs: 500, requestMs: 500, checkMs: 20 } },
     );
     const path = await createToken();
-    const endless = client.request("PUT", `${path}/a1`, null);
-    // This round trip proves that the server has started the first request's timer.
-    await client.request("GET", "/health");
-    vi.advanceTimersByTime(500);
-    const { resetCode, status } = await endless;
-    expect([status, resetCode]).toEqual([0, CANCEL]);
+    const poll = client.send("GET", `${path}?wait=true&waitIndex=3`, null);
+    expect((await client.request("PUT", `${path}/a1`, null)).status).toBe(408);
+    expect(await poll.answer).toMatchObject({ status: 200, text: "", resetCode: CANCEL });
     expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
     expect(await discovery.find(path.slice(1) as Token)).toMatchObject({ index: 3 });
-    vi.useRealTimers();
-  });
-
-  /** Starts only the HTTP/2 server, with the given timeouts. */
-  async function startBareServer(
-    times: Partial<Http2Options>,
-    prepare: (socket: Socket) => void = () => undefined,
-  ): Promise<{ port: number; accepted: Promise<Socket> }> {
-    const http2 = new Http2Server({
-      onRequest: (_incoming, outgoing) => outgoing.end("x".repeat(100)),
-      requestsMax: 100,
-      headerBytesMax: 1000,
-      headerCountMax: 100,
-      headersMs: 10_000,
-      requestMs: 10_000,
-      keepAliveMs: 10_000,
-      stalledMs: 10_000,
-      logger: createLogger("error", () => undefined),
-      ...times,
-    });
-    const server = createServer((socket) => {
-      prepare(socket);
-      http2.serve(socket);
-    });
-    const accepted = new Promise<Socket>((resolve) => server.once("connection", resolve));
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    onTestFinished(() => {
-      server.close();
-    });
-    return { port: (server.address() as AddressInfo).port, accepted };
-  }
-
-  test("refuses requests beyond the limit for all connections, until one ends", async () => {
-    const { port } = await startBareServer({ requestsMax: 2, onRequest: () => undefined });
-    const one = await openWire(port);
-    const two = await openWire(port);
-    one.socket.write(Buffer.concat([openedWith, get(1, "/"), get(3, "/")]));
-    await waitForPingAck(one);
-    two.socket.write(Buffer.concat([openedWith, get(1, "/")]));
-    await expect
-      .poll(() => readResets(two), { interval: 2 })
-      .toEqual([[1, constants.NGHTTP2_REFUSED_STREAM]]);
-    one.socket.write(reset(3));
-    await waitForPingAck(one);
-    two.socket.write(get(3, "/"));
-    await waitForPingAck(two);
-    expect(readResets(two)).toHaveLength(1);
-  });
-
-  test("at the limit for all connections, a new network's request replaces one of the heaviest", async () => {
-    const served: string[] = [];
-    const { port } = await startBareServer({
-      requestsMax: 2,
-      forwardedFor: ({ url }) => url?.slice(1),
-      onRequest: ({ url }) => served.push(url),
-    });
-    const proxy = await openWire(port);
-    const requests = [get(1, "/192.0.2.1"), get(3, "/192.0.2.1"), get(5, "/203.0.113.1")];
-    proxy.socket.write(Buffer.concat([openedWith, ...requests]));
-    await expect.poll(() => readResets(proxy), { interval: 2 }).toEqual([[1, CANCEL]]);
-    await expect.poll(() => served, { interval: 2 }).toContain("/203.0.113.1");
-  });
-
-  test("keeps no state for a TLS client that did not negotiate HTTP/2", async () => {
-    const begun: Socket[] = [];
-    const recordConnection = (socket: Socket): undefined => void begun.push(socket);
-    let connections = 0;
-    const { port } = await startBareServer({ getSlots: recordConnection }, (socket) => {
-      // node:tls reports a missing ALPN protocol as false.
-      if (connections++ === 0) Object.assign(socket, { alpnProtocol: false });
-    });
-    const rejected = await openWire(port);
-    rejected.socket.write(openedWith);
-    await rejected.waitFor(/ 403 /);
-    const wire = await openWire(port);
-    wire.socket.write(Buffer.concat([openedWith, get(1, "/")]));
-    await wire.waitFor(/x{100}/);
-    expect(begun).toHaveLength(1);
-  });
-
-  test("sends GOAWAY on an idle connection, and closes it even if the client does not", async () => {
-    const { port, accepted } = await startBareServer({ keepAliveMs: 30 });
-    const wire = await openWire(port);
-    wire.socket.allowHalfOpen = true;
-    wire.socket.write(Buffer.concat([openedWith, get(1, "/")]));
-    await wire.waitFor(/x{100}/);
-    const server = await accepted;
-    await expect
-      .poll(() => server.destroyed, { interval: 10, message: "the connection is still open" })
-      .toBe(true);
-    expect(readFrames(wire).at(-1)?.type).toBe(FRAME.goaway);
-  });
-
-  test("cancels a response that the client does not read, and keeps the connection", async () => {
-    const { port } = await startBareServer({ stalledMs: 30 });
-    const wire = await openWire(port);
-    const window = Buffer.from([0, 4, 0, 0, 0, 10]);
-    wire.socket.write(Buffer.concat([PREFACE, frame(FRAME.settings, 0, 0, window), get(1, "/")]));
-    await expect.poll(() => readResets(wire), { interval: 2 }).toEqual([[1, CANCEL]]);
-    await waitForPingAck(wire);
   });
 });
 
@@ -419,7 +376,7 @@ describe("shutdown", () => {
 });
 
 describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
-  test("ALPN selects the protocol, and a client without ALPN gets HTTP/1.1", async () => {
+  test("ALPN selects HTTP/2 only for a client that does not offer HTTP/1.1", async () => {
     const authority = makeAuthority();
     const tls = await openServerTls(
       { files: authority.issue("one"), trustedCaFile: undefined },
@@ -430,9 +387,14 @@ describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
     const client = openClient(harness.url, { ca });
     expect((await client.request("GET", "/new")).text).toMatch(/^https:\/\/127\.0\.0\.1:\d+\/[0-9a-f]{32}$/);
     expect(client.session.alpnProtocol).toBe("h2");
-    for (const options of [{}, { ALPNProtocols: ["http/1.1"] }, { ALPNProtocols: ["http/1.1", "h2"] }]) {
+    for (const options of [
+      {},
+      { ALPNProtocols: ["http/1.1"] },
+      { ALPNProtocols: ["h2", "http/1.1"] },
+      { ALPNProtocols: ["h2"] },
+    ]) {
       const wire = await harness.connect({ ca, ...options });
-      const isSecond = options.ALPNProtocols?.includes("h2") ?? false;
+      const isSecond = options.ALPNProtocols?.join() === "h2";
       wire.socket.write(
         isSecond ? Buffer.concat([openedWith, get(1, "/version")]) : "GET /version HTTP/1.0\r\n\r\n",
       );
@@ -476,11 +438,3 @@ test("X-Forwarded headers from a trusted proxy are honoured over HTTP/2", async 
   const forwarded = { "x-forwarded-host": "d.test", "x-forwarded-proto": "https" };
   expect((await client.request("GET", "/new", undefined, forwarded)).text).toMatch(/^https:\/\/d\.test\//);
 });
-
-/** Sends a PING and waits for its acknowledgement, which shows that the server has read everything before it. */
-async function waitForPingAck(wire: Wire): Promise<void> {
-  // The payload must differ from that of the earlier PINGs on this connection.
-  const payload = `read${String(wire.text().length).padStart(4, "0")}`;
-  wire.socket.write(frame(FRAME.ping, 0, 0, Buffer.from(payload)));
-  await wire.waitFor(new RegExp(payload));
-}

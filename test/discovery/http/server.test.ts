@@ -131,7 +131,7 @@ test("HEAD gets the same headers as GET, and no body, on every path", async () =
 const NO_URL = "the request's target and host do not form a valid URL";
 
 const NOT_HTTP = "the request is not valid HTTP";
-const TOO_LONG = "the request's line and headers are longer than 16384 bytes";
+const TOO_LONG = "the request has 100 headers or more, or its line and headers are longer than 16384 bytes";
 
 test.each([
   ["GET /x HTTP/1.1\r\n\r\n", "400 Bad Request", "the request has no Host header; HTTP/1.1 requires one"],

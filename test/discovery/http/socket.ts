@@ -1,8 +1,8 @@
 /** Serves the app on a real port, and provides a client that sends and receives raw bytes. */
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import type { HttpBindings } from "@hono/node-server";
 import { onTestFinished } from "vitest";
-import type { NodeBindings } from "#discovery/http/context.ts";
 import { HttpServer } from "#discovery/http/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -26,7 +26,7 @@ export async function openServer(
   const harness = await openHarness(options);
   let latest: Socket | undefined;
   const fetch: typeof harness.app.fetch = (request, env, context) => {
-    latest = (env as NodeBindings).incoming.socket;
+    latest = (env as HttpBindings).incoming.socket;
     return harness.app.fetch(request, env, context);
   };
   const server = await HttpServer.start({

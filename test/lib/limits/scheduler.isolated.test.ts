@@ -1,11 +1,8 @@
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { getAddressLane, Lane, noteNewConnection, schedulerStats } from "#lib/limits/scheduler.ts";
 import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
-import { runInLane } from "#wire/server/run-in-lane.ts";
+import { openListener } from "#test/wire/server/open-listener.ts";
 
 let now = 0;
 let addresses = 0;
@@ -356,20 +353,11 @@ test("a thousand slow requests are never rejected, nor is a modest connection be
 
 test("behind a proxy, a client with seconds of waiting work gets 429 and its neighbour is served", async () => {
   const greedy = newAddress();
-  const server = createServer((incoming, outgoing) =>
-    runInLane(
-      incoming,
-      outgoing,
-      ({ url }) => url?.slice(1),
-      () => outgoing.end(),
-    ),
-  ).listen(0, "127.0.0.1");
-  await once(server, "listening");
+  const { port } = await openListener({ forwardedFor: ({ url }) => url?.slice(1) });
   const lane = getAddressLane(greedy);
   let isFlooding = true;
   onTestFinished(() => {
     isFlooding = false;
-    server.close();
   });
   const flood = (): void => {
     now += 10;
@@ -379,7 +367,7 @@ test("behind a proxy, a client with seconds of waiting work gets 429 and its nei
   const clock = setInterval(() => (now += 100), 1);
   onTestFinished(() => clearInterval(clock));
   await expect.poll(() => lane.checkBacklog()).toBeGreaterThan(0);
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const url = `http://127.0.0.1:${port}`;
   const rejected = await fetch(`${url}/${greedy}`);
   expect(rejected.status).toBe(429);
   expect(Number(rejected.headers.get("retry-after"))).toBeGreaterThan(2);

@@ -19,7 +19,7 @@ import {
   windowUpdate,
 } from "#test/wire/grpc/support/frames.ts";
 import { accept, Pipe } from "#test/wire/grpc/support/pipe.ts";
-import { Bridge } from "#wire/grpc/bridge.ts";
+import { Bridge, createFallback } from "#wire/grpc/bridge.ts";
 import { BridgedRequest } from "#wire/grpc/bridged-request.ts";
 import { FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 
@@ -63,13 +63,15 @@ const requestHeaders = fc.oneof(
   fc
     .tuple(
       fc.constantFrom("GET", "HEAD", "POST", "OPTIONS", "M-SEARCH", "NOPE"),
-      fc.constantFrom("/echo", "/never", "/large", "/broken", "*", "/ x", "/\u00ff"),
+      fc.constantFrom("/echo", "/never", "/large", "/broken", "/chunks", "*", "http://q/", "/ x", "/\u00ff"),
       fc.constantFrom<string[]>(
         [],
         ["content-length", "5"],
         ["expect", "100-continue"],
         ["x", "\u0001"],
         ["trailer", "x"],
+        ["cookie", "a=1", "cookie", "b=2"],
+        ["host", "other"],
       ),
     )
     .map(([method, path, more]) => httpHeaders(method, path, ...more)),
@@ -96,13 +98,15 @@ const validStreams = fc
 export async function fuzzHttp2(seed: number): Promise<number> {
   let sent = 0;
   let openResponses = 0;
-  const bridge = new Bridge((incoming, outgoing) => {
+  const fallback = createFallback((incoming, outgoing) => {
     openResponses++;
     outgoing.once("close", () => openResponses--);
     if (incoming.url === "/large") outgoing.end(Buffer.alloc(200_000));
+    else if (incoming.url === "/chunks") for (let n = 0; n < 20; n++) outgoing.write(Buffer.alloc(10_000));
     else if (incoming.url === "/broken") outgoing.destroy();
     else if (incoming.url !== "/never") incoming.pipe(outgoing);
-  }, 65_536);
+  });
+  const bridge = new Bridge(fallback);
   const property = fc.asyncProperty(
     validStreams,
     frames,

@@ -1,6 +1,5 @@
 /** Hostile clients can cause only bounded memory use and work, and other clients are served meanwhile. */
 import { EventEmitter, once } from "node:events";
-import type { RequestOptions } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -8,7 +7,6 @@ import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { http } from "#lib/node-http.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createEchoMethods, ECHO } from "#test/wire/grpc/support/echo.ts";
 import {
@@ -27,6 +25,7 @@ import {
 } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { RECEIVE_BYTES_MAX, type Serving, serve } from "#test/wire/grpc/support/serving.ts";
+import { Bridge } from "#wire/grpc/bridge.ts";
 import { FrameFlag, FrameType, Http2ErrorCode, Setting } from "#wire/grpc/http2/http2.ts";
 import { bidiStream, type Methods, type ServerCall, serverStream, unary } from "#wire/grpc/service.ts";
 
@@ -418,7 +417,7 @@ const get = (id: number, path: string): Buffer => headers(id, httpHeaders("GET",
 test("HTTP requests that are reset at once are never started", async () => {
   // A turn that ends between a request and its reset would start the request.
   stopClock();
-  const started = vi.spyOn(http, "request");
+  const started = vi.spyOn(Bridge.prototype, "serve");
   const paths: unknown[] = [];
   const { port } = await serve({ fallback: ({ url }, outgoing) => outgoing.end(String(paths.push(url))) });
   const client = await RawClient.connect(port);
@@ -459,15 +458,16 @@ test("an HTTP request overtakes the backlog of another connection", async () => 
   const greedy = await RawClient.connect(port);
   const client = await RawClient.connect(port);
   await client.roundTrip();
-  const { request } = http;
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with the right bridge below
+  const { serve: start } = Bridge.prototype;
   let started = 0;
   let startedBefore = Number.NaN;
   // Only the start of a request takes time, and it fills a turn of the event loop.
-  vi.spyOn(http, "request").mockImplementation((options: unknown) => {
-    if ((options as RequestOptions).path === "/health") startedBefore = started;
+  vi.spyOn(Bridge.prototype, "serve").mockImplementation(function (this: Bridge, socket, address) {
+    if (socket.remotePort === client.socket.localPort) startedBefore = started;
     else if (++started === 10) client.send(get(1, "/health"));
     vi.advanceTimersByTime(10);
-    return request(options as RequestOptions);
+    start.call(this, socket, address);
   });
   greedy.send(WAITS);
   await client.waitForFrame(({ type }) => type === "headers");

@@ -7,7 +7,15 @@ import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { encode } from "dns-packet";
-import { block, frame, HELLO, httpHeaders, rstStream, settings } from "#test/wire/grpc/support/frames.ts";
+import {
+  block,
+  headers as encodeHeaders,
+  frame,
+  HELLO,
+  httpHeaders,
+  rstStream,
+  settings,
+} from "#test/wire/grpc/support/frames.ts";
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import type { Attack, Victim } from "./attack.ts";
@@ -66,6 +74,26 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   "rapid-reset-over-tls": {
     target: "service",
     start: (victim) => resetRapidly(http2(victim), 1),
+  },
+  "unread-http2-responses": {
+    target: "service",
+    async start(victim) {
+      const requests = encodeGets(`/${await createLargeToken(victim.port, 9, 32)}`);
+      holdConnections(http2(victim), 50, (socket) =>
+        socket.resume().write(Buffer.concat([CLOSED_WINDOW, requests])),
+      );
+    },
+  },
+  "abandoned-http2-polls": {
+    target: "service",
+    async start(victim) {
+      const requests = encodeGets(`/${await createToken(victim.port, 3)}?wait=true`);
+      // Unlike in a rapid reset, these requests have started when their client leaves.
+      holdConnections(http2(victim), 8, (socket) => {
+        socket.resume().write(Buffer.concat([HELLO, requests]));
+        socket.setTimeout(50, () => socket.destroy());
+      });
+    },
   },
   "pipelined-redirects": {
     target: "service",
@@ -269,6 +297,13 @@ async function putLargeValue(port: number, name = "a"): Promise<void> {
 /** Stores 5 MB, which is more than the operating system buffers for a connection. */
 async function putLargeFolder(port: number): Promise<void> {
   for (let at = 0; at < 20; at++) await putLargeValue(port, String(at));
+}
+
+/** Returns as many requests as the service allows on one HTTP/2 connection. */
+function encodeGets(path: string): Buffer {
+  return Buffer.concat(
+    Array.from({ length: 100 }, (_, at) => encodeHeaders(2 * at + 1, httpHeaders("GET", path), true)),
+  );
 }
 
 function resetRapidly(port: Port, connections: number): void {

@@ -48,7 +48,6 @@ async function prepare(context: TestContext) {
     consoleUrl: `${service.url.replace("127.0.0.1", HOST)}/admin`,
     receiveCookies: async (count: number, bytes: number): Promise<void> => {
       await page.goto(attackerUrl);
-      // HPACK cannot compress this character.
       await page.evaluate(
         `for (let n = 0; n < ${count}; n++) document.cookie = "c" + n + "=" + "~".repeat(${bytes}) + "; domain=${HOST}"`,
       );
@@ -60,7 +59,7 @@ async function prepare(context: TestContext) {
 
 test.for([
   [6, 4000],
-  [120, 1],
+  [120, 100],
   [180, 4090],
 ] as const)(
   "the console opens after an attacker has set %i cookies of %i bytes",
@@ -78,6 +77,6 @@ test.for([
 test("a link with a long URL does not delete ordinary cookies", async (context) => {
   const { page, consoleUrl, receiveCookies } = await prepare(context);
   await receiveCookies(20, 300);
-  await expect(page.goto(`${consoleUrl}?${"a".repeat(15_000)}`)).rejects.toThrow("ERR_HTTP2_PROTOCOL_ERROR");
+  expect((await page.goto(`${consoleUrl}?${"a".repeat(15_000)}`))?.status()).toBe(431);
   expect(await page.context().cookies()).toHaveLength(20);
 });

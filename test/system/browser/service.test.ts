@@ -9,7 +9,7 @@ import { paste } from "#test/support/lab/paste.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { chromiumFound, closeBrowser, visit, waitForHeadline } from "./support/browser.ts";
+import { chromiumFound, closeBrowser, launch, visit, waitForHeadline } from "./support/browser.ts";
 import { measureLegibility, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
 
@@ -150,6 +150,29 @@ test("the token page reconnects after a restart of the service, and keeps its co
   await second.close();
   await page.getByRole("status").getByText("Reconnecting").waitFor();
   expect(await page.locator("h1").innerText()).toBe("Complete: 1 of 1 member registered");
+});
+
+test("hidden tabs leave the browser's six connections to others, and catch up when they are shown", async (context) => {
+  const [, executablePath] = openLab(context, chromiumFound);
+  // Playwright makes its own pages believe that they are visible, so these tabs are opened without it.
+  const session = await (await launch(executablePath)).newBrowserCDPSession();
+  const url = await service.createToken("size=3");
+  const readTitle = async (targetId: string): Promise<string> =>
+    (await session.send("Target.getTargetInfo", { targetId })).targetInfo.title;
+  const tabs: string[] = [];
+  onTestFinished(async () => {
+    for (const targetId of tabs) await session.send("Target.closeTarget", { targetId });
+  });
+  for (let count = 0; count < 8; count++) {
+    const { targetId } = await session.send("Target.createTarget", { url });
+    tabs.push(targetId);
+    await expect.poll(() => readTitle(targetId)).toContain("0 of 3");
+  }
+  await service.register(url, "infra1", 1);
+  await expect.poll(() => readTitle(tabs.at(-1) ?? "")).toContain("1 of 3");
+  const [first = ""] = tabs;
+  await session.send("Target.activateTarget", { targetId: first });
+  await expect.poll(() => readTitle(first)).toContain("1 of 3");
 });
 
 test("a live update keeps the selected tab and open folds, and replaces a tab that is gone", async (context) => {

@@ -9,48 +9,13 @@ import { join } from "node:path";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
-import { createLogger, type LogFields, silentLogger } from "#lib/log/logger.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { serve } from "#test/wire/grpc/support/serving.ts";
 import { openServerTls, type ServerTlsOptions } from "#wire/pki/server-tls.ts";
-import { Http2Server } from "#wire/server/http2.ts";
-import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
-
-const LIMITS: ListenerLimits = {
-  headerBytesMax: 4096,
-  headerCountMax: 100,
-  connectionsMax: 100,
-  headersMs: 10_000,
-  requestMs: 10_000,
-  checkMs: 20,
-  keepAliveMs: 10_000,
-  stalledMs: 0,
-  readMs: 0,
-  writeMs: 0,
-};
-
-interface Opened extends Listener {
-  readonly port: number;
-  readonly rejected: LogFields[];
-}
-
-async function open(options: Partial<ListenerOptions> = {}): Promise<Opened> {
-  const rejected: LogFields[] = [];
-  const listener = await Listener.open({
-    address: { host: "127.0.0.1", port: 0 },
-    namedBy: "--test",
-    plain: options.tls === undefined,
-    tls: undefined,
-    limits: LIMITS,
-    onRequest: (incoming, outgoing) => outgoing.end(`served ${incoming.method} ${incoming.url}`),
-    onHttp2: undefined,
-    onRejected: (fields) => rejected.push(fields),
-    logger: silentLogger,
-    ...options,
-  });
-  onTestFinished(() => listener.close(0));
-  return Object.assign(listener, { rejected, port: Number(listener.urls[0]?.split(":").at(-1)) });
-}
+import { type ListenerOptions } from "#wire/server/listener.ts";
+import { LIMITS, type Opened, openListener } from "./open-listener.ts";
 
 interface Wire {
   readonly socket: Socket;
@@ -94,7 +59,7 @@ const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 describe("a listener without TLS", () => {
   test("serves HTTP/1.1, and hands over HTTP/2 connections with all their bytes", async () => {
     const taken = Promise.withResolvers<string>();
-    const listener = await open({
+    const listener = await openListener({
       onHttp2: (socket) => {
         socket.once("data", (chunk: Buffer) => taken.resolve(chunk.toString())).resume();
       },
@@ -107,10 +72,10 @@ describe("a listener without TLS", () => {
   });
 
   test("closes a connection that speaks a protocol that is not enabled", async () => {
-    const http1 = wire(await open());
+    const http1 = wire(await openListener());
     http1.socket.write(PREFACE);
     expect(await http1.closed).toBe("");
-    const http2 = wire(await open({ onRequest: undefined, onHttp2: () => undefined }));
+    const http2 = wire(await openListener({ onRequest: undefined, onHttp2: () => undefined }));
     http2.socket.write(GET);
     expect(await http2.closed).toBe("");
   });
@@ -127,10 +92,10 @@ describe("a listener without TLS", () => {
       "400 Bad Request",
     ],
   ])("answers %s as Go's server does", async (what, bytes, status) => {
-    const listener = await open({
+    const listener = await openListener({
       onRequest: what.includes("body") ? (incoming) => incoming.resume() : undefined,
     });
-    const served = await open();
+    const served = await openListener();
     const one = wire(what.includes("body") ? listener : served);
     one.socket.write(bytes, "latin1");
     if (what.includes("body")) one.socket.end();
@@ -141,7 +106,7 @@ describe("a listener without TLS", () => {
   });
 
   test("accepts HTTP/1.0 without a Host header", async () => {
-    const one = wire(await open());
+    const one = wire(await openListener());
     one.socket.write("GET /old HTTP/1.0\r\n\r\n");
     expect(await one.closed).toContain("served GET /old");
   });
@@ -149,7 +114,7 @@ describe("a listener without TLS", () => {
   test("times out a client that is silent or sends its headers too slowly", async () => {
     // Only the wait for the first bytes stops. node:http times the headers with its own clock.
     stopClock("setTimeout", "clearTimeout");
-    const listener = await open({ limits: { ...LIMITS, headersMs: 50 } });
+    const listener = await openListener({ limits: { ...LIMITS, headersMs: 50 } });
     const silent = wire(listener);
     const slow = wire(listener);
     slow.socket.write("GET / HTTP/1.1\r\nHost");
@@ -161,14 +126,14 @@ describe("a listener without TLS", () => {
 
   test("closes a connection whose body stalls, unless the handler has paused reading", async () => {
     const limits = { ...LIMITS, readMs: 60 };
-    const waiting = wire(await open({ limits, onRequest: (incoming) => incoming.resume() }));
+    const waiting = wire(await openListener({ limits, onRequest: (incoming) => incoming.resume() }));
     const body = "PUT / HTTP/1.1\r\nHost: q\r\nContent-Length: 1000000\r\n\r\n";
     waiting.socket.write(`${body}abc`);
     expect(await waiting.closed).toBe("");
 
     const arrived = Promise.withResolvers<ServerResponse>();
     const unread = wire(
-      await open({
+      await openListener({
         limits,
         onRequest: (incoming, outgoing) => {
           incoming.pause();
@@ -187,7 +152,7 @@ describe("a listener without TLS", () => {
 
   test("closes a connection whose response is not read, even as writes continue", async () => {
     const gone = Promise.withResolvers<boolean>();
-    const listener = await open({
+    const listener = await openListener({
       limits: { ...LIMITS, writeMs: 60 },
       onRequest: (_incoming, outgoing) => {
         const more = setInterval(() => outgoing.write(Buffer.alloc(1024 * 1024)), 5);
@@ -206,7 +171,7 @@ describe("a listener without TLS", () => {
   describe("when it is full", () => {
     /** Requests for `/wait` get their headers, and stay open. */
     async function openSmall(connectionsMax: number, options: Partial<ListenerOptions> = {}) {
-      const { port } = await open({
+      const { port } = await openListener({
         limits: { ...LIMITS, connectionsMax },
         onRequest: ({ url }, outgoing) => (url === "/wait" ? outgoing.flushHeaders() : outgoing.end()),
         ...options,
@@ -262,7 +227,7 @@ describe("a listener without TLS", () => {
   test("serves HTTP on a socket file", async () => {
     const { folder } = HAS_OPENSSL ? makeAuthority() : { folder: process.cwd() };
     const path = join(folder, "listener.sock");
-    const listener = await open({ address: { path } });
+    const listener = await openListener({ address: { path } });
     expect(listener.urls).toEqual([`unix://${path}`]);
     const text = await new Promise((resolve, reject) => {
       const asked = request({ socketPath: path, path: "/a" }, (answer: IncomingMessage) => {
@@ -277,7 +242,7 @@ describe("a listener without TLS", () => {
 test("pipelined requests run one at a time, in order, and not after the client disconnects", async () => {
   const begun: (string | undefined)[] = [];
   const answers: (() => void)[] = [];
-  const listener = await open({
+  const listener = await openListener({
     onRequest: ({ url }, outgoing) => {
       begun.push(url);
       answers.push(() => outgoing.end(`answer to ${url}`));
@@ -312,7 +277,7 @@ describe("closing a listener", () => {
       release = resolve;
     });
     let answer: ServerResponse | undefined;
-    const listener = await open({
+    const listener = await openListener({
       onRequest: (incoming, outgoing) => {
         if (incoming.url === "/idle") outgoing.end("done");
         else {
@@ -337,7 +302,7 @@ describe("closing a listener", () => {
 
   test("drops the connections still open at the deadline", async () => {
     const arrived = Promise.withResolvers<void>();
-    const listener = await open({ onRequest: () => arrived.resolve() });
+    const listener = await openListener({ onRequest: () => arrived.resolve() });
     const one = wire(listener);
     one.socket.write(GET);
     await arrived.promise;
@@ -361,7 +326,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
       { files: authority.issue("listener"), trustedCaFile, ...more },
       silentLogger,
     );
-    const listener = await open({ tls, plain: false, ...options });
+    const listener = await openListener({ tls, plain: false, ...options });
     return { listener, authority, ca: readFileSync(authority.caFile) };
   }
 
@@ -378,18 +343,10 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
   });
 
   test("negotiates HTTP/2 with ALPN", async () => {
-    const http2 = new Http2Server({
-      onRequest: (incoming, outgoing) => outgoing.end(`second ${incoming.url}`),
-      requestsMax: 10,
-      headerBytesMax: 4096,
-      headerCountMax: 100,
-      headersMs: 10_000,
-      requestMs: 10_000,
-      keepAliveMs: 10_000,
-      stalledMs: 10_000,
-      logger: silentLogger,
+    const { server } = await serve({
+      fallback: (incoming, outgoing) => outgoing.end(`second ${incoming.url}`),
     });
-    const { listener, ca } = await openWithTls({ onHttp2: (socket) => http2.serve(socket) });
+    const { listener, ca } = await openWithTls({ onHttp2: (socket) => server.serve(socket) });
     const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca });
     onTestFinished(() => session.destroy());
     const stream = session.request({ ":path": "/b" });
@@ -500,7 +457,7 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
 });
 
 test("a chunked body may have many short chunks, but not a flood of one-byte chunks", async () => {
-  const listener = await open({
+  const listener = await openListener({
     onRequest: (incoming, outgoing) => incoming.resume().on("end", () => outgoing.end("read")),
   });
   const post = (chunk: string): Promise<string> => {
@@ -515,7 +472,7 @@ test("a chunked body may have many short chunks, but not a flood of one-byte chu
 
 test("a connection that was reset before it was accepted counts against no limit", async () => {
   const admits = vi.fn<() => boolean>(() => true);
-  const { port } = await open({ admits });
+  const { port } = await openListener({ admits });
   // This process accepts nothing until the child has ended.
   const reset = `const socket = net.connect(${port}, "127.0.0.1", () => socket.resetAndDestroy())`;
   execFileSync(process.execPath, ["-e", reset]);
@@ -526,7 +483,10 @@ test("a connection that was reset before it was accepted counts against no limit
 test("pipelined requests stay charged to their connection after the response before them has ended", async () => {
   const budget = new SlowClientBudget(DISCOVERY_LIMITS, silentLogger);
   const responses: ServerResponse[] = [];
-  const { port } = await open({ budget, onRequest: (_incoming, outgoing) => void responses.push(outgoing) });
+  const { port } = await openListener({
+    budget,
+    onRequest: (_incoming, outgoing) => void responses.push(outgoing),
+  });
   const padded = `GET / HTTP/1.1\r\nHost: q\r\nPadding: ${"x".repeat(3000)}\r\n\r\n`;
   wrapSocket(connect(port, "127.0.0.1")).socket.write(padded.repeat(3));
   await expect.poll(() => budget.bytes).toBeGreaterThanOrEqual(3 * padded.length);

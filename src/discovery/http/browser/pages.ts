@@ -121,7 +121,7 @@ export class BrowserPages {
     const isLive = lookup.found.type === "live";
     if (isLive) await getRequestLane(c).nextTurn();
     const content = withHealth(this.#render(this.#services.urls.getBaseUrl(c), root, lookup), failure);
-    return respondWithPage(c, content, isLive ? { live: "open" } : { status: 404 });
+    return respondWithPage(c, content, isLive ? { isLive } : { status: 404 });
   }
 
   /** Streams the live updates of a cluster's page. */

@@ -153,7 +153,7 @@ export class Ui {
 
   async #serveStatus(c: UiContext): Promise<Response> {
     if (negotiateResponseKind(c.req.header("accept")) !== "events" || c.req.method !== "GET")
-      return this.#sendPage(c, await this.#renderStatus(), { live: "seen" });
+      return this.#sendPage(c, await this.#renderStatus(), { isLive: true });
     const render = async (): Promise<LiveView> => ({
       content: String(await (await this.#renderStatus()).main),
       over: false,

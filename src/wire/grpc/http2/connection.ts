@@ -30,11 +30,18 @@ const KEEPALIVE_PING: Uint8Array = new Uint8Array(8);
 const GOAWAY_PING: Uint8Array = Uint8Array.of(0x71, 0x75, 0x6f, 0x72, 0x61, 0x74, 0x65, 0x21);
 const NOTHING: Uint8Array = new Uint8Array(0);
 
+/** How long a connection may stay open without a request. PING and SETTINGS do not extend these times. */
+export interface IdleTimes {
+  readonly beforeFirstMs: number;
+  readonly betweenMs: number;
+}
+
 /** State shared by all connections of a server. */
 export interface ConnectionHost {
   readonly streamsMax: number;
   readonly headerListBytesMax: number;
   readonly keepalive: KeepaliveTimes;
+  readonly idle?: IdleTimes | undefined;
   /** The connections update this count. */
   readonly open: StreamCount;
   /** Returns the client's limit on open streams, if it has one. */
@@ -68,6 +75,9 @@ export class Http2Connection implements FrameContext, StreamHost {
   readonly #handler: FrameHandler;
   readonly #reader: FrameReader;
   readonly #startedAt: number;
+  /** The last tick that found a request open or new, and the latest stream at that time. */
+  #busyAt: number;
+  #busyStreamId = 0;
   #isFlushScheduled = false;
   #hasSendTurn = false;
   #isPaused = false;
@@ -86,6 +96,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#host = host;
     this.now = now;
     this.#startedAt = now;
+    this.#busyAt = now;
     this.headerListBytesMax = host.headerListBytesMax;
     this.sender = new Sender(socket);
     this.streams = new StreamTable(host.streamsMax, host.open, host.getSlots?.(socket));
@@ -172,12 +183,19 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.scheduleFlush();
   }
 
-  /** Checks the SETTINGS timeout and keepalive. The server calls this periodically. */
+  /** Checks the SETTINGS timeout, the idle time and keepalive. The server calls this periodically. */
   tick(now: number): void {
     if (this.#state === "closed") return;
     this.now = now;
     if (!this.#handler.hasSettings && now - this.#startedAt >= SETTINGS_MS) {
       this.#fail(new ConnectionError(Http2ErrorCode.settingsTimeout, "no SETTINGS frame received"));
+      return;
+    }
+    if (this.#checkIdleTime(now)) {
+      // A request that is in transit has a higher ID, so the client repeats it on a new connection (RFC 9113 §6.8).
+      if (!this.#isLastIdKnown) this.sender.sendGoAway(this.streams.lastId, Http2ErrorCode.noError, NOTHING);
+      this.#end();
+      this.#linger();
       return;
     }
     const due = this.keepalive.getDueAction(now);
@@ -186,6 +204,19 @@ export class Http2Connection implements FrameContext, StreamHost {
       this.sender.sendPing(KEEPALIVE_PING, false);
       this.scheduleFlush();
     }
+  }
+
+  /** @returns true if the connection has been without a request for too long. */
+  #checkIdleTime(now: number): boolean {
+    const { idle } = this.#host;
+    if (idle === undefined) return false;
+    const { size, lastId } = this.streams;
+    // A response may still be in the socket's buffer after its stream has closed.
+    if (size > 0 || lastId !== this.#busyStreamId || this.socket.writableLength > 0) this.#busyAt = now;
+    this.#busyStreamId = lastId;
+    // A client that only reads while it waits for a response would otherwise delay a shutdown until its deadline.
+    if (this.#state === "draining") return now - this.#busyAt >= LINGER_MS;
+    return now - this.#busyAt >= (lastId === 0 ? idle.beforeFirstMs : idle.betweenMs);
   }
 
   destroy(): void {

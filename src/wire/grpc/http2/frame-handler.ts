@@ -100,7 +100,10 @@ export class FrameHandler implements FrameSink {
     const stream = this.#dataStream;
     if (stream === undefined || stream.isClosed) return;
     stream.bodyBytes += to - from;
-    stream.handleData(bytes, from, to);
+    // The bridge's server would read bytes beyond the declared length as another request.
+    if (stream.contentLength !== undefined && stream.bodyBytes > stream.contentLength)
+      this.#resetOpenStream(stream, Http2ErrorCode.protocolError);
+    else stream.handleData(bytes, from, to);
   }
 
   onDataEnd(isLast: boolean): void {

@@ -22,11 +22,6 @@ export class HeaderBlock {
     return this.#fragments.length > 0;
   }
 
-  /** The part of an open block that its HEADERS frame carried. */
-  get firstFragment(): Uint8Array | undefined {
-    return this.#fragments[0];
-  }
-
   /** Reads a HEADERS frame. @returns the block if it is complete. @throws ConnectionError */
   begin(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (streamId % 2 === 0)

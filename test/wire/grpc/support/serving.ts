@@ -1,9 +1,11 @@
 /** A gRPC server on a port of its own, for one test. */
 
+import type { RequestListener } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { onTestFinished } from "vitest";
 import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { createFallback } from "#wire/grpc/bridge.ts";
 import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";
 import { createEchoMethods } from "./echo.ts";
 
@@ -17,16 +19,16 @@ export interface Serving {
 }
 
 export async function serve(
-  options: Partial<GrpcServerOptions> = {},
+  options: Partial<Omit<GrpcServerOptions, "fallback">> & { readonly fallback?: RequestListener } = {},
   budget?: SlowClientBudget,
 ): Promise<Serving> {
   const server = new GrpcServer({
     methods: createEchoMethods(),
     limits: { receiveBytesMax: RECEIVE_BYTES_MAX, concurrentStreamsMax: 2 ** 32 - 1 },
     keepalive: { minTimeMs: 5000, intervalMs: 0, timeoutMs: 0 },
-    fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),
     logger: silentLogger,
     ...options,
+    fallback: createFallback(options.fallback ?? ((_incoming, outgoing) => outgoing.writeHead(404).end())),
   });
   const listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
     budget?.open(socket);

@@ -5,6 +5,7 @@ import { Registry } from "@prometheus-io/client";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
 import { GRPC_OVERHEAD_BYTES, type V3ApiOptions } from "#node/api/v3/context.ts";
+import { createFallback } from "#wire/grpc/bridge.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import { TestNode } from "./node.ts";
 
@@ -48,7 +49,7 @@ export async function serveV3(
     methods: api.methods,
     limits: { receiveBytesMax: MAX_REQUEST_BYTES + GRPC_OVERHEAD_BYTES, concurrentStreamsMax: 1000 },
     keepalive: { minTimeMs: 5000, intervalMs: 7_200_000, timeoutMs: 20_000 },
-    fallback: (_incoming, outgoing) => outgoing.writeHead(404).end(),
+    fallback: createFallback((_incoming, outgoing) => outgoing.writeHead(404).end()),
     metrics: api.getMethodMetrics,
     logger,
   });
