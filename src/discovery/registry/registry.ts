@@ -31,8 +31,11 @@ export interface TokenRead {
   readonly index: number;
 }
 
-/** A `current` read includes every acknowledged change. A `watched` read may lack changes that the listeners will still get. */
-export type Freshness = "current" | "watched";
+/**
+ * A `current` read includes every acknowledged change. A `watched` read may lack changes that the listeners will still
+ * get. So may a `dns` read, which also waits in a queue of its own, so that a flood of queries delays no other read.
+ */
+export type Freshness = "current" | "watched" | "dns";
 
 export interface Decision<T> {
   readonly result: T;

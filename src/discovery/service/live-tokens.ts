@@ -71,7 +71,7 @@ export class LiveTokens {
     const token = isHashedLabel(lower)
       ? await this.registry.findTokenByLabel(lower)
       : plainLabelToToken(lower);
-    const cluster = await this.findLive(token);
+    const cluster = await this.findLive(token, "dns");
     return cluster !== undefined && getDnsLabel(cluster) === lower ? cluster : undefined;
   }
 
@@ -80,7 +80,7 @@ export class LiveTokens {
    * @param domain Lower case, without a trailing dot.
    */
   async findByDomain(domain: string): Promise<TokenCluster | undefined> {
-    return this.findLive(await this.registry.findDomainOwner(domain));
+    return this.findLive(await this.registry.findDomainOwner(domain), "dns");
   }
 
   /** Returns whether a cluster owns a subdomain of `domain`. Such a cluster never expires. */
@@ -146,8 +146,11 @@ export class LiveTokens {
   }
 
   /** Finds a live cluster, using the cache. The result may lack the latest changes of other front ends. */
-  protected async findLive(token: Token | undefined): Promise<TokenCluster | undefined> {
-    const found = token === undefined ? undefined : await this.find(token, "watched");
+  protected async findLive(
+    token: Token | undefined,
+    freshness: Freshness = "watched",
+  ): Promise<TokenCluster | undefined> {
+    const found = token === undefined ? undefined : await this.find(token, freshness);
     return found?.type === "live" ? found.cluster : undefined;
   }
 

@@ -161,10 +161,10 @@ export class EtcdRegistry implements Registry {
 
   async #readVersion(token: Token, freshness: Freshness): Promise<TokenVersion> {
     const cached = this.#getCachedCluster(token);
-    if (freshness === "watched" && cached !== undefined) return cached;
+    if (freshness !== "current" && cached !== undefined) return cached;
     try {
       // Read even a complete token again, because it can still gain proxies or be deleted.
-      return await this.#reader.read(token, freshness === "watched" ? "dns" : "members");
+      return await this.#reader.read(token, freshness === "dns" ? "dns" : "members");
     } catch (error) {
       const last = this.#getCachedCluster(token);
       const cluster = getRecordCluster(last?.record);

@@ -143,6 +143,16 @@ describe("batching for etcd", () => {
   );
 
   test(
+    "does not let a flood of DNS lookups delay a long poll for a token that is not cached",
+    inSimulatedTime(async (a) => {
+      let answered = 0;
+      void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
+      await a.discovery.find("discovery/unknown" as Token, "watched");
+      expect(answered).toBeLessThanOrEqual(100);
+    }),
+  );
+
+  test(
     "lists the registry from one snapshot",
     inSimulatedTime(async (a, b) => {
       const tokens = await times(450, () => create(a));
