@@ -18,8 +18,7 @@ import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { warnAboutNameServers } from "./config/served-zones.ts";
 import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
-import { createDnsMetrics } from "./dns/metrics.ts";
-import { DnsServer } from "./dns/server.ts";
+import { createDnsMetrics, DnsServer } from "./dns/server.ts";
 import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
@@ -107,8 +106,10 @@ export async function startServing(
       registry: store.location,
       try: buildFirstCommand(options, http.addresses[0] ?? "").command,
     });
-    for (const name of options.ignoredFlags)
-      logger.warn(`--${name} has no effect any more; remove it, and bound the registry with --storage-limit`);
+    for (const name of options.ignoredFlags) {
+      const instead = name === "dns-threads" ? "" : ", and bound the registry with --storage-limit";
+      logger.warn(`--${name} has no effect any more; remove it${instead}`);
+    }
     warnAboutNameServers(options, logger);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
     if (certificate !== undefined) closers.push(() => certificate.close());
@@ -138,7 +139,6 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     allowedDomains: options.dnsAllowedDomains,
     clientPort: options.dnsClientPort,
     rateLimit: options.dnsRateLimit,
-    udpThreads: options.dnsThreads,
     secondaries: options.dnsSecondaries,
     allowTransfer: options.dnsAllowTransfer,
     nameServers: options.dnsNameServers,

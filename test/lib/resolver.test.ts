@@ -35,7 +35,7 @@ async function useService(host = "127.0.0.1") {
   discovery.create(TOKEN, { size: 1, domain: "a.test" });
   discovery.register(TOKEN, "m=http://127.0.0.1:2380");
   const zones = { zones: ["z.test"], allowedDomains: ["a.test"], nameServers: [], nameServerAddresses: [] };
-  const limits = { rateLimit: 0, udpThreads: 0, secondaries: [], allowTransfer: [] };
+  const limits = { rateLimit: 0, secondaries: [], allowTransfer: [] };
   const listen = [{ host: "127.0.0.1", port: 0 }];
   const dns = await DnsServer.start({
     ...zones,

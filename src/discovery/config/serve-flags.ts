@@ -210,7 +210,7 @@ export const SERVE_FLAGS = {
       0,
       10_000_000,
     ),
-    "dns-threads": integer("worker threads for DNS over UDP; 0 uses the main thread", 1, 0, 64),
+    "dns-threads": text("has no effect any more, because DNS runs on the main thread", "", "N"),
     "dns-name-server": list("host names for the NS records; defaults to ns.ZONE", {
       placeholder: "NAME",
       each: parseDomain,
@@ -310,7 +310,6 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     dnsAllowedDomains: values.dnsAllowDomain,
     dnsCaa: values.dnsCaa,
     dnsClientPort: values.dnsClientPort,
-    dnsThreads: values.dnsThreads,
     dnsRateLimit: values.dnsRateLimit,
     dnsNameServers: values.dnsNameServer,
     dnsNameServerAddresses: values.dnsNameServerAddress,
@@ -319,7 +318,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     /** Whether other name servers may copy the zones. */
     hasDnsSecondaries: values.dnsSecondary.length > 0 || values.dnsAllowTransfer.length > 0,
     /** The names of the obsolete flags that are set. */
-    ignoredFlags: Object.keys(IGNORED_FLAGS).filter((name) => given.has(name)),
+    ignoredFlags: [...Object.keys(IGNORED_FLAGS), "dns-threads"].filter((name) => given.has(name)),
     logLevel: values.logLevel,
     logFormat: values.logFormat,
   };

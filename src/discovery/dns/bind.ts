@@ -1,6 +1,6 @@
 /** Binds DNS sockets and turns failures into errors that name the flag and the next step. */
 
-import { createSocket, type Socket } from "node:dgram";
+import type { Socket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
@@ -34,20 +34,6 @@ export async function bindUdp(socket: Socket, address: string, port: number): Pr
     throw createListenError("UDP", address, port, error);
   });
   return socket.address().port;
-}
-
-/**
- * Checks that a UDP port is free by binding it exclusively, then releases it and returns its number. The threads bind
- * with SO_REUSEPORT, so they would not notice another program that uses the same port with that option.
- * @throws EnvironmentError
- */
-export async function probeUdp(address: string, port: number): Promise<number> {
-  const socket = createSocket(isIPv6(address) ? { type: "udp6", ipv6Only: true } : { type: "udp4" });
-  try {
-    return await bindUdp(socket, address, port);
-  } finally {
-    await socket[Symbol.asyncDispose]();
-  }
 }
 
 /** @throws EnvironmentError */

@@ -20,8 +20,7 @@ import {
   listCurrentVoters,
 } from "../rules/signed/current-members.ts";
 import { getStoredReport } from "../rules/signed/stored-messages.ts";
-import { isName } from "./name.ts";
-import { buildAddressSets, FORMING_TTL_SECONDS, STABLE_TTL_SECONDS } from "./zone.ts";
+import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
 /** Where and how a cluster is published. */
 export interface Site {
@@ -43,6 +42,12 @@ const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
 /** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
+
+/**
+ * Clients choose the hosts, and dns2's time for a name grows with the square of its labels. One answer full of names
+ * with 120 labels would block the service for 100 ms. No real host comes near this limit.
+ */
+const HOST_LABELS_MAX = 32;
 
 interface Endpoint {
   readonly scheme: Scheme;
@@ -213,6 +218,7 @@ function parseEndpoints(urls: readonly string[]): readonly Endpoint[] {
     // Test the pattern first, because ipaddr.js builds an error with a stack trace for a host name, which is slow.
     if (/^[\d.]+$/.test(host) && ipaddr.IPv4.isValidFourPartDecimal(host))
       return [{ ...rest, host, isAddress: true }];
-    return [{ ...rest, host: host.replace(/\.$/, ""), isAddress: false }];
+    const name = host.replace(/\.$/, "");
+    return name.split(".").length <= HOST_LABELS_MAX ? [{ ...rest, host: name, isAddress: false }] : [];
   });
 }

@@ -1,8 +1,8 @@
 /** Finds the answer to a question among the records of one part of a zone (RFC 1034 §4.3.2, RFC 4592 §2.2.2). Pure. */
 
 import type { RRset } from "../rules/dns-records.ts";
-import { isBelow } from "./name.ts";
 import { TYPE } from "./protocol.ts";
+import { isBelow } from "./zone.ts";
 
 /** The part of a zone that is relevant to a question. */
 export interface ZonePart {

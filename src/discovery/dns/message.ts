@@ -1,15 +1,16 @@
 /**
- * Assembles DNS messages (RFC 1035 §4). dns2 encodes each record except SOA and SRV, and this file compresses the
- * owner names.
+ * Assembles DNS messages (RFC 1035 §4). dns2 encodes each record except SOA, and this file compresses the owner names.
  *
  * dns2 cannot encode whole messages for us, because it has no size limit and its time grows with the square of the size.
+ * It would also compress the targets of SRV records, which RFC 2782 forbids and etcd 3.4 cannot read. It leaves them
+ * alone in a record that is encoded by itself.
  */
-import { Packet } from "dns2";
-import { assert } from "#lib/assert.ts";
-import type { RRset, Soa, Srv } from "../rules/dns-records.ts";
+import { Packet, type Resource } from "dns2";
+import ipaddr from "ipaddr.js";
+import { assert, unreachable } from "#lib/assert.ts";
+import type { RRset, Soa } from "../rules/dns-records.ts";
 import { CLASS, DNS_HEADER_BYTES, MESSAGE_BYTES_MAX, TYPE } from "./protocol.ts";
-import { readQuestionLabels, readUint16, UNUSABLE_LABEL } from "./query.ts";
-import { toDns2Resources } from "./resources.ts";
+import { readUint16 } from "./query.ts";
 
 export type Section = "answer" | "authority" | "additional";
 
@@ -29,6 +30,7 @@ const FIRST_BYTES = 1024;
 const POINTER = 0xc000;
 /** A pointer has 14 bits (RFC 1035 §4.1.4). */
 const POINTER_REACH = 0x4000;
+const TXT_STRING_BYTES_MAX = 255;
 
 /** Thrown and caught inside `add` when a record set does not fit. */
 class Overflow extends Error {}
@@ -74,27 +76,6 @@ export class MessageWriter {
     this.#setUint16(4, 1);
   }
 
-  /** Copies the question of a valid query, with its name in lower case. */
-  echoQuestion(query: Uint8Array, questionEnd: number): void {
-    const labels = readQuestionLabels(query);
-    let next = DNS_HEADER_BYTES;
-    const starts = labels.map(() => {
-      const start = next;
-      next += 1 + (query[start] ?? 0);
-      return start;
-    });
-    // Label lengths are below 64, so case folding leaves them alone. Type and class are copied unchanged.
-    for (let at = DNS_HEADER_BYTES; at < questionEnd; at++) {
-      const byte = query[at] ?? 0;
-      this.#writeUint8(byte >= 65 && byte <= 90 && at < questionEnd - 4 ? byte + 32 : byte);
-    }
-    this.#setUint16(4, 1);
-    // Later names may point to any suffix of the question's name, unless that suffix contains an unusable label.
-    for (let i = labels.length - 1; i >= 0 && labels[i] !== UNUSABLE_LABEL; i--) {
-      this.#names.set(labels.slice(i).join("."), starts[i] ?? 0);
-    }
-  }
-
   /**
    * Adds a record set. Sections must be filled in order.
    * @returns false, with nothing written, if the set does not fit.
@@ -123,16 +104,14 @@ export class MessageWriter {
   }
 
   #writeRecords(set: RRset): void {
-    if (set.type === "SRV") {
-      for (const srv of set.data) this.#writeSrv(set, srv);
-      return;
-    }
     if (set.type === "SOA") {
       for (const soa of set.data) this.#writeSoa(set, soa);
       return;
     }
     // Let dns2 encode the record with the root as its owner, and replace that one byte with the compressed name.
-    for (const resource of toDns2Resources(set, "")) {
+    const common = { name: "", type: Packet.TYPE[set.type], class: CLASS.IN, ttl: set.ttl };
+    for (const fields of toDns2Fields(set)) {
+      const resource = new Packet.Resource({ ...common, ...fields });
       this.#writeName(set.name);
       for (const byte of Packet.Resource.encode(resource).subarray(1)) this.#writeUint8(byte);
     }
@@ -151,21 +130,6 @@ export class MessageWriter {
       this.#writeUint16(value >>> 16);
       this.#writeUint16(value);
     }
-    this.#setUint16(dataAt - 2, this.#at - dataAt);
-  }
-
-  /**
-   * Encodes an SRV record without dns2. When dns2 encodes a whole message, it compresses the target, which RFC 2782
-   * forbids and etcd 3.4 cannot read. It does not compress single records, but that is slow: clients choose the
-   * targets, and an answer full of long targets took 60 ms instead of 2.
-   */
-  #writeSrv({ name, ttl }: RRset, { priority, weight, port, target }: Srv): void {
-    this.#writeName(name);
-    for (const word of [TYPE.SRV, CLASS.IN, ttl >>> 16, ttl, 0]) this.#writeUint16(word);
-    const dataAt = this.#at;
-    for (const word of [priority, weight, port]) this.#writeUint16(word);
-    for (const label of target === "" ? [] : target.split(".")) this.#writeLabel(label);
-    this.#writeUint8(0);
     this.#setUint16(dataAt - 2, this.#at - dataAt);
   }
 
@@ -220,4 +184,37 @@ export class MessageWriter {
     grown.set(this.#bytes);
     this.#bytes = grown;
   }
+}
+
+/** Returns the data of each record in a set, as dns2 names it. */
+function toDns2Fields(set: Exclude<RRset, { type: "SOA" }>): readonly Partial<Resource>[] {
+  switch (set.type) {
+    case "SRV":
+      return set.data;
+    case "A":
+      return set.data.map((address) => ({ address }));
+    case "AAAA":
+      // dns2 corrupts an address that ends in dotted decimal.
+      return set.data.map((address) => ({ address: ipaddr.IPv6.parse(address).toNormalizedString() }));
+    case "NS":
+      return set.data.map((ns) => ({ ns }));
+    case "CAA":
+      return set.data.map((value) => ({ flags: 0, tag: "issue", value }));
+    case "TXT":
+      return set.data.map((strings) => ({
+        data: (strings.length === 0 ? [""] : strings).flatMap(splitText),
+      }));
+    case "MX":
+      return set.data.map((exchange) => ({ priority: 0, exchange }));
+    default:
+      return unreachable(set);
+  }
+}
+
+/**
+ * Splits ASCII text into strings of at most 255 bytes, because dns2 corrupts a string whose length does not fit in one
+ * byte.
+ */
+function splitText(text: string): string[] {
+  return text.match(new RegExp(`.{1,${TXT_STRING_BYTES_MAX}}`, "gs")) ?? [""];
 }

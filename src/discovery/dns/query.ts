@@ -1,38 +1,60 @@
 /**
- * Parses and validates DNS queries.
- *
- * dns2's decoder follows chains of compression pointers without a limit, so one datagram can keep it busy for seconds. It
- * also joins labels with dots, although a label may contain one, and accepts invalid counts and OPT records. Pure.
+ * Reads DNS queries in two steps. `readQueryHead` only looks at fixed offsets, which is enough to send a cached answer
+ * or to turn a flood away. `readQuery` lets dns2 decode the whole message, behind a check for dns2's known defects.
  */
-import { CLASS, DNS_HEADER_BYTES, FLAG, OPCODE, RCODE, type Rcode, TYPE } from "./protocol.ts";
+import { Packet } from "dns2";
+import {
+  CLASS,
+  DNS_HEADER_BYTES,
+  FLAG,
+  OPCODE,
+  OPT_BYTES,
+  RCODE,
+  type Rcode,
+  TYPE,
+  UDP_BYTES_MAX,
+} from "./protocol.ts";
 
-export interface DnsQuery {
-  readonly id: number;
+/** What a reply needs to know about its query. */
+export interface QueryHead {
   /** The second word of the header, unchanged. */
   readonly flags: number;
-  readonly opcode: number;
   /** The offset after the question, or `DNS_HEADER_BYTES` if there is no question to echo. */
   readonly questionEnd: number;
   /** The question's type, or 0 without a question. */
   readonly type: number;
-  readonly class: number;
   /** Whether the query has an OPT record, in which case the reply needs one. */
   readonly edns: boolean;
   /** The client's UDP size limit, or 0 without an OPT record. */
   readonly udpBytes: number;
   /** The DO bit, which the reply must copy (RFC 3225 §3). */
   readonly dnssecOk: boolean;
+  /** Whether this is a standard query of class IN, with no record other than a valid OPT. */
+  readonly isPlain: boolean;
+}
+
+export interface DnsQuery extends QueryHead {
+  readonly id: number;
+  readonly opcode: number;
+  /** The question's name in lower case, with `UNUSABLE_BYTE` for each byte that never occurs in published names. */
+  readonly name: string;
+  readonly class: number;
   /** NOERROR for a valid message, otherwise FORMERR, NOTIMP or BADVERS. */
   readonly problem: Rcode;
 }
 
-const RECORD_FIXED_BYTES = 10;
+export const UNUSABLE_BYTE = "\0";
+
+/**
+ * dns2 follows every chain of compression pointers to its end, so a large message with many records keeps it busy for
+ * seconds. A larger query gets FORMERR. The size is the one that our OPT record announces, and the records are an SOA,
+ * an OPT and a signature.
+ */
+export const QUERY_BYTES_MAX = UDP_BYTES_MAX;
+const RECORDS_MAX = 3;
 const LABEL_BYTES_MAX = 63;
 const NAME_BYTES_MAX = 255;
-/** The two high bits of a length byte mark a pointer (RFC 1035 §4.1.4). */
-const POINTER = 0xc0;
-/** The offset returned for a malformed or truncated field. */
-const BROKEN = -1;
+const DOT = 0x2e;
 
 /** Reads a big-endian word. Bytes past the end read as 0, so the caller must check lengths. */
 export function readUint16(bytes: Uint8Array, at: number): number {
@@ -40,65 +62,52 @@ export function readUint16(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Parses a query. Returns undefined for a message that must be ignored, because it is shorter than a header or is a
- * response. Answering responses could put two servers into an endless loop.
+ * Reads the header, and an OPT record if it directly follows the question. Returns undefined for a message that must be
+ * ignored, because it is shorter than a header or is a response. Answering responses could put two servers into an
+ * endless loop.
  */
-export function readQuery(message: Uint8Array): DnsQuery | undefined {
-  if (message.length < DNS_HEADER_BYTES) return undefined;
+export function readQueryHead(message: Uint8Array): QueryHead | undefined {
   const flags = readUint16(message, 2);
-  if ((flags & FLAG.QR) !== 0) return undefined;
-  const opcode = (flags >> 11) & 15;
-  const questions = readUint16(message, 4);
+  if (message.length < DNS_HEADER_BYTES || (flags & FLAG.QR) !== 0) return undefined;
+  const end = findQuestionEnd(message);
+  const hasQuestion = end > DNS_HEADER_BYTES;
+  const hasRoom = readUint16(message, 10) > 0 && end + OPT_BYTES <= message.length;
+  const edns = hasRoom && message[end] === 0 && readUint16(message, end + 1) === TYPE.OPT;
+  const isStandard = getOpcode(flags) === OPCODE.QUERY && readUint16(message, end - 2) === CLASS.IN;
+  const isComplete = countRecords(message) === Number(edns) && (!edns || isValidOpt(message, end));
+  return {
+    flags,
+    questionEnd: end,
+    type: hasQuestion ? readUint16(message, end - 4) : 0,
+    edns,
+    udpBytes: edns ? readUint16(message, end + 3) : 0,
+    dnssecOk: edns && readUint16(message, end + 7) >= 0x8000,
+    isPlain: hasQuestion && isStandard && isComplete && message.length <= QUERY_BYTES_MAX,
+  };
+}
 
-  let at = DNS_HEADER_BYTES;
-  let questionEnd = DNS_HEADER_BYTES;
-  let type = 0;
-  let qclass = 0;
-  for (let i = 0; i < questions && at !== BROKEN; i++) {
-    const fixed = skipName(message, at);
-    at = fixed === BROKEN || fixed + 4 > message.length ? BROKEN : fixed + 4;
-    if (questions === 1 && at !== BROKEN) {
-      type = readUint16(message, at - 4);
-      qclass = readUint16(message, at - 2);
-      questionEnd = at;
-    }
-  }
-
-  // Skip the answer and authority sections to reach the OPT record. transfer.ts reads an IXFR's authority itself.
-  let passed = readUint16(message, 6) + readUint16(message, 8);
-  for (; passed > 0 && at !== BROKEN; passed--) at = skipRecord(message, skipName(message, at));
-
-  let opts = 0;
-  let optAt = 0;
-  let badOpt = false;
-  for (let left = readUint16(message, 10); left > 0 && at !== BROKEN; left--) {
-    const start = at;
-    const fixed = skipName(message, start);
-    at = skipRecord(message, fixed);
-    if (at === BROKEN || readUint16(message, fixed) !== TYPE.OPT) continue;
-    opts++;
-    optAt = fixed;
-    // RFC 6891 §6.1.2 allows only one OPT record, and its owner must be the root.
-    badOpt ||= opts > 1 || fixed !== start + 1 || !hasWellFormedOptions(message, fixed, at);
-  }
+/** Decodes a query. Returns undefined for a message that must be ignored. */
+export function readQuery(message: Uint8Array): DnsQuery | undefined {
+  const head = readQueryHead(message);
+  if (head === undefined) return undefined;
+  const packet = decodeSafely(message, head);
+  const question = packet?.questions[0];
+  const [opt, secondOpt] = packet?.additionals.filter(({ type }) => type === TYPE.OPT) ?? [];
+  const opcode = getOpcode(head.flags);
 
   let problem: Rcode = RCODE.NOERROR;
   if (opcode !== OPCODE.QUERY && opcode !== OPCODE.NOTIFY) problem = RCODE.NOTIMP;
-  // RFC 9619 requires exactly one question.
-  else if (at === BROKEN || badOpt || questions !== 1) problem = RCODE.FORMERR;
-  else if (opts === 1 && message[optAt + 5] !== 0) problem = RCODE.BADVERS;
+  // RFC 6891 §6.1.2 allows only one OPT record, and its owner must be the root.
+  else if (packet?.errors.length !== 0 || secondOpt !== undefined || opt?.name) problem = RCODE.FORMERR;
+  else if (opt?.version) problem = RCODE.BADVERS;
 
   return {
+    ...head,
+    ...(opt && { edns: true, udpBytes: opt.class, dnssecOk: opt.doFlag === true }),
     id: readUint16(message, 0),
-    flags,
     opcode,
-    questionEnd,
-    type,
-    class: qclass,
-    edns: opts > 0,
-    udpBytes: opts > 0 ? readUint16(message, optAt + 2) : 0,
-    // The flags, which start with DO, follow the type (2 bytes), class (2), extended rcode (1) and version (1).
-    dnssecOk: opts > 0 && ((message[optAt + 6] ?? 0) & 0x80) !== 0,
+    name: question?.name.replace(/[^\w.-]/g, UNUSABLE_BYTE).toLowerCase() ?? "",
+    class: question?.class ?? 0,
     problem,
   };
 }
@@ -111,60 +120,45 @@ export function checkQuery(query: DnsQuery): Rcode {
   return query.class === CLASS.IN ? RCODE.NOERROR : RCODE.REFUSED;
 }
 
-/** A placeholder for a label with a byte that never occurs in published names. */
-export const UNUSABLE_LABEL = "\0";
+/** Returns undefined for a message that has no usable question, or is too large to be given to dns2. */
+function decodeSafely(message: Uint8Array, { questionEnd, isPlain }: QueryHead): Packet | undefined {
+  const isSmall = message.length <= QUERY_BYTES_MAX && countRecords(message) <= RECORDS_MAX;
+  if (!isSmall || questionEnd === DNS_HEADER_BYTES) return undefined;
+  // dns2 reads one byte past a client subnet such as an IPv6 /56, which public resolvers send.
+  const copy = Buffer.concat([message], message.length + Number(isPlain));
+  // dns2 joins labels with dots, so a dot inside a label would read as the label's end.
+  for (let at = DNS_HEADER_BYTES, lengthAt = at; at < questionEnd - 4; at++) {
+    if (at === lengthAt) lengthAt += 1 + (copy[at] ?? 0);
+    else if (copy[at] === DOT) copy[at] = 0;
+  }
+  return Packet.parse(copy);
+}
 
-/** Maps each byte allowed in published names to its lower-case character. */
-const PLAIN: readonly (string | undefined)[] = Array.from({ length: 256 }, (_value, byte) => {
-  const character = String.fromCharCode(byte);
-  return /[A-Za-z0-9_-]/.test(character) ? character.toLowerCase() : undefined;
-});
-
-/**
- * Returns the question's labels in lower case. A label with a dot or another unusual byte becomes `UNUSABLE_LABEL`, so
- * the labels can safely be joined with dots.
- */
-export function readQuestionLabels(message: Uint8Array): string[] {
-  const labels: string[] = [];
+/** Returns `DNS_HEADER_BYTES` unless there is exactly one question (RFC 9619), complete and without a pointer. */
+function findQuestionEnd(message: Uint8Array): number {
   let at = DNS_HEADER_BYTES;
-  for (let length = message[at] ?? 0; length !== 0; length = message[at] ?? 0) {
-    const end = at + 1 + length;
-    let label = "";
-    for (at++; at < end; at++) label += PLAIN[message[at] ?? 0] ?? UNUSABLE_LABEL;
-    labels.push(label.includes(UNUSABLE_LABEL) ? UNUSABLE_LABEL : label);
-  }
-  return labels;
-}
-
-/**
- * Returns the offset after a name, or BROKEN. Compression pointers must point backwards, so the first name in a message
- * is never compressed.
- */
-function skipName(message: Uint8Array, start: number): number {
-  let at = start;
-  while (at < message.length) {
+  const limit = Math.min(message.length - 4, at + NAME_BYTES_MAX);
+  while (at < limit) {
     const length = message[at] ?? 0;
-    if (length === 0) return at + 1 - start <= NAME_BYTES_MAX ? at + 1 : BROKEN;
-    if (length >= POINTER) {
-      const target = readUint16(message, at) & 0x3fff;
-      return at + 2 <= message.length && target >= DNS_HEADER_BYTES && target < start ? at + 2 : BROKEN;
-    }
-    if (length > LABEL_BYTES_MAX) return BROKEN;
+    if (length > LABEL_BYTES_MAX) break;
     at += 1 + length;
+    if (length === 0) return readUint16(message, 4) === 1 ? at + 4 : DNS_HEADER_BYTES;
   }
-  return BROKEN;
+  return DNS_HEADER_BYTES;
 }
 
-/** Takes the offset after a record's owner name and returns the offset after the record. Either may be BROKEN. */
-function skipRecord(message: Uint8Array, fixed: number): number {
-  if (fixed === BROKEN || fixed + RECORD_FIXED_BYTES > message.length) return BROKEN;
-  const end = fixed + RECORD_FIXED_BYTES + readUint16(message, fixed + 8);
-  return end <= message.length ? end : BROKEN;
+/** Whether the OPT record at `start` has version 0, and options that end exactly where the record ends. */
+function isValidOpt(message: Uint8Array, start: number): boolean {
+  let at = start + OPT_BYTES;
+  const end = at + readUint16(message, at - 2);
+  while (at + 4 <= end && end <= message.length) at += 4 + readUint16(message, at + 2);
+  return at === end && message[start + 6] === 0;
 }
 
-/** Returns whether the options of the OPT record at `fixed` end exactly at `end`. */
-function hasWellFormedOptions(message: Uint8Array, fixed: number, end: number): boolean {
-  let at = fixed + RECORD_FIXED_BYTES;
-  while (at + 4 <= end) at += 4 + readUint16(message, at + 2);
-  return at === end;
+function countRecords(message: Uint8Array): number {
+  return readUint16(message, 6) + readUint16(message, 8) + readUint16(message, 10);
+}
+
+function getOpcode(flags: number): number {
+  return (flags >> 11) & 15;
 }

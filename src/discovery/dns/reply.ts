@@ -9,7 +9,7 @@ import {
   UDP_BYTES_CLASSIC,
   UDP_BYTES_MAX,
 } from "./protocol.ts";
-import { type DnsQuery, readUint16 } from "./query.ts";
+import { type QueryHead, readUint16 } from "./query.ts";
 
 /** Undefined means that the message is not a query and gets no reply. */
 export type DnsReply = Buffer | undefined;
@@ -36,13 +36,13 @@ const OPT_RECORDS = [0, 1].map((extendedRcode) =>
 );
 
 /** Returns the size limit of a reply. Announced sizes below 512 count as 512 (RFC 6891 §6.2.3). */
-export function getReplyBytesMax(query: DnsQuery, overUdp: boolean): number {
+export function getReplyBytesMax(query: QueryHead, overUdp: boolean): number {
   if (!overUdp) return MESSAGE_BYTES_MAX;
   return Math.min(Math.max(query.udpBytes, UDP_BYTES_CLASSIC), UDP_BYTES_MAX);
 }
 
 /** Builds a reply without records. An extended `rcode` requires EDNS. `flags` are `FLAG` bits other than QR. */
-export function buildEmptyReply(query: DnsQuery, message: Uint8Array, rcode: number, flags = 0): Buffer {
+export function buildEmptyReply(query: QueryHead, message: Uint8Array, rcode: number, flags = 0): Buffer {
   const end = query.questionEnd;
   const reply = Buffer.allocUnsafe(end + (query.edns ? OPT_BYTES : 0));
   reply.set(message.subarray(0, end));
@@ -56,7 +56,7 @@ export function buildEmptyReply(query: DnsQuery, message: Uint8Array, rcode: num
 /** Copies an answer and adapts it to the query. `serial` is the current SOA serial. */
 export function buildReply(
   answer: DnsAnswer,
-  query: DnsQuery,
+  query: QueryHead,
   message: Uint8Array,
   bytesMax: number,
   serial: number,
@@ -86,7 +86,7 @@ export function buildReply(
 export function writeOpt(
   reply: Buffer,
   at: number,
-  query: DnsQuery,
+  query: QueryHead,
   rcode: number,
   additional: number,
 ): void {

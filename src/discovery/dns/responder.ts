@@ -1,31 +1,43 @@
-/** Turns DNS queries into replies, without any sockets. It tries the cache (answer-cache.ts) and then the registry. */
+/** Turns DNS queries into replies, without any sockets. It tries the cache (cache.ts) and then the registry. */
 
-import { randomInt } from "node:crypto";
 import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
+import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import type { RRset } from "../rules/dns-records.ts";
-import { isHashedLabel, isWithin, normalizeDnsName } from "../rules/domain-name.ts";
+import { isHashedLabel, isHostLabel, isWithin, normalizeDnsName } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/service.ts";
-import { AnswerCache, createScopes, type Scopes, UNCHANGING } from "./answer-cache.ts";
+import { DnsCache, UNCHANGING, type Version } from "./cache.ts";
 import { buildClusterRecords, listClusterNames, type Site } from "./cluster-records.ts";
 import { findFirstExpiry, type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
-import { LookupQueues } from "./lookup-queues.ts";
 import { MessageWriter, type Section } from "./message.ts";
-import { getChildLabel, getParentDomain } from "./name.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
-import { checkQuery, type DnsQuery, readQuery, readQuestionLabels, UNUSABLE_LABEL } from "./query.ts";
-import { RecordCache } from "./record-cache.ts";
+import {
+  checkQuery,
+  type DnsQuery,
+  type QueryHead,
+  readQuery,
+  readQueryHead,
+  UNUSABLE_BYTE,
+} from "./query.ts";
 import { buildEmptyReply, buildReply, type DnsAnswer, type DnsReply, getReplyBytesMax } from "./reply.ts";
-import { isTransferable } from "./transferable.ts";
-import { TruncationBudget } from "./truncation-budget.ts";
-import { buildSoa, buildZones, findZone, toSoaSerial, type Zone, type ZoneOptions } from "./zone.ts";
+import {
+  buildSoa,
+  buildZones,
+  findZone,
+  getChildLabel,
+  getParentDomain,
+  toSoaSerial,
+  type Zone,
+  type ZoneOptions,
+} from "./zone.ts";
 
 /** A zone transfer builds the records of this many clusters at a time. */
 const CLUSTERS_PER_TURN = 8;
+/** BIND's default `max-records-per-type`. This many records of up to 530 bytes also fit in one message. */
+const SET_RECORDS_MAX = 100;
 
 export type Transport = "udp" | "tcp";
 
@@ -34,16 +46,12 @@ export type ClusterSource = Pick<
   "index" | "findByLabel" | "findByDomain" | "hasDomainBelow" | "all" | "onChange"
 >;
 
-/** Plain values, which can be sent to another thread. */
-export interface ResponderSettings extends ZoneOptions {
+export interface ResponderOptions extends ZoneOptions {
+  readonly discovery: ClusterSource;
   /** The port in `_etcd-client` records. */
   readonly clientPort: number;
-  /** Shares cache invalidation between threads. At least one thread must receive the registry's changes. */
-  readonly scopes?: Scopes;
-}
-
-export interface ResponderOptions extends ResponderSettings {
-  readonly discovery: ClusterSource;
+  /** The memory for the cache, a positive integer. Default: `CACHE_BYTES_DEFAULT`. */
+  readonly cacheBytes?: number | undefined;
 }
 
 export interface ResponderStats {
@@ -59,11 +67,8 @@ interface ClusterPart extends ZonePart {
   readonly origin: string;
 }
 
-interface LookupResult {
-  readonly outcome: LookupOutcome;
-  /** When the first token that the outcome depends on expires. */
-  readonly expiresAt?: number;
-}
+/** Returns the records of a cluster that has been read, and builds them if they are not cached. */
+type GetParts = () => readonly ZonePart[];
 
 /**
  * The maximum number of queries that wait for the registry. Further queries from busy networks get SERVFAIL, which
@@ -76,10 +81,7 @@ export class Responder {
   readonly zones: readonly Zone[];
   readonly #options: ResponderOptions;
   readonly #source: ClusterSource;
-  readonly #answers: AnswerCache;
-  readonly #records = new RecordCache();
-  readonly #queues = new LookupQueues();
-  readonly #truncations = new TruncationBudget();
+  readonly #cache: DnsCache;
   readonly #unsubscribe: () => void;
   #hits = 0;
   #misses = 0;
@@ -89,10 +91,10 @@ export class Responder {
   constructor(options: ResponderOptions) {
     this.#options = options;
     this.#source = options.discovery;
-    this.#answers = new AnswerCache(options.scopes ?? createScopes(createRandomSeed()));
+    this.#cache = new DnsCache(options.cacheBytes);
     this.zones = buildZones(options);
     this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change), {
-      onReset: () => this.#answers.invalidateAll(),
+      onReset: () => this.#cache.invalidateAll(),
     });
   }
 
@@ -100,34 +102,49 @@ export class Responder {
    * Builds the reply to a message. The message may contain any bytes, and must not change until the reply is ready. The
    * caller owns the reply.
    * @param from The source address of the query.
+   * @param lane The lane in which the work continues after the registry has been read.
    * @returns a promise only if the registry is needed. It rejects if the registry cannot be read.
    */
-  respond(message: Uint8Array, transport: Transport, from?: string): DnsReply | Promise<DnsReply> {
+  respond(message: Buffer, transport: Transport, from = "", lane?: Lane): DnsReply | Promise<DnsReply> {
+    const cached = this.findCachedReply(message, transport);
+    if (cached !== undefined) return cached;
     const query = readQuery(message);
     if (query === undefined) return undefined;
     const errorRcode = checkQuery(query);
     if (errorRcode !== RCODE.NOERROR) return buildEmptyReply(query, message, errorRcode);
     if (query.opcode === OPCODE.NOTIFY) {
       // A primary has nothing to fetch, so it only acknowledges a NOTIFY (RFC 1996 §3.10).
-      return this.findZoneByName(readQuestionLabels(message).join(".")) === undefined
+      return this.findZoneByName(query.name) === undefined
         ? buildEmptyReply(query, message, RCODE.NOTAUTH)
         : buildEmptyReply(query, message, RCODE.NOERROR, FLAG.AA);
     }
-    const bytesMax = getReplyBytesMax(query, transport === "udp");
-    if (query.type === TYPE.AXFR || query.type === TYPE.IXFR) {
-      return this.#respondTransfer(query, message, bytesMax, transport);
-    }
+    if (query.type === TYPE.AXFR || query.type === TYPE.IXFR)
+      return this.#respondTransfer(query, message, transport);
 
-    const cached = this.#answers.find(message, query.questionEnd);
-    if (cached !== undefined) {
-      this.#hits++;
-      return buildReply(cached, query, message, bytesMax, toSoaSerial(this.#source.index));
-    }
-    const name = readQuestionLabels(message).join(".");
-    const zone = findZone(this.zones, name);
+    const zone = findZone(this.zones, query.name);
     if (zone === undefined) return buildEmptyReply(query, message, RCODE.REFUSED);
     this.#misses++;
-    return this.#lookUp(query, message, bytesMax, zone, name, transport, from);
+    const reply = (answer: DnsAnswer): DnsReply => this.#buildReply(answer, query, message, transport);
+    const label = query.name === zone.name ? undefined : getChildLabel(query.name, zone.name);
+    if (!zone.holdsDomains && (label === undefined || label.includes(UNUSABLE_BYTE))) {
+      const outcome = lookup(buildFixedPart(zone), query.name, query.type);
+      return reply(this.#encodeAndCache(query, zone, outcome, UNCHANGING, []));
+    }
+    const network = identifyNetwork(from);
+    if (!this.#pending.take(network)) return buildEmptyReply(query, message, RCODE.SERVFAIL);
+    return this.#lookUpInRegistry(query, message, zone, label, lane)
+      .then(reply)
+      .finally(() => this.#pending.release(network));
+  }
+
+  /** Returns the reply if the message is a plain query with a cached answer. This takes little time for any message. */
+  findCachedReply(message: Buffer, transport: Transport): DnsReply {
+    const query = readQueryHead(message);
+    if (query?.isPlain !== true) return undefined;
+    const answer = this.#cache.findAnswer(message, query);
+    if (answer === undefined) return undefined;
+    this.#hits++;
+    return this.#buildReply(answer, query, message, transport);
   }
 
   findZoneByName(name: string): Zone | undefined {
@@ -186,7 +203,7 @@ export class Responder {
   }
 
   get stats(): ResponderStats {
-    return { hits: this.#hits, misses: this.#misses, bytes: this.#answers.bytes };
+    return { hits: this.#hits, misses: this.#misses, bytes: this.#cache.bytes };
   }
 
   close(): void {
@@ -194,84 +211,83 @@ export class Responder {
   }
 
   /** Over UDP, IXFR gets the current SOA so that the client retries over TCP (RFC 1995 §2), and AXFR is invalid. */
-  #respondTransfer(query: DnsQuery, message: Uint8Array, bytesMax: number, transport: Transport): DnsReply {
+  #respondTransfer(query: DnsQuery, message: Buffer, transport: Transport): DnsReply {
     // transfer.ts handles permitted TCP transfers before they get here.
     if (transport !== "udp") return buildEmptyReply(query, message, RCODE.REFUSED);
     if (query.type === TYPE.AXFR) return buildEmptyReply(query, message, RCODE.FORMERR);
-    const name = readQuestionLabels(message).join(".");
-    const zone = this.findZoneByName(name);
+    const zone = this.findZoneByName(query.name);
     if (zone === undefined) return buildEmptyReply(query, message, RCODE.NOTAUTH);
-    const answer = encode(query, message, RCODE.NOERROR, { answer: [buildSoa(zone, 0)] });
+    const answer = encode(query, RCODE.NOERROR, { answer: [buildSoa(zone, 0)] });
+    return this.#buildReply(answer, query, message, transport);
+  }
+
+  #buildReply(answer: DnsAnswer, query: QueryHead, message: Buffer, transport: Transport): Buffer {
+    const bytesMax = getReplyBytesMax(query, transport === "udp");
     return buildReply(answer, query, message, bytesMax, toSoaSerial(this.#source.index));
   }
 
-  #lookUp(
-    query: DnsQuery,
-    message: Uint8Array,
-    bytesMax: number,
-    zone: Zone,
-    name: string,
-    transport: Transport,
-    from: string | undefined,
-  ): DnsReply | Promise<DnsReply> {
-    const label = name === zone.name ? undefined : getChildLabel(name, zone.name);
-    const scope = this.#getScope(zone, label);
-    const generation = this.#answers.getGeneration(scope);
-    const cacheAndReply = ({ outcome, expiresAt }: LookupResult): DnsReply => {
-      const answer = encodeOutcome(query, message, zone, outcome);
-      this.#answers.put(
-        answer,
-        query.questionEnd,
-        scope,
-        generation,
-        outcome.type === "nameError",
-        expiresAt,
-      );
-      return buildReply(answer, query, message, bytesMax, toSoaSerial(this.#source.index));
-    };
-    if (scope === UNCHANGING)
-      return cacheAndReply({ outcome: lookup(buildFixedPart(zone), name, query.type) });
-    const network = identifyNetwork(from ?? "");
-    // Only UDP queries are queued here. TCP clients already take turns through their lanes.
-    const isQueued = transport === "udp" && from !== undefined;
-    // Reply with TC rather than an error. The source address may be forged, and its real owner can then retry over TCP.
-    if (isQueued && this.#queues.isFull(network))
-      return this.#truncations.take() ? buildEmptyReply(query, message, RCODE.NOERROR, FLAG.TC) : undefined;
-    if (!this.#pending.take(network)) return buildEmptyReply(query, message, RCODE.SERVFAIL);
-    const lookUp = (): Promise<LookupResult> =>
-      this.#lookUpInRegistry(zone, name, label, query.type, generation);
-    return (isQueued ? this.#queues.run(network, lookUp) : lookUp())
-      .then(cacheAndReply)
-      .finally(() => this.#pending.release(network));
-  }
-
   async #lookUpInRegistry(
+    query: DnsQuery,
+    message: Buffer,
     zone: Zone,
-    name: string,
     label: string | undefined,
-    type: number,
-    generation: number,
-  ): Promise<LookupResult> {
+    lane: Lane | undefined,
+  ): Promise<DnsAnswer> {
+    const { name, type } = query;
+    const version = this.#cache.getVersion(getScopeName(zone, label));
     const domains = zone.holdsDomains ? listCandidateDomains(zone, name) : [];
-    const loadParts = (method: "findByLabel" | "findByDomain", key: string): Promise<readonly ZonePart[]> =>
-      this.#records.get(`${zone.name} ${method} ${key}`, generation, async () => {
-        const cluster = await this.#source[method](key);
-        return cluster === undefined ? [] : this.#buildParts(zone, cluster);
-      });
-    const [labelled, ...owned] = await Promise.all([
-      zone.holdsTokens && label !== undefined ? loadParts("findByLabel", label) : [],
-      ...domains.map((domain) => loadParts("findByDomain", domain)),
+    const reads = await Promise.all([
+      zone.holdsTokens && label !== undefined ? this.#read(zone, "findByLabel", label, version) : () => [],
+      ...domains.map((domain) => this.#read(zone, "findByDomain", domain, version)),
     ]);
+    // The store answers many reads at once, and the records of a large cluster take long to build and encode.
+    if (lane?.takeTurn() === false) await lane.nextTurn();
+    // A query for the same name may have got there first.
+    const cached = this.#cache.findAnswer(message, query);
+    if (cached !== undefined) return cached;
+
+    const [labelled = [], ...owned] = reads.map((getParts) => getParts());
     // The owner of a domain takes precedence over a custom token with the same name.
     const isOwned = owned[domains.indexOf(`${label}.${zone.name}`)]?.length;
     const found = (isOwned ? owned : [labelled, ...owned]).flat();
-    const expiresAt = findFirstExpiry(found);
-    const outcome = lookup(joinParts([buildFixedPart(zone), ...found]), name, type);
+    let outcome = lookup(joinParts([buildFixedPart(zone), ...found]), name, type);
     // A name also exists if a cluster owns a domain below it.
-    if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.hasDomainBelow(name))) {
-      return { outcome: { type: "noData" }, expiresAt };
-    }
-    return { outcome, expiresAt };
+    if (outcome.type === "nameError" && domains.length > 0 && (await this.#source.hasDomainBelow(name)))
+      outcome = { type: "noData" };
+    return this.#encodeAndCache(query, zone, outcome, version, found);
+  }
+
+  /** Reads a cluster from the registry, unless its records are cached. */
+  async #read(
+    zone: Zone,
+    method: "findByLabel" | "findByDomain",
+    name: string,
+    version: Version,
+  ): Promise<GetParts> {
+    const key = `${zone.name} ${name} ${method}`;
+    const cached = this.#cache.findRecords(key);
+    if (cached !== undefined) return () => cached;
+    const cluster = await this.#source[method](name);
+    return () => {
+      const builtMeanwhile = this.#cache.findRecords(key);
+      if (builtMeanwhile !== undefined) return builtMeanwhile;
+      const parts = cluster === undefined ? [] : this.#buildParts(zone, cluster);
+      if (parts.length > 0) this.#cache.putRecords(key, parts, version);
+      return parts;
+    };
+  }
+
+  /** @param parts The records of the clusters that the outcome depends on. */
+  #encodeAndCache(
+    query: DnsQuery,
+    zone: Zone,
+    outcome: LookupOutcome,
+    version: Version,
+    parts: readonly ZonePart[],
+  ): DnsAnswer {
+    const answer = encodeOutcome(query, zone, outcome);
+    if (outcome.type !== "nameError") this.#cache.putAnswer(answer, query, version, findFirstExpiry(parts));
+    return answer;
   }
 
   /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
@@ -299,15 +315,6 @@ export class Responder {
     return parts;
   }
 
-  /**
-   * Returns the cache scope of a name. A zone that holds custom domains is a single scope, because there are few
-   * domains, and one domain can affect the names of another.
-   */
-  #getScope(zone: Zone, label: string | undefined): number {
-    if (zone.holdsDomains) return this.#answers.getScope(zone.name);
-    return label === undefined || label === UNUSABLE_LABEL ? UNCHANGING : this.#answers.getScope(label);
-  }
-
   #invalidate({ before, after }: ClusterChange): void {
     const cluster = after ?? before;
     const label = cluster && getDnsLabel(cluster);
@@ -315,14 +322,27 @@ export class Responder {
     for (const zone of this.zones) {
       const isOwned = domain !== undefined && findZone(this.zones, domain) === zone;
       if (isOwned || (zone.holdsTokens && label !== undefined))
-        this.#answers.invalidate(this.#getScope(zone, label));
+        this.#cache.invalidate(getScopeName(zone, label));
     }
   }
 }
 
-/** Returns 32 random bits for a hash function, so that an attacker cannot choose inputs that collide. */
-export function createRandomSeed(): number {
-  return randomInt(2 ** 32);
+/**
+ * Returns the cache scope of the names below a label. A zone that holds custom domains is a single scope, because there
+ * are few domains, and one domain can affect the names of another.
+ */
+function getScopeName(zone: Zone, label: string | undefined): string {
+  return zone.holdsDomains || label === undefined ? zone.name : label;
+}
+
+/**
+ * Whether secondaries will accept the set, because one unacceptable set makes BIND reject the whole zone. Its
+ * `check-names` requires an SRV target to be a host name, which excludes underscores. A set is either sent whole or left
+ * out, because members that saw only some of their peers would bootstrap the wrong cluster.
+ */
+function isTransferable(set: RRset): boolean {
+  if (set.data.length > SET_RECORDS_MAX) return false;
+  return set.type !== "SRV" || set.data.every(({ target }) => target.split(".").every(isHostLabel));
 }
 
 /** Whether both a custom token and a cluster's own domain can have this name. */
@@ -350,37 +370,37 @@ function joinParts(parts: readonly ZonePart[]): ZonePart {
  * (`infra0.DOMAIN`) and its grandparent (`_etcd-server._tcp.DOMAIN`).
  */
 function listCandidateDomains(zone: Zone, name: string): readonly string[] {
-  if (name.includes(UNUSABLE_LABEL)) return [];
+  if (name.includes(UNUSABLE_BYTE)) return [];
   return [name, getParentDomain(name), getParentDomain(getParentDomain(name))].filter((domain) =>
     isWithin(domain, zone.name),
   );
 }
 
-function encodeOutcome(query: DnsQuery, message: Uint8Array, zone: Zone, outcome: LookupOutcome): DnsAnswer {
+function encodeOutcome(query: DnsQuery, zone: Zone, outcome: LookupOutcome): DnsAnswer {
   if (outcome.type === "success")
-    return encode(query, message, RCODE.NOERROR, {
+    return encode(query, RCODE.NOERROR, {
       answer: [outcome.answer],
       additional: outcome.additional,
     });
   const rcode = outcome.type === "nameError" ? RCODE.NXDOMAIN : RCODE.NOERROR;
-  return encode(query, message, rcode, { authority: [buildSoa(zone, 0)] });
+  return encode(query, rcode, { authority: [buildSoa(zone, 0)] });
 }
 
 /** Encodes an answer, or SERVFAIL if the records exceed the largest possible message. */
 function encode(
   query: DnsQuery,
-  message: Uint8Array,
   rcode: Rcode,
   { answer = [], authority = [], additional = [] }: Partial<Record<Section, readonly RRset[]>>,
 ): DnsAnswer {
   const flags = rcode === RCODE.SERVFAIL ? FLAG.QR : FLAG.QR | FLAG.AA;
   const header = { id: 0, flags, opcode: OPCODE.QUERY, rcode };
   const writer = new MessageWriter(header, MESSAGE_BYTES_MAX - OPT_BYTES);
-  writer.echoQuestion(message, query.questionEnd);
+  // The name is as long as the client's own spelling, which `buildReply` puts in its place.
+  writer.writeQuestion(query.name, query.type);
   const fits =
     answer.every((set) => writer.add("answer", set)) &&
     authority.every((set) => writer.add("authority", set));
-  if (!fits) return encode(query, message, RCODE.SERVFAIL, {});
+  if (!fits) return encode(query, RCODE.SERVFAIL, {});
   const additionalAt = writer.length;
   for (const set of additional) if (!writer.add("additional", set)) break;
   // A small buffer from Node's pool would keep its whole slab in memory for as long as the answer is cached.

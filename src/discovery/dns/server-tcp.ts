@@ -4,13 +4,13 @@
  */
 
 import { createServer, type Server, type Socket } from "node:net";
+import { assert } from "#lib/assert.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
-import { getLane } from "#lib/limits/scheduler.ts";
+import { getLane, type Lane } from "#lib/limits/scheduler.ts";
 import type { Meter, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { normalizeAddress } from "#lib/networks.ts";
-import { DnsFrameReader, frame } from "./framing.ts";
-import { DNS_HEADER_BYTES } from "./protocol.ts";
+import { DNS_HEADER_BYTES, MESSAGE_BYTES_MAX } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";
 
 /**
@@ -20,6 +20,7 @@ import type { DnsReply } from "./reply.ts";
 export type TcpHandler = (
   query: Buffer,
   from: string,
+  lane: Lane,
 ) => Uint8Array | undefined | Promise<DnsReply> | AsyncIterable<Uint8Array>;
 
 export interface TcpLimits {
@@ -218,7 +219,7 @@ class TcpConnection {
   }
 
   #answer(query: Buffer): void {
-    const answer = this.#shared.answer(query, this.#client);
+    const answer = this.#shared.answer(query, this.#client, getLane(this.#socket));
     if (answer === undefined || answer instanceof Uint8Array) this.#send(answer);
     else void this.#sendLater(answer);
   }
@@ -273,5 +274,76 @@ class TcpConnection {
       this.#socket.on("drain", done);
       this.#socket.on("close", done);
     });
+  }
+}
+
+/** A reader replaces a buffer that is this many times as large as its content. */
+const SPARSE_FACTOR = 4;
+const NO_BYTES: Buffer = Buffer.alloc(0);
+
+/** Adds the two-byte length prefix to a message of at most 65,535 bytes (RFC 1035 §4.2.2, RFC 7766 §8). */
+export function frame(message: Uint8Array): Buffer {
+  assert(
+    message.length <= MESSAGE_BYTES_MAX,
+    () => `a DNS message of ${message.length} bytes cannot be framed`,
+  );
+  const framed = Buffer.allocUnsafe(2 + message.length);
+  framed.writeUInt16BE(message.length, 0);
+  framed.set(message, 2);
+  return framed;
+}
+
+/**
+ * Splits a byte stream into messages. It allocates for the bytes received, never for the announced length. Returned
+ * messages stay valid, because the buffer is never overwritten.
+ */
+export class DnsFrameReader {
+  #bytes: Buffer = NO_BYTES;
+  #start = 0;
+  #end = 0;
+
+  /** The number of buffered bytes. */
+  get pending(): number {
+    return this.#end - this.#start;
+  }
+
+  push(chunk: Buffer): void {
+    const pending = this.pending;
+    if (pending === 0) {
+      this.#bytes = chunk;
+      this.#start = 0;
+      this.#end = chunk.length;
+      return;
+    }
+    // Doubling avoids quadratic copying when a message arrives byte by byte.
+    if (this.#end + chunk.length > this.#bytes.length) {
+      const grown = Buffer.allocUnsafe(2 * (pending + chunk.length));
+      this.#bytes.copy(grown, 0, this.#start, this.#end);
+      this.#bytes = grown;
+      this.#start = 0;
+      this.#end = pending;
+    }
+    chunk.copy(this.#bytes, this.#end);
+    this.#end += chunk.length;
+  }
+
+  /** Returns the next message, or undefined if it is incomplete. */
+  next(): Buffer | undefined {
+    if (this.pending < 2) return undefined;
+    const length = this.#bytes.readUInt16BE(this.#start);
+    if (this.pending < 2 + length) return undefined;
+    const message = this.#bytes.subarray(this.#start + 2, this.#start + 2 + length);
+    this.#start += 2 + length;
+    // An idle connection must not keep a large buffer for the few bytes that are left in it.
+    if (this.pending * SPARSE_FACTOR < this.#bytes.length) this.#shrink();
+    return message;
+  }
+
+  #shrink(): void {
+    const rest = this.pending === 0 ? NO_BYTES : Buffer.allocUnsafeSlow(this.pending);
+    this.#bytes.copy(rest, 0, this.#start, this.#end);
+    this.#bytes = rest;
+    this.#start = 0;
+    this.#end = rest.length;
   }
 }

@@ -1,34 +1,117 @@
 /**
- * DNS over UDP. A cached answer is sent without a promise, callback or name lookup, so its cost is mostly the kernel's.
+ * DNS over UDP. A cached answer is sent at once, without a promise, callback or name lookup, so its cost is mostly the
+ * kernel's. Node reads only a few datagrams from a socket in each turn of the event loop, which bounds the time that
+ * such answers take from other clients. Every other query waits for its turn in the scheduler.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
-import type { DnsReply } from "./reply.ts";
+import { identifyNetwork } from "#lib/limits/client.ts";
+import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
+import { Lane, noteUnreadDatagrams } from "#lib/limits/scheduler.ts";
+import { TokenBucket } from "#lib/limits/token-bucket.ts";
+import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
+import { DNS_HEADER_BYTES, FLAG, RCODE } from "./protocol.ts";
+import { QUERY_BYTES_MAX, readQueryHead } from "./query.ts";
+import { ResponseRateLimiter } from "./rate-limit.ts";
+import { buildEmptyReply, type DnsReply } from "./reply.ts";
+import type { Responder } from "./responder.ts";
 
+/** The number of queries that may wait for their turn or for the registry. Beyond it, busy networks are sent to TCP. */
+const WAITING_MAX = 2048;
+/**
+ * The limit on the truncated replies that send clients to TCP. Sending is the most expensive part of a query, so
+ * replying to a whole flood would delay other networks.
+ */
+const TRUNCATIONS = { burst: 500, perSecond: 5000 };
+/** The number of datagrams that Node (libuv) reads from a socket in one turn of the event loop. */
+const DATAGRAMS_PER_TURN = 32;
 /** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
 const SOCKET_BUFFER_BYTES = 4 * 1024 * 1024;
 
 /** The handler must never throw or reject, and must limit its pending queries. */
 export type UdpHandler = (query: Buffer, from: string) => DnsReply | Promise<DnsReply>;
 
+/** Decides which queries are answered, and when. All UDP sockets of a server share one. */
+export class UdpQueries {
+  /** The number of datagrams so far, and of those that exceeded the rate limit. */
+  readonly stats = { received: 0, rateLimited: 0 };
+  readonly #responder: Pick<Responder, "findCachedReply" | "respond">;
+  readonly #limiter: ResponseRateLimiter | undefined;
+  readonly #truncations = new TokenBucket(TRUNCATIONS.burst, TRUNCATIONS.perSecond, performance.now());
+  readonly #waiting = new InFlightLimit(WAITING_MAX);
+  /**
+   * The lanes of the networks that have queries waiting. Anybody can forge a source address, so they all belong to one
+   * client of the scheduler, and divide its time between them.
+   */
+  readonly #lanes = new Map<string, Lane>();
+
+  /** @param rateLimit Replies per second for each client network. 0 disables the limit. */
+  constructor(responder: Pick<Responder, "findCachedReply" | "respond">, rateLimit: number) {
+    this.#responder = responder;
+    this.#limiter = rateLimit === 0 ? undefined : new ResponseRateLimiter(rateLimit);
+  }
+
+  /** Throws or rejects if the responder does. */
+  answer(message: Buffer, from: string): DnsReply | Promise<DnsReply> {
+    this.stats.received++;
+    if (this.#limiter?.allow(from, Date.now()) === false) {
+      this.stats.rateLimited++;
+      return this.#sendToTcp(message);
+    }
+    const cached = this.#responder.findCachedReply(message, "udp");
+    if (cached !== undefined) return cached;
+    // The responder rejects such a message without decoding it. In a queue, it would take up to 64 KiB.
+    if (message.length > QUERY_BYTES_MAX) return this.#responder.respond(message, "udp");
+    const network = identifyNetwork(from);
+    return this.#waiting.take(network)
+      ? this.#answerInTurn(message, from, network)
+      : this.#sendToTcp(message);
+  }
+
+  async #answerInTurn(message: Buffer, from: string, network: string): Promise<DnsReply> {
+    const lane = this.#lanes.get(network) ?? new Lane(UDP_CLIENTS);
+    this.#lanes.set(network, lane);
+    try {
+      // Even an idle lane waits, so that the socket is read quickly. Otherwise, a flood would pile up in the socket's
+      // buffer, where it delays all networks.
+      await lane.nextTurn();
+      return await this.#responder.respond(message, "udp", from, lane);
+    } finally {
+      this.#waiting.release(network);
+      if (this.#lanes.get(network)?.pieces === 0) this.#lanes.delete(network);
+    }
+  }
+
+  /**
+   * Builds an empty truncated reply rather than an error. The source address may be forged, and its real owner can then
+   * retry over TCP.
+   */
+  #sendToTcp(message: Buffer): DnsReply {
+    const now = performance.now();
+    const query = this.#truncations.getTokens(now) >= 1 ? readQueryHead(message) : undefined;
+    if (query === undefined) return undefined;
+    this.#truncations.take(now);
+    return query.questionEnd === DNS_HEADER_BYTES
+      ? buildEmptyReply(query, message, RCODE.FORMERR)
+      : buildEmptyReply(query, message, RCODE.NOERROR, FLAG.TC);
+  }
+}
+
 export class UdpServer {
   /** The caller must bind this socket. */
   readonly socket: Socket;
   readonly #answer: UdpHandler;
   readonly #inFlight = new Set<Promise<void>>();
+  #received = 0;
   #isClosed = false;
 
-  /**
-   * @param address Determines the address family. An IPv6 socket is IPv6-only, so `::` and `0.0.0.0` can share a port.
-   * @param reusePort Whether to share the address with the sockets of other threads (SO_REUSEPORT).
-   */
-  constructor(address: string, answer: UdpHandler, reusePort = false) {
+  /** @param address Determines the address family. An IPv6 socket is IPv6-only, so `::` and `0.0.0.0` can share a port. */
+  constructor(address: string, answer: UdpHandler) {
     const family = isIPv6(address) ? 6 : 4;
     this.#answer = answer;
     this.socket = createSocket({
       type: family === 6 ? "udp6" : "udp4",
       ipv6Only: family === 6,
-      reusePort,
       recvBufferSize: SOCKET_BUFFER_BYTES,
       sendBufferSize: SOCKET_BUFFER_BYTES,
       // Node's default lookup costs a tick for every destination, even an IP address.
@@ -49,6 +132,8 @@ export class UdpServer {
   }
 
   #receive(query: Buffer, from: RemoteInfo): void {
+    // While the socket has a backlog, this is true once in every turn. Otherwise it is rare, and does no harm.
+    if (++this.#received % DATAGRAMS_PER_TURN === 0) noteUnreadDatagrams();
     // Only a forged datagram has port 0, and `send` would throw on it.
     if (from.port === 0) return;
     const reply = this.#answer(query, from.address);

@@ -1,6 +1,7 @@
 /** The DNS server: UDP and TCP on every listen address, zone transfers and NOTIFY. */
 
 import { networkInterfaces } from "node:os";
+import { Registry as MetricRegistry } from "@prometheus-io/client";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage, hasCode } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
@@ -10,49 +11,32 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { Metrics } from "#lib/metrics.ts";
 import { Networks } from "#lib/networks.ts";
-import { isUpgraded } from "#lib/start-thread.ts";
 import { divideConnectionLimit } from "#wire/server/connection-limit.ts";
 import { isOutage } from "../registry/store.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
-import { createScopes } from "./answer-cache.ts";
-import { bindTcp, probeUdp, resolveListenHost } from "./bind.ts";
+import { bindTcp, bindUdp, resolveListenHost } from "./bind.ts";
 import { encodeNotify, Notifier, type NotifyOptions } from "./notify.ts";
-import { createRateTable } from "./rate-limit.ts";
-import {
-  createRandomSeed,
-  Responder,
-  type ResponderOptions,
-  type ResponderSettings,
-  type ResponderStats,
-} from "./responder.ts";
+import { RCODE, TYPE } from "./protocol.ts";
+import { readQueryHead } from "./query.ts";
+import { buildEmptyReply, type DnsReply } from "./reply.ts";
+import { Responder, type ResponderOptions, type ResponderStats } from "./responder.ts";
 import { TCP_LIMITS, type TcpConnections, type TcpHandler, TcpServer } from "./server-tcp.ts";
-import {
-  buildServfail,
-  createStats,
-  type Respond,
-  STAT,
-  serveUdp,
-  type UdpService,
-  withServfailOnError,
-  withUdpLane,
-} from "./serving.ts";
+import { type UdpHandler, UdpQueries, UdpServer } from "./server-udp.ts";
 import { ZoneTransfers } from "./transfer.ts";
-import { CAN_SHARE_PORTS, startUdpThreads } from "./udp-threads.ts";
 import type { Zone } from "./zone.ts";
 
-export interface DnsOptions extends Omit<ResponderOptions, "scopes"> {
+export interface DnsOptions extends ResponderOptions {
   /** Each address serves UDP and TCP. Port 0 picks a port that is free for both. */
   readonly listen: readonly HostPort[];
   /** Skips an address that is in use or not ready, with a warning, as long as another address works. */
   readonly skipsUnusable?: boolean;
   /** UDP replies per second for each client network (IPv4 /24, IPv6 /48). 0 disables the limit. */
   readonly rateLimit: number;
-  /** The number of UDP threads, capped at 1 without SO_REUSEPORT. 0 serves UDP on the main thread. */
-  readonly udpThreads: number;
   /** Bytes that are buffered for TCP clients count against this budget. */
   readonly budget?: SlowClientBudget;
   /** IP addresses and ports. They get a NOTIFY for every change, and may transfer the zones. */
@@ -81,13 +65,11 @@ const FREE_PORT_TRIES = 20;
 export class DnsServer {
   readonly #options: DnsOptions;
   readonly #logger: Logger;
-  readonly #settings: ResponderSettings;
   readonly #responder: Responder;
-  readonly #respond: Respond;
+  readonly #udpQueries: UdpQueries;
   readonly #transfers: ZoneTransfers;
   readonly #bound: BoundAddress[] = [];
   readonly #logFailure = createThrottledLog((msg, fields) => this.#logger.error(msg, fields));
-  #udp: UdpService | undefined;
   #stopNotifying: (() => void) | undefined;
   #tcpQueries = 0;
 
@@ -108,23 +90,10 @@ export class DnsServer {
   }
 
   constructor(options: DnsOptions) {
-    const { zones, allowedDomains, clientPort, nameServers, nameServerAddresses, caaRecords = [] } = options;
-    const scopes = createScopes(createRandomSeed());
     this.#options = options;
     this.#logger = options.logger.named("discovery/dns/server");
-    this.#settings = {
-      zones,
-      allowedDomains,
-      clientPort,
-      nameServers,
-      nameServerAddresses,
-      caaRecords,
-      contact: options.contact,
-      hasSecondaries: options.hasSecondaries,
-      scopes,
-    };
-    this.#responder = new Responder({ ...this.#settings, discovery: options.discovery });
-    this.#respond = withServfailOnError(this.#responder, this.#onError);
+    this.#responder = new Responder(options);
+    this.#udpQueries = new UdpQueries(this.#responder, options.rateLimit);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
       allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
@@ -138,20 +107,13 @@ export class DnsServer {
   }
 
   get stats(): DnsStats {
-    const threads = this.#udp?.stats ?? [];
-    const udp = (stat: number): number => threads.reduce((sum, stats) => sum + (stats[stat] ?? 0), 0);
-    const { hits, misses, bytes } = this.#responder.stats;
     return {
-      udpQueries: udp(STAT.queries),
+      udpQueries: this.#udpQueries.stats.received,
       tcpQueries: this.#tcpQueries,
-      rateLimited: udp(STAT.rateLimited),
+      rateLimited: this.#udpQueries.stats.rateLimited,
       transfers: this.#transfers.completed,
       tcpConnections: this.#bound.reduce((sum, { tcp }) => sum + tcp.connections, 0),
-      cache: {
-        hits: hits + udp(STAT.hits),
-        misses: misses + udp(STAT.misses),
-        bytes: bytes + udp(STAT.bytes),
-      },
+      cache: this.#responder.stats,
     };
   }
 
@@ -166,29 +128,25 @@ export class DnsServer {
   /** Finishes pending queries and closes all sockets. */
   async close(): Promise<void> {
     this.#stopNotifying?.();
-    await this.#udp?.close();
-    await Promise.all(this.#bound.map(({ tcp }) => tcp.close(CLOSE_GRACE_MS)));
+    await Promise.all(this.#bound.map((sockets) => closeSockets(sockets, CLOSE_GRACE_MS)));
     this.#responder.close();
   }
 
   async #listen(): Promise<void> {
-    const { budget, rateLimit, udpThreads, discovery, zones } = this.#options;
+    const { budget, rateLimit, zones } = this.#options;
     const onError = this.#onError;
     const connectionsMax = Math.min(TCP_LIMITS.connectionsMax, divideConnectionLimit().side);
     const limits = { ...TCP_LIMITS, connectionsMax, budget };
     const byClient: TcpConnections = new FairPool();
-    const open = (): TcpServer => new TcpServer(this.#answerTcp, onError, limits, byClient);
-    await this.#bindAll(open);
+    await this.#bindAll((host) => ({
+      udp: new UdpServer(host, this.#answerUdp),
+      tcp: new TcpServer(this.#answerTcp, onError, limits, byClient),
+    }));
     // A later error, such as running out of file descriptors, affects one client and must not stop the server.
-    for (const { tcp } of this.#bound) tcp.server.on("error", onError);
-
-    const rate = { perSecond: rateLimit, table: createRateTable(createRandomSeed()) };
-    const udp = { listen: this.addresses, rate, closeGraceMs: CLOSE_GRACE_MS };
-    const threads = CAN_SHARE_PORTS ? udpThreads : Math.min(udpThreads, 1);
-    this.#udp =
-      threads > 0 && !isUpgraded()
-        ? await startUdpThreads({ threads, udp, settings: this.#settings, discovery, onError })
-        : await serveUdp(udp, withUdpLane(this.#respond), createStats(), onError);
+    for (const { udp, tcp } of this.#bound) {
+      udp.socket.on("error", onError);
+      tcp.server.on("error", onError);
+    }
 
     for (const { host, port } of this.#bound)
       this.#logger.info(MSG.servingDns, { address: joinHostPort(host, port), zones });
@@ -199,12 +157,12 @@ export class DnsServer {
       );
   }
 
-  async #bindAll(open: () => TcpServer): Promise<void> {
+  async #bindAll(open: OpenSockets): Promise<void> {
     const { listen, skipsUnusable = false } = this.#options;
     const skipped = new Map<HostPort, unknown>();
     for (const endpoint of listen) {
       try {
-        this.#bound.push(...(await listenTcp(endpoint, open)));
+        this.#bound.push(...(await listenOnAll(endpoint, open)));
       } catch (error) {
         const isUnusable = hasCode(error, "port_taken") || hasCode(error, "address_absent");
         if (!skipsUnusable || !isUnusable) throw error;
@@ -256,15 +214,35 @@ export class DnsServer {
     };
   }
 
-  readonly #answerTcp: TcpHandler = (query, from) => {
+  readonly #answerUdp: UdpHandler = (message, from) =>
+    this.#answerOrFail(message, () => this.#udpQueries.answer(message, from));
+
+  readonly #answerTcp: TcpHandler = (message, from, lane) => {
     this.#tcpQueries++;
-    try {
-      return this.#transfers.answer(query, from) ?? this.#respond(query, "tcp", from);
-    } catch (error) {
-      this.#onError(error);
-      return buildServfail(query);
-    }
+    return this.#answerOrFail(message, () => {
+      // Check the type first, so that a query with a cached answer is not decoded.
+      const type = readQueryHead(message)?.type;
+      const transfer =
+        type === TYPE.AXFR || type === TYPE.IXFR ? this.#transfers.answer(message, from) : undefined;
+      return transfer ?? this.#responder.respond(message, "tcp", from, lane);
+    });
   };
+
+  /** Replies with SERVFAIL if `answer` throws or rejects. */
+  #answerOrFail<T>(message: Buffer, answer: () => T | Promise<DnsReply>): T | DnsReply | Promise<DnsReply> {
+    try {
+      const reply = answer();
+      return reply instanceof Promise ? reply.catch((error: unknown) => this.#fail(message, error)) : reply;
+    } catch (error) {
+      return this.#fail(message, error);
+    }
+  }
+
+  #fail(message: Buffer, error: unknown): DnsReply {
+    this.#onError(error);
+    const query = readQueryHead(message);
+    return query && buildEmptyReply(query, message, RCODE.SERVFAIL);
+  }
 
   readonly #onError = (error: unknown): void => {
     if (isOutage(error)) return;
@@ -274,18 +252,59 @@ export class DnsServer {
   };
 }
 
-interface BoundAddress extends HostPort {
+/** Creates the Prometheus metrics. Each scrape reads them from the server's statistics. */
+export function createDnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry {
+  const registry = new MetricRegistry();
+  const metrics = new Metrics(registry);
+  const addCounter = (name: string, help: string, label: string, read: () => Record<string, number>): void =>
+    metrics.computedCounter(name, help, () => Object.entries(read()), [label]);
+  const gauge = metrics.computedGauge.bind(metrics);
+
+  addCounter("quorate_dns_queries_total", "DNS queries that were answered", "transport", () => ({
+    udp: dns.stats.udpQueries,
+    tcp: dns.stats.tcpQueries,
+  }));
+  addCounter("quorate_dns_answer_cache_total", "DNS answers by source", "result", () => ({
+    hit: dns.stats.cache.hits,
+    miss: dns.stats.cache.misses,
+  }));
+  addCounter(
+    "quorate_dns_limited_total",
+    "UDP queries redirected to TCP by the rate limit",
+    "action",
+    () => ({
+      truncated: dns.stats.rateLimited,
+    }),
+  );
+  addCounter("quorate_dns_transfers_total", "Zone transfers served", "type", () => ({
+    axfr: dns.stats.transfers,
+  }));
+  gauge("quorate_dns_tcp_connections", "Open DNS connections over TCP", () => dns.stats.tcpConnections);
+  gauge("quorate_dns_answer_cache_bytes", "Size of cached DNS answers in bytes", () => dns.stats.cache.bytes);
+  return registry;
+}
+
+interface Sockets {
+  readonly udp: UdpServer;
   readonly tcp: TcpServer;
 }
 
-/** Listens on every address of one `--listen-dns` value, at a port that is also free for UDP. */
-async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<readonly BoundAddress[]> {
+interface BoundAddress extends HostPort, Sockets {}
+
+type OpenSockets = (host: string) => Sockets;
+
+async function closeSockets({ udp, tcp }: Sockets, graceMs: number): Promise<void> {
+  await Promise.all([udp.close(graceMs), tcp.close(graceMs)]);
+}
+
+/** Listens on every address of one `--listen-dns` value. */
+async function listenOnAll(endpoint: HostPort, open: OpenSockets): Promise<readonly BoundAddress[]> {
   const addresses = await resolveListenHost(endpoint.host);
   const bound: BoundAddress[] = [];
   let missing: unknown;
   for (const host of addresses) {
     try {
-      bound.push(await listenTcpOn(host, endpoint.port, open));
+      bound.push(await listenOn(host, endpoint.port, open));
     } catch (error) {
       // A name may resolve to an address family that this machine lacks.
       const absent = hasCode(error, "address_absent");
@@ -293,7 +312,7 @@ async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<rea
         missing = error;
         continue;
       }
-      await Promise.all(bound.map(({ tcp }) => tcp.close(0)));
+      await Promise.all(bound.map((sockets) => closeSockets(sockets, 0)));
       throw error;
     }
   }
@@ -301,15 +320,15 @@ async function listenTcp(endpoint: HostPort, open: () => TcpServer): Promise<rea
   return bound;
 }
 
-async function listenTcpOn(host: string, wanted: number, open: () => TcpServer): Promise<BoundAddress> {
+async function listenOn(host: string, wanted: number, open: OpenSockets): Promise<BoundAddress> {
   for (let tries = 1; ; tries++) {
-    const port = await probeUdp(host, wanted);
-    const tcp = open();
+    const sockets = open(host);
     try {
-      await bindTcp(tcp.server, host, port);
-      return { host, port, tcp };
+      const port = await bindUdp(sockets.udp.socket, host, wanted);
+      await bindTcp(sockets.tcp.server, host, port);
+      return { host, port, ...sockets };
     } catch (error) {
-      await tcp.close(0);
+      await closeSockets(sockets, 0);
       if (wanted !== 0 || tries === FREE_PORT_TRIES || !hasCode(error, "port_taken")) throw error;
     }
   }

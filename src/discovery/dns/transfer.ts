@@ -12,15 +12,13 @@ import type { RRset } from "../rules/dns-records.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
-import { type DnsQuery, readQuery, readQuestionLabels } from "./query.ts";
+import { type DnsQuery, readQuery } from "./query.ts";
 import { buildEmptyReply, writeOpt } from "./reply.ts";
 import type { Responder } from "./responder.ts";
 import type { Zone } from "./zone.ts";
 
 /** The maximum number of concurrent transfers. Further requests get SERVFAIL, which secondaries retry. */
 const TRANSFERS_MAX = 10;
-/** A longer IXFR query gets the whole zone, because dns2 can take seconds to parse a hostile message of 64 KiB. */
-const IXFR_BYTES_MAX = 2048;
 
 export interface TransferOptions {
   readonly responder: Pick<Responder, "findZoneByName" | "getSoa" | "listZoneRecords">;
@@ -50,7 +48,7 @@ export class ZoneTransfers {
       return undefined;
     if (query.type !== TYPE.AXFR && query.type !== TYPE.IXFR) return undefined;
 
-    const zone = responder.findZoneByName(readQuestionLabels(message).join("."));
+    const zone = responder.findZoneByName(query.name);
     if (!allowed.has(from)) {
       const cure = "allow the client with --dns-secondary or --dns-allow-transfer";
       this.#logRejection("refused a zone transfer", { from, zone: zone?.name, cure });
@@ -140,9 +138,8 @@ function finishMessage(writer: MessageWriter, query: DnsQuery): Uint8Array {
   return withOpt;
 }
 
-/** Returns the serial in an IXFR query's authority section, if there is one (RFC 1995 §3). */
+/** Returns the serial in an IXFR query's authority section, if there is one (RFC 1995 §3). The query must be valid. */
 function readClientSerial(message: Uint8Array): number | undefined {
-  if (message.length > IXFR_BYTES_MAX) return undefined;
   return Packet.parse(Buffer.from(message)).authorities[0]?.serial;
 }
 

@@ -1,9 +1,11 @@
-/** Our authoritative zones and their fixed records: SOA, NS, MX, CAA and name server addresses. Pure. */
+/**
+ * Our authoritative zones, the names in them, and their fixed records: SOA, NS, MX, CAA and name server addresses. A
+ * name is text without the trailing dot, and the root is `""`. Pure.
+ */
 import ipaddr from "ipaddr.js";
 import { UsageError } from "#lib/errors.ts";
 import type { RRset, Soa } from "../rules/dns-records.ts";
 import { DOMAIN_LENGTH_MAX, isHostLabel, isWithin } from "../rules/domain-name.ts";
-import { isBelow, isName } from "./name.ts";
 
 export interface Zone {
   /** Lower case, no trailing dot. */
@@ -58,6 +60,8 @@ const USUAL_TIMERS = { refresh: 14_400, retry: 3600, expire: 604_800 };
 const SERVICE_CHARS = "_etcd-server-ssl._tcp.".length;
 const TOKEN_CHARS = 40;
 const LABEL_CHARS_MAX = 63;
+/** Published names contain only letters, digits, `-` and `_`, so they need no escaping. */
+const NAME = /^[A-Za-z0-9_-]{1,63}(?:\.[A-Za-z0-9_-]{1,63})*$/;
 
 /** Builds the zones, longest name first. @throws UsageError naming the invalid flag. */
 export function buildZones(options: ZoneOptions): readonly Zone[] {
@@ -110,6 +114,28 @@ export function buildZones(options: ZoneOptions): readonly Zone[] {
 /** Returns the most specific zone that contains a lower-case name. `zones` must be in the order of `buildZones`. */
 export function findZone(zones: readonly Zone[], name: string): Zone | undefined {
   return zones.find((zone) => isWithin(name, zone.name));
+}
+
+/** Returns whether a name can be published. This is less strict than the rule for host names. */
+export function isName(text: string): boolean {
+  return text.length <= DOMAIN_LENGTH_MAX && NAME.test(text);
+}
+
+/** Returns whether `name` is a proper subdomain of `ancestor`. Both must be in lower case. */
+export function isBelow(name: string, ancestor: string): boolean {
+  return ancestor === "" ? name !== "" : name.endsWith(`.${ancestor}`);
+}
+
+/** Returns the label directly below `ancestor`: `c` for the name `a.b.c.d` and its ancestor `d`. */
+export function getChildLabel(name: string, ancestor: string): string {
+  const left = ancestor === "" ? name : name.slice(0, -ancestor.length - 1);
+  return left.slice(left.lastIndexOf(".") + 1);
+}
+
+/** Returns `b.c` for `a.b.c`, and `""` for a single label. */
+export function getParentDomain(name: string): string {
+  const dot = name.indexOf(".");
+  return dot === -1 ? "" : name.slice(dot + 1);
 }
 
 /**

@@ -15,8 +15,6 @@ export type ChangeListener = (change: ClusterChange, index: number) => void;
 
 /** Events that occur only in a registry with several front ends. */
 export interface SyncListeners {
-  /** `Discovery.index` may have changed without a change to a cluster. */
-  readonly onAdvance?: () => void;
   /** Changes may have been missed, so everything that was read earlier must be read again. */
   readonly onReset?: () => void;
 }
@@ -44,13 +42,8 @@ export class ChangeListeners {
     this.#notify(({ onChange }) => onChange(change, index));
   }
 
-  notifyAdvance(): void {
-    this.#notify(({ onAdvance }) => onAdvance?.());
-  }
-
   notifyReset(): void {
     this.#notify(({ onReset }) => onReset?.());
-    this.notifyAdvance();
   }
 
   #notify(call: (subscriber: Subscriber) => void): void {

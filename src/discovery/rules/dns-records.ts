@@ -1,4 +1,4 @@
-/** Resource record types. Names follow dns/name.ts and keep the case in which they are published. Pure. */
+/** Resource record types. Names follow dns/zone.ts and keep the case in which they are published. Pure. */
 
 export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT" | "MX" | "CAA";
 

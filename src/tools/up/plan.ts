@@ -68,8 +68,6 @@ export function listServiceArguments(ports: ServicePorts, dataDir: string): read
     "serve",
     `--listen-http=${formatServiceUrl(ports)}`,
     `--listen-dns=${formatDnsAddress(ports)}`,
-    // A local service gets few queries, so DNS threads would only delay its start.
-    "--dns-threads=0",
     `--data-dir=${dataDir}`,
   ];
 }

@@ -22,7 +22,7 @@ const WINDOW_MS = 300_000;
 const FOUNDER = { name: "a", peerUrls: ["http://a.example:2380"] };
 
 async function serve(): Promise<string> {
-  const args = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", "--dns-threads=0"];
+  const args = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0"];
   const options = readServeOptions([...args, `--data-dir=${createTemporaryFolder()}`], {});
   const service = await startServing(
     must(options, () => "no options"),

@@ -75,7 +75,7 @@ async function serve(...flags: string[]) {
   const files = [`--data-dir=${data}`, `--cert-file=${certFile}`, `--key-file=${keyFile}`];
   const lines: string[] = [];
   const service = await startServing(
-    read([listen, "--listen-dns=127.0.0.1:0", "--dns-threads=0", ...files, ...flags]),
+    read([listen, "--listen-dns=127.0.0.1:0", ...files, ...flags]),
     createLogger("debug", (line) => lines.push(line)),
   );
   onTestFinished(() => service.close());

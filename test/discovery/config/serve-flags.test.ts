@@ -34,7 +34,6 @@ test("without flags, every option has its default", () => {
     dnsCaa: ["any"],
     dnsClientPort: 2379,
     dnsRateLimit: 0,
-    dnsThreads: 1,
     dnsNameServers: [],
     dnsNameServerAddresses: [],
     dnsSecondaries: [],
@@ -201,4 +200,10 @@ test("--rate-limit=0 lifts the shares of networks, and the limits that --storage
   expect(readServeOptions(etcd, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storageBytesMax).toBeUndefined();
   expect(read(["--store-write-limit=5"]).ignoredFlags).toEqual(["store-write-limit"]);
   expect(describeFlags(SERVE_FLAGS)).not.toMatch(/registration-limit|write-limit/);
+});
+
+test("--dns-threads is accepted, and reported as ignored only if it is set", () => {
+  expect(read(["--dns-threads=2"]).ignoredFlags).toEqual(["dns-threads"]);
+  expect(readServeOptions([], { QUORATE_DNS_THREADS: "0" })?.ignoredFlags).toEqual(["dns-threads"]);
+  expect(read([]).ignoredFlags).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { buildClusterRecords, listClusterNames, type Site } from "#discovery/dns/cluster-records.ts";
-import { isName } from "#discovery/dns/name.ts";
+import { isName } from "#discovery/dns/zone.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 

@@ -8,7 +8,7 @@ import { type AddressInfo, connect, createServer, type Socket as TcpSocket } fro
 import { setImmediate } from "node:timers/promises";
 import DNS, { createTCPServer, createUDPServer, Packet, type Resource, TCPClient, UDPClient } from "dns2";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { frame } from "#discovery/dns/framing.ts";
+import { frame } from "#discovery/dns/server-tcp.ts";
 import { buildDnsQuery } from "./zone-text.ts";
 
 const HOST = "127.0.0.1";
@@ -28,8 +28,8 @@ async function listenUdp(socket: Socket, host = HOST): Promise<number> {
   return socket.address().port;
 }
 
-describe("message.ts assembles messages and writes SOA and SRV records itself, because dns2", () => {
-  test("compresses the target of an SRV record", () => {
+describe("message.ts assembles messages and writes SOA records itself, because dns2", () => {
+  test("compresses the target of an SRV record in a whole message", () => {
     const message = encode([record("SRV", { priority: 0, weight: 0, port: 1, target: "m.example.com" })]);
     expect(message.subarray(-4).toString("hex")).toBe("016dc00c");
   });
@@ -52,7 +52,7 @@ describe("message.ts assembles messages and writes SOA and SRV records itself, b
   });
 });
 
-describe("resources.ts prepares some data, because dns2", () => {
+describe("message.ts prepares some data, because dns2", () => {
   test("corrupts a TXT string of more than 255 bytes", () => {
     const text = "x".repeat(300);
     expect(Packet.parse(encode([record("TXT", { data: text })])).errors).toHaveLength(1);
@@ -68,7 +68,7 @@ describe("resources.ts prepares some data, because dns2", () => {
   });
 });
 
-describe("query.ts parses queries itself, because dns2", () => {
+describe("query.ts checks each query, because dns2", () => {
   test("follows every chain of pointers to its end, so the work grows with the square of the size", () => {
     const questions = 100;
     const message = Buffer.alloc(12 + 6 * questions);
@@ -86,6 +86,11 @@ describe("query.ts parses queries itself, because dns2", () => {
     const message = buildDnsQuery({ name: "a\\046b.com", type: "A" });
     const reply = Packet.createResponseFromRequest(Packet.parse(message)).toBuffer();
     expect(reply.subarray(12)).toEqual(buildDnsQuery({ name: "a.b.com", type: "A" }).subarray(12));
+  });
+
+  test("reads past the end of a client subnet with an odd number of bytes, such as an IPv6 /56", () => {
+    const opts = [{ size: 1232, options: "0008000b0002380020010db8000100" }];
+    expect(Packet.parse(buildDnsQuery({ ...QUESTION, opts })).errors).toHaveLength(1);
   });
 
   test("reports no error for two OPT records", () => {
@@ -138,17 +143,9 @@ describe("server-udp.ts and reply.ts replace dns2's UDP server, because it", () 
     server.emit("message", buildDnsQuery(QUESTION), { address: HOST, family: "IPv4", port: 0, size: 0 });
     await expect(sent).rejects.toMatchObject({ code: "ERR_SOCKET_BAD_PORT" });
   });
-
-  test.runIf(process.platform === "linux")("ignores reusePort, so threads cannot share a port", async () => {
-    const open = (): Socket => createUDPServer({ type: "udp4", reusePort: true } as { type: "udp4" });
-    const port = await listenUdp(open());
-    const second = open();
-    onTestFinished(() => void second.close());
-    await expect(once(second.bind(port, HOST), "listening")).rejects.toMatchObject({ code: "EADDRINUSE" });
-  });
 });
 
-describe("server-tcp.ts, framing.ts and transfer.ts replace dns2's TCP server, because it", () => {
+describe("server-tcp.ts and transfer.ts replace dns2's TCP server, because it", () => {
   async function connectTo(handler: DNS.DnsHandler): Promise<TcpSocket> {
     const server = createTCPServer(handler);
     onTestFinished(() => void server.close());

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { DnsFrameReader, frame } from "#discovery/dns/framing.ts";
+import { DnsFrameReader, frame } from "#discovery/dns/server-tcp.ts";
 import { InvariantError } from "#lib/errors.ts";
 
 /** Reads all the messages that are complete. */

@@ -5,7 +5,6 @@ import { describe, expect, test } from "vitest";
 import { MessageWriter } from "#discovery/dns/message.ts";
 import { FLAG, TYPE } from "#discovery/dns/protocol.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
-import { buildDnsQuery, formatReply } from "./zone-text.ts";
 
 const header = { id: 7, flags: FLAG.QR | FLAG.AA, opcode: 0, rcode: 0 };
 
@@ -198,16 +197,4 @@ test("adding a section out of order throws", () => {
   const writer = new MessageWriter(header, 512);
   writer.add("authority", { name: "x", type: "NS", ttl: 0, data: ["y"] });
   expect(() => writer.add("answer", { name: "x", type: "NS", ttl: 0, data: ["y"] })).toThrow(/out of order/);
-});
-
-test("an echoed question is lower-cased, and otherwise copied byte for byte", () => {
-  const asked = buildDnsQuery({ name: "A\\046B.\\192.Example.COM", type: "TYPE65", class: 0x4142 });
-  const writer = new MessageWriter(header, 512);
-  writer.echoQuestion(asked, asked.length);
-  const expected = Buffer.from("\x03a.b\x01\xc0\x07example\x03com\0", "latin1");
-  expect(Buffer.from(writer.finish()).subarray(12)).toEqual(
-    Buffer.concat([expected, Buffer.from([0, 65, 0x41, 0x42])]),
-  );
-  writer.add("answer", { name: "example.com", type: "NS", ttl: 0, data: ["b.example.com"] });
-  expect(formatReply(writer.finish())).toContain("example.com. 0 IN NS b.example.com.");
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { getChildLabel, getParentDomain, isBelow, isName } from "#discovery/dns/name.ts";
+import { getChildLabel, getParentDomain, isBelow, isName } from "#discovery/dns/zone.ts";
 import { isHostLabel } from "#discovery/rules/domain-name.ts";
 
 describe("isName", () => {

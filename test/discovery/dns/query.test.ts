@@ -1,9 +1,9 @@
 import dnsPacket from "dns-packet";
 import { Packet } from "dns2";
 import * as fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { OPCODE, RCODE } from "#discovery/dns/protocol.ts";
-import { checkQuery, readQuery, readQuestionLabels } from "#discovery/dns/query.ts";
+import { checkQuery, readQuery, readQueryHead } from "#discovery/dns/query.ts";
 import { buildDnsQuery } from "./zone-text.ts";
 
 const letters = fc.constantFrom(...Array.from("abcxyzABCXYZ0189-_"));
@@ -20,29 +20,33 @@ const shape = fc.record({
 });
 
 describe("a well-formed query", () => {
-  test("is read as dns-packet and dns2 read it", () => {
+  test("is read as dns-packet reads it, and its head agrees", () => {
     fc.assert(
       fc.property(shape, (given) => {
         const message = buildDnsQuery(given);
         const ours = readQuery(message);
         const theirs = dnsPacket.decode(message);
-        const third = Packet.parse(message);
         const opt = theirs.additionals?.[0];
         expect(ours).toMatchObject({
           id: theirs.id,
           opcode: OPCODE.QUERY,
-          type: third.questions[0]?.type,
-          class: third.questions[0]?.class,
+          type: Number(given.type.slice("TYPE".length)),
+          class: 1,
           problem: RCODE.NOERROR,
           edns: opt !== undefined,
           udpBytes: opt?.type === "OPT" ? opt.udpPayloadSize : 0,
           dnssecOk: opt?.type === "OPT" && opt.flag_do,
         });
-        expect(readQuestionLabels(message).join(".")).toBe(theirs.questions?.[0]?.name.toLowerCase());
-        expect(third.questions[0]?.name).toBe(theirs.questions?.[0]?.name);
+        expect(ours?.name).toBe(theirs.questions?.[0]?.name.toLowerCase());
+        expect(ours).toMatchObject({ ...readQueryHead(message), isPlain: true });
       }),
       { numRuns: 1000 },
     );
+  });
+
+  test("may end in a client subnet with an odd number of bytes, such as an IPv6 /56", () => {
+    const opts = [{ size: 1232, options: "0008000b0002380020010db8000100" }];
+    expect(readQuery(buildDnsQuery({ name: "a", type: "A", opts }))?.problem).toBe(RCODE.NOERROR);
   });
 
   test("has its question's end located, and may be followed by extra bytes", () => {
@@ -61,26 +65,22 @@ test("a truncated query gets FORMERR, or no answer if its header is incomplete",
   for (let length = 0; length < message.length; length++) {
     const read = readQuery(message.subarray(0, length));
     expect(length < 12 ? read : read?.problem).toBe(length < 12 ? undefined : RCODE.FORMERR);
+    expect(read?.isPlain).not.toBe(true);
   }
 });
 
-describe("question labels", () => {
-  test("are lower-cased, and unusable ones become a placeholder that matches nothing", () => {
-    expect(readQuestionLabels(buildDnsQuery({ name: "A.b-C._tcp.X", type: "A" }))).toEqual([
-      "a",
-      "b-c",
-      "_tcp",
-      "x",
-    ]);
-    expect(readQuestionLabels(buildDnsQuery({ name: "a\\046b.c\\000.\\195.d", type: "A" }))).toEqual([
-      "\0",
-      "\0",
-      "\0",
-      "d",
-    ]);
-    expect(readQuestionLabels(buildDnsQuery({ name: ".", type: "A" }))).toEqual([]);
-  });
-});
+test.each([
+  ["A.b-C._tcp.X", "a.b-c._tcp.x"],
+  ["a\\046b.c\\000.\\195.d", "a\0b.c\0.\0.d"],
+  // The length of this label is the code of a dot.
+  [`a.${"b".repeat(46)}`, `a.${"b".repeat(46)}`],
+  [".", ""],
+])(
+  "the name %s is lower-cased, and unusable bytes become a placeholder that matches nothing",
+  (given, read) => {
+    expect(readQuery(buildDnsQuery({ name: given, type: "A" }))?.name).toBe(read);
+  },
+);
 
 describe("a message is not looked up", () => {
   const good = { name: "example.com", type: "A" };
@@ -101,12 +101,26 @@ describe("a message is not looked up", () => {
   test.each(cases)("if it %s, although dns2 accepts it", (_title, message, expected) => {
     const read = readQuery(message);
     expect(read === undefined ? undefined : checkQuery(read)).toBe(expected);
+    expect(readQueryHead(message)?.isPlain).not.toBe(true);
     expect(() => Packet.parse(message)).not.toThrow();
   });
 
   test("if its question has a compression pointer", () => {
     const message = Buffer.from("1234010000010000000000000161c00c00010001", "hex");
     expect(readQuery(message)?.problem).toBe(RCODE.FORMERR);
+  });
+
+  test.each([
+    ["more than three records", 4, 100],
+    ["more than 1,232 bytes", 1, 1233],
+  ])("or given to dns2 if it has %s", (_title, records, bytes) => {
+    // The zeros after the question are well-formed records.
+    const message = Buffer.concat([buildDnsQuery(good)], bytes);
+    message.writeUInt16BE(records, 10);
+    const parse = vi.spyOn(Packet, "parse");
+    onTestFinished(() => parse.mockRestore());
+    expect(readQuery(message)?.problem).toBe(RCODE.FORMERR);
+    expect(parse).not.toHaveBeenCalled();
   });
 
   test("if its counts exceed the records that it contains", () => {

@@ -1,10 +1,8 @@
-import { encode } from "dns-packet";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { createRateTable, ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
-import { createStats, withRateLimit } from "#discovery/dns/serving.ts";
+import { expect, test } from "vitest";
+import { ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
 
 const createLimiter = (perSecond: number, slots?: number): ResponseRateLimiter =>
-  new ResponseRateLimiter(perSecond, createRateTable(1, slots));
+  new ResponseRateLimiter(perSecond, 1, slots);
 
 const countAllowed = (limiter: ResponseRateLimiter, address: string, times: number, nowMs: number): number =>
   Array.from({ length: times }, () => limiter.allow(address, nowMs)).filter(Boolean).length;
@@ -61,24 +59,4 @@ test("setting the clock back does not lock a network out", () => {
   expect(countAllowed(limiter, "192.0.2.1", 20, 1_000_000)).toBe(5);
   expect(countAllowed(limiter, "192.0.2.1", 20, 0)).toBe(5);
   expect(countAllowed(limiter, "192.0.2.1", 20, 0)).toBe(0);
-});
-
-test("threads that share a table share a network's limit", () => {
-  const table = createRateTable(1);
-  const one = new ResponseRateLimiter(4, table);
-  const other = new ResponseRateLimiter(4, table);
-  expect(countAllowed(one, "192.0.2.1", 3, 0) + countAllowed(other, "192.0.2.2", 3, 0)).toBe(4);
-});
-
-test("a flood gets only 5,000 truncated replies a second, and other networks still get their answers", () => {
-  vi.useFakeTimers({ toFake: ["performance", "Date"] });
-  onTestFinished(() => void vi.useRealTimers());
-  const query = encode({ questions: [{ type: "NS", name: "a.test" }] });
-  const answer = Buffer.from("answer");
-  const handle = withRateLimit(() => answer, { perSecond: 1, table: createRateTable(1) }, createStats());
-  const replies = () => Array.from({ length: 1000 }, () => handle(query, "10.0.0.1")).filter(Boolean).length;
-  expect(replies()).toBe(1 + 500);
-  expect(handle(query, "10.0.1.1")).toBe(answer);
-  vi.advanceTimersByTime(50);
-  expect(replies()).toBe(250);
 });

@@ -1,8 +1,9 @@
 import dnsPacket from "dns-packet";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { AnswerCache } from "#discovery/dns/answer-cache.ts";
+import { DnsCache } from "#discovery/dns/cache.ts";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type ResponderOptions } from "#discovery/dns/responder.ts";
+import { Lane } from "#lib/limits/scheduler.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { buildLongValue } from "../support/make.ts";
 import { getTokenDomain } from "../support/token-label.ts";
@@ -109,11 +110,11 @@ describe("an answer is never stale", () => {
       return soa?.type === "SOA" ? (soa.data.serial ?? 0) : -1;
     };
     expect(await serial(ZONE)).toBe(1);
-    expect(await serial(`nothing.${ZONE}`)).toBe(1);
+    expect(await serial(`ns.${ZONE}`)).toBe(1);
     discovery.index = 2 ** 32 + 7;
     const { hits } = responder.stats;
     expect(await serial(ZONE)).toBe(7);
-    expect(await serial(`nothing.${ZONE}`)).toBe(7);
+    expect(await serial(`ns.${ZONE}`)).toBe(7);
     expect(responder.stats.hits).toBe(hits + 2);
   });
 });
@@ -209,28 +210,6 @@ describe("when the registry cannot be read", () => {
     );
     discovery.failure = undefined;
     expect(countAnswers(await ask(responder, { name: SERVERS, type: "SRV" }))).toBe(1);
-  });
-
-  test("a network's backlog of lookups does not delay other networks, and its excess is sent to TCP or dropped", async () => {
-    vi.useFakeTimers({ toFake: ["performance"] });
-    onTestFinished(() => void vi.useRealTimers());
-    const { discovery, responder } = setUp();
-    const gate = Promise.withResolvers<void>();
-    discovery.gate = gate.promise;
-    const from = async (address: string, label: string): Promise<string> =>
-      formatReply(
-        await responder.respond(buildDnsQuery({ name: `${label}.${ZONE}`, type: "A" }), UDP, address),
-      );
-    const flood = Array.from({ length: 516 }, (_value, i) => from(`192.0.2.${i % 256}`, `n${i}`));
-    expect(await from("192.0.2.1", "excess")).toMatch(/^NOERROR.* tc/i);
-    const other = from("198.51.100.1", "other");
-    expect(discovery.reads).toHaveLength(5);
-    const excess = buildDnsQuery({ name: `excess.${ZONE}`, type: "A" });
-    const replies = Array.from({ length: 600 }, () => responder.respond(excess, UDP, "192.0.2.1"));
-    expect(replies.filter((reply) => reply === undefined)).toHaveLength(101);
-    gate.resolve();
-    for (const reply of await Promise.all([other, ...flood])) expect(reply).toMatch(/^NXDOMAIN/);
-    expect(await from("192.0.2.1", "excess")).toMatch(/^NXDOMAIN/);
   });
 
   test("queries beyond the limit on pending ones get SERVFAIL at once, unless their network has few", async () => {
@@ -363,9 +342,18 @@ describe("the work for a question is bounded", () => {
     expect(responder.stats).toMatchObject({ misses: 1, hits: 1 });
   });
 
+  test("a host with more than 32 labels, which dns2 is slow to encode, is not published", async () => {
+    const { discovery, responder } = setUp();
+    discovery.create(TOKEN, { size: 2 });
+    for (const labels of [32, 33]) discovery.register(TOKEN, `m${labels}=http://${"a.".repeat(labels)}:2380`);
+    const { answers } = dnsPacket.decode(await ask(responder, { name: SERVERS, type: "SRV" }));
+    expect(answers).toMatchObject([{ data: { target: `${"a.".repeat(31)}a` } }]);
+  });
+
   test("random names and types below a token read the registry once", async () => {
     const { discovery, responder } = setUp();
     fill(discovery, 3);
+    await ask(responder, { name: SERVERS, type: "SRV" });
     for (let n = 300; n < 310; n++) {
       await Promise.all([
         ask(responder, { name: `n${n}.${getTokenDomain(TOKEN)}`, type: "A" }),
@@ -375,11 +363,36 @@ describe("the work for a question is bounded", () => {
     expect(discovery.reads).toHaveLength(1);
   });
 
-  test("a cached answer holds no more memory than it is charged for", async () => {
-    const put = vi.spyOn(AnswerCache.prototype, "put");
+  test("random names, types and letter case add nothing to the cache, so they evict nothing", async () => {
+    const { discovery, responder } = setUp();
+    fill(discovery, 3);
+    await ask(responder, { name: SERVERS, type: "TYPE999" });
+    const { bytes } = responder.stats;
+    for (let n = 0; n < 30; n++) {
+      for (const parent of [ZONE, getTokenDomain(TOKEN), "example.com"])
+        await ask(responder, { name: `n${n}.${parent}`, type: "A" });
+      const name = SERVERS.slice(0, n).toUpperCase() + SERVERS.slice(n);
+      const reply = await ask(responder, { name, type: `TYPE${1000 + n}` });
+      expect(dnsPacket.decode(reply).questions).toMatchObject([{ name, type: `UNKNOWN_${1000 + n}` }]);
+    }
+    expect(responder.stats.bytes).toBe(bytes);
+  });
+
+  test("after a read, the answer waits for its lane's turn, and is built once for all who wait", async () => {
+    const { discovery, responder } = setUp();
+    fill(discovery, 3);
+    const lane = new Lane("192.0.2.1");
+    const turn = Promise.withResolvers<void>();
+    vi.spyOn(lane, "takeTurn").mockReturnValue(false);
+    const nextTurn = vi.spyOn(lane, "nextTurn").mockReturnValue(turn.promise);
+    const put = vi.spyOn(DnsCache.prototype, "putAnswer");
     onTestFinished(() => put.mockRestore());
-    const { responder } = setUp();
-    await ask(responder, { name: ZONE, type: "SOA" });
-    expect(put.mock.lastCall?.[0].wire.buffer.byteLength).toBe(responder.stats.bytes);
+    const query = buildDnsQuery({ name: SERVERS, type: "SRV" });
+    const replies = [1, 2, 3].map(() => Promise.resolve(responder.respond(query, TCP, "192.0.2.1", lane)));
+    await expect.poll(() => nextTurn.mock.calls.length).toBe(3);
+    expect(responder.stats.bytes).toBe(0);
+    turn.resolve();
+    for (const reply of await Promise.all(replies)) expect(formatReply(reply)).toContain("SRV 0 0 2380");
+    expect(put).toHaveBeenCalledOnce();
   });
 });

@@ -25,7 +25,6 @@ function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}):
     allowedDomains: ["example.com"],
     clientPort: 2379,
     rateLimit: 0,
-    udpThreads: 0,
     secondaries: [],
     allowTransfer: [],
     nameServers: [],

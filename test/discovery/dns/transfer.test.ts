@@ -5,6 +5,8 @@
 import dnsPacket, { type Answer } from "dns-packet";
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { RCODE } from "#discovery/dns/protocol.ts";
+import { readQuery } from "#discovery/dns/query.ts";
 import { Responder } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -313,13 +315,14 @@ describe("on IXFR,", () => {
     expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(15);
   });
 
-  test("an SOA that is cut off before its serial is ignored, and the whole zone is sent", async () => {
+  test("an SOA that is cut off before its serial makes the query malformed", () => {
     const { transfers } = primary();
     // Owner and both names are the root, and one byte follows.
     const soa = Buffer.of(0, 0, 6, 0, 1, 0, 0, 0, 0, 0, 3, 0, 0, 9);
     const query = Buffer.concat([encodeQuery("example.com", "IXFR"), soa]);
     query.writeUInt16BE(1, 8);
-    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(4);
+    expect(transfers.answer(query, SECONDARY)).toBeUndefined();
+    expect(readQuery(query)?.problem).toBe(RCODE.FORMERR);
   });
 });
 

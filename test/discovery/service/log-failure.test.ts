@@ -30,46 +30,42 @@ test("a failed assertion fails only its own HTTP or gRPC request", async () => {
   expect((await client.range({ key })).count).toBe(1);
 });
 
-test.each([0, 1])(
-  "a failed assertion is SERVFAIL for one DNS query, with %i UDP threads",
-  async (udpThreads) => {
-    const discovery = new FakeDiscovery();
-    const logged: string[] = [];
-    const dns = await DnsServer.start({
-      listen: [{ host: "127.0.0.1", port: 0 }],
-      zones: ["z"],
-      allowedDomains: [],
-      clientPort: 2379,
-      rateLimit: 0,
-      udpThreads,
-      secondaries: [],
-      allowTransfer: ["127.0.0.1"],
-      nameServers: [],
-      nameServerAddresses: [],
-      discovery,
-      logger: createLogger("error", (line) => logged.push(line)),
-    });
-    onTestFinished(() => dns.close());
-    const address = { host: "127.0.0.1", port: dns.addresses[0]?.port ?? 0 };
-    const udp = new UdpClient(address);
-    const tcp = await TcpClient.open(address);
-    onTestFinished(() => {
-      udp.close();
-      tcp.close();
-    });
-    // Reading the serial fails synchronously, and reading a cluster fails asynchronously.
-    const index = vi.spyOn(discovery, "index", "get").mockImplementation(() => {
-      throw BUG;
-    });
-    discovery.failure = BUG;
-    const replies = [
-      await tcp.ask(encodeQuery("z", "SOA")),
-      await udp.ask(encodeQuery(`${TOKEN}.z`, "TXT")),
-      await tcp.ask(encodeQuery("z", "IXFR")),
-    ];
-    expect(replies.map((reply) => reply && readRcode(reply))).toEqual([2, 2, 2]);
-    expect(logged.join("")).toMatch(STACK);
-    index.mockRestore();
-    expect(readRcode(await udp.ask(encodeQuery("z", "SOA")))).toBe(0);
-  },
-);
+test("a failed assertion is SERVFAIL for one DNS query", async () => {
+  const discovery = new FakeDiscovery();
+  const logged: string[] = [];
+  const dns = await DnsServer.start({
+    listen: [{ host: "127.0.0.1", port: 0 }],
+    zones: ["z"],
+    allowedDomains: [],
+    clientPort: 2379,
+    rateLimit: 0,
+    secondaries: [],
+    allowTransfer: ["127.0.0.1"],
+    nameServers: [],
+    nameServerAddresses: [],
+    discovery,
+    logger: createLogger("error", (line) => logged.push(line)),
+  });
+  onTestFinished(() => dns.close());
+  const address = { host: "127.0.0.1", port: dns.addresses[0]?.port ?? 0 };
+  const udp = new UdpClient(address);
+  const tcp = await TcpClient.open(address);
+  onTestFinished(() => {
+    udp.close();
+    tcp.close();
+  });
+  // Reading the serial fails synchronously, and reading a cluster fails asynchronously.
+  const index = vi.spyOn(discovery, "index", "get").mockImplementation(() => {
+    throw BUG;
+  });
+  discovery.failure = BUG;
+  const replies = [
+    await tcp.ask(encodeQuery("z", "SOA")),
+    await udp.ask(encodeQuery(`${TOKEN}.z`, "TXT")),
+    await tcp.ask(encodeQuery("z", "IXFR")),
+  ];
+  expect(replies.map((reply) => reply && readRcode(reply))).toEqual([2, 2, 2]);
+  expect(logged.join("")).toMatch(STACK);
+  index.mockRestore();
+  expect(readRcode(await udp.ask(encodeQuery("z", "SOA")))).toBe(0);
+});

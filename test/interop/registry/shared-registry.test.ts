@@ -69,7 +69,7 @@ test("front ends agree, delete expired tokens, and report a store that is down o
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
   const flags = ["--store=etcd", `--store-endpoints=${store.clientUrl}`];
   const [a, b] = await Promise.all([
-    Quorate.start(lab, { flags: [...flags, "--dns-threads=1"], dns: `127.0.0.1:${await getFreePort()}` }),
+    Quorate.start(lab, { flags: [...flags], dns: `127.0.0.1:${await getFreePort()}` }),
     Quorate.start(lab, { flags: [...flags, "--token-ttl=1s", "--gc-interval=1s"] }),
   ]);
 

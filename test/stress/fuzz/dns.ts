@@ -1,8 +1,12 @@
-/** Sends random, well-formed and damaged DNS messages. Each gets a valid reply of bounded size or none, never an exception. */
+/**
+ * Sends random, well-formed and damaged DNS messages. Each is decoded in a short time, and gets a valid reply of bounded
+ * size or none, never an exception.
+ */
 
 import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
+import { readQuery } from "#discovery/dns/query.ts";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { ZoneTransfers } from "#discovery/dns/transfer.ts";
@@ -18,6 +22,8 @@ const LARGE_TOKEN = "a".repeat(32);
 /** A token whose SRV records are too large for any message. */
 const OVERSIZED_TOKEN = "b".repeat(32);
 const RUNS_PER_KIND = 3000;
+/** The CPU time for decoding one message. It leaves room for a garbage collection, while dns2 alone can take seconds. */
+const DECODE_MS_MAX = 100;
 
 const transport = fc.constantFrom("udp" as const, "tcp" as const);
 const name = fc.constantFrom(
@@ -68,6 +74,21 @@ const headed = fc
     Buffer.concat([Buffer.from([1, 2, 1, 0, 0, questions, 0, 0, 0, 0, 0, additional]), tail]),
   );
 
+/** dns2's worst case: a record that holds a long chain of pointers, and more records whose names point to its end. */
+const chained = fc
+  .tuple(fc.oneof(fc.nat(600), fc.nat(8000)), fc.oneof(fc.nat(3), fc.nat(4000)))
+  .map(([links, records]) => {
+    const start = buildDnsQuery({ name: "z", type: "A" });
+    const chainAt = start.length + 11;
+    const chainEnd = chainAt + 2 * (links + 1);
+    const message = Buffer.concat([start], chainEnd + 12 * records);
+    message.writeUInt16BE(1 + records, 10);
+    message.writeUInt16BE(chainEnd - chainAt, chainAt - 2);
+    for (let at = chainAt + 2; at < chainEnd; at += 2) message.writeUInt16BE(0xc000 | (at - 2), at);
+    for (let at = chainEnd; at < message.length; at += 12) message.writeUInt16BE(0xc000 | (chainEnd - 2), at);
+    return message;
+  });
+
 export async function fuzzDns(seed: number): Promise<number> {
   const responder = new Responder({
     zones: ["discovery.internal", "z"],
@@ -82,10 +103,18 @@ export async function fuzzDns(seed: number): Promise<number> {
     allowed: new Networks(["0.0.0.0/0"]),
     logger: silentLogger,
   });
-  const kinds: fc.Arbitrary<Uint8Array>[] = [fc.uint8Array({ maxLength: 600 }), headed, valid, mutated];
+  const kinds: fc.Arbitrary<Uint8Array>[] = [
+    fc.uint8Array({ maxLength: 600 }),
+    headed,
+    valid,
+    mutated,
+    chained,
+  ];
   for (const kind of kinds) {
-    const property = fc.asyncProperty(kind, transport, async (message, over) => {
-      const original = Buffer.from(message);
+    const property = fc.asyncProperty(kind, transport, async (bytes, over) => {
+      const message = Buffer.from(bytes);
+      const original = Buffer.from(bytes);
+      checkDecodingTime(message);
       const reply = await responder.respond(message, over);
       checkReply(original, reply, over);
       const questionEnd = original.indexOf(0, 12) + 5;
@@ -114,6 +143,13 @@ function createRegistry(): FakeDiscovery {
     for (let n = 0; n < size; n++) registry.register(token, buildLongValue(n));
   }
   return registry;
+}
+
+function checkDecodingTime(message: Buffer): void {
+  const before = process.threadCpuUsage();
+  readQuery(message);
+  const ms = process.threadCpuUsage(before).user / 1000;
+  assert.ok(ms <= DECODE_MS_MAX, `decoding took ${ms} ms`);
 }
 
 function checkReply(message: Buffer, reply: DnsReply, over: Transport): void {

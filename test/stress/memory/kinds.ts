@@ -6,7 +6,7 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { on, once } from "node:events";
 import { expect } from "vitest";
-import { frame as frameDnsMessage } from "#discovery/dns/framing.ts";
+import { frame as frameDnsMessage } from "#discovery/dns/server-tcp.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import { block, frame, HELLO, message, settings } from "#test/wire/grpc/support/frames.ts";
 import { FrameLog } from "#test/wire/grpc/support/raw-client.ts";

@@ -25,7 +25,7 @@ export interface QuorateOptions {
   /** `127.0.0.1`, or the address that its clients see. */
   readonly host?: string;
   readonly port?: number;
-  /** `HOST:PORT` for DNS. Without it, the service uses a free port and starts no DNS threads, which is faster. */
+  /** `HOST:PORT` for DNS. Without it, the service uses a free port. */
   readonly dns?: string;
   /** Serves https with this certificate. */
   readonly tls?: Certificate & { readonly ca: string };
@@ -132,7 +132,6 @@ export class Quorate {
     const data = join(this.#lab.dir, this.#registry);
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...getStoreFlags(data)];
     const { binary = QUORATE, flags = [], place, tls } = this.#options;
-    if (this.#options.dns === undefined) args.push("--dns-threads=0");
     args.push(...flags);
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
     return this.#lab.start("quorate", binary, args, { place });

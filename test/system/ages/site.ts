@@ -113,7 +113,7 @@ export class Site implements Place {
   }
 
   async startService(...flags: readonly string[]): Promise<void> {
-    const args = ["serve", "--data-dir=service", "--listen-dns=127.0.0.1:53", "--dns-threads=0", ...flags];
+    const args = ["serve", "--data-dir=service", "--listen-dns=127.0.0.1:53", ...flags];
     this.#service = { program: this.lab.start("service", QUORATE, args, { place: this }), flags };
     await this.service.waitForOutput(/ready to serve discovery requests/);
   }

@@ -100,7 +100,6 @@ export class StalledStore {
       `--store-endpoints=http://127.0.0.1:${storeRelay}`,
       `--listen-http=${url}`,
       `--listen-dns=127.0.0.1:${await getFreePort()}`,
-      "--dns-threads=0",
       "--trust-proxy=127.0.0.1",
       `--public-url=${this.url}`,
     ]);

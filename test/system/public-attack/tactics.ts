@@ -2,7 +2,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { isIPv6, type Socket } from "node:net";
-import { frame as toDnsFrame } from "#discovery/dns/framing.ts";
+import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
 import { must } from "#lib/assert.ts";
 import { frame, HELLO } from "#test/wire/grpc/support/frames.ts";
 import { FrameFlag, FrameType } from "#wire/grpc/http2/http2.ts";

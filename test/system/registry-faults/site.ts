@@ -68,7 +68,6 @@ async function openFront(lab: Lab, stores: readonly Server[], machine: Machine):
     `--store-endpoints=${stores.map((store) => store.url).join(",")}`,
     `--listen-http=${url}`,
     `--listen-dns=${machine.address}:53`,
-    "--dns-threads=0",
     `--dns-allow-domain=${DOMAIN}`,
     `--trust-proxy=${BALANCER_ADDRESSES.join(",")}`,
     // All members share one address.

@@ -95,7 +95,7 @@ export class Fleet {
     };
     await createBridge(lab, hub);
     const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
-    const service = await Quorate.start(lab, { ...where, flags: ["--dns-threads=0"] });
+    const service = await Quorate.start(lab, { ...where });
     const url = await service.newSignedToken();
     const domain = await service.fetchDomain(withoutSecret(url));
     let tls: Tls | undefined;

@@ -301,7 +301,6 @@ export class EtcdRegistry implements Registry {
         );
       else if (event.key === layout.wallClock) this.#clocks.receive(event.value);
     }
-    this.listeners.notifyAdvance();
   }
 
   #onTokenChanged(token: Token, event: KeyEvent): void {

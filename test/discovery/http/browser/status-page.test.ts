@@ -43,9 +43,9 @@ test("the status page says when the registry is full or failing", async () => {
   expect(await fetchStatusPage(failing)).toMatch(/The service is failing.*The totals are unavailable/s);
 });
 
-test("a stopping service stores the queries of its DNS threads and the refusals of --rate-limit", async () => {
+test("a stopping service stores its DNS queries and the refusals of --rate-limit", async () => {
   const folder = createTemporaryFolder();
-  const listen = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0", "--dns-threads=1"];
+  const listen = ["--listen-http=http://127.0.0.1:0", "--listen-dns=127.0.0.1:0"];
   const options = readServeOptions([...listen, "--rate-limit=1", ...getStoreFlags(folder)], {});
   const service = await startServing(
     must(options, () => "asked for help"),

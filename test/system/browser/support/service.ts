@@ -28,7 +28,7 @@ async function serve(data: string, flags: readonly string[]): Promise<Service> {
   const anyPort = flags.some((flag) => flag.startsWith("--listen-http"))
     ? []
     : ["--listen-http=http://127.0.0.1:0"];
-  const argv = [...anyPort, "--listen-dns=127.0.0.1:0", "--dns-threads=0", ...getStoreFlags(data), ...flags];
+  const argv = [...anyPort, "--listen-dns=127.0.0.1:0", ...getStoreFlags(data), ...flags];
   const options = must(readServeOptions(argv, {}), () => "asked for help");
   const serving = await startServing(options, silentLogger);
   const url = must(serving.httpAddresses[0], () => "listens nowhere");
