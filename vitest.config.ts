@@ -30,7 +30,10 @@ const SMOKE = {
 
 /** The service's tests that depend on the store. They run a second time with the registry in etcd, but not in the quick tier. */
 const BOTH_STORES = {
-  stress: ["test/stress/{fuzz,torture}/*.test.ts", "test/stress/discovery/{clusters,dns-expiry}.test.ts"],
+  stress: [
+    "test/stress/{fuzz,torture}/*.test.ts",
+    "test/stress/discovery/{clusters,dns-expiry,incremental-transfer}.test.ts",
+  ],
   interop: [
     "test/discovery/{service,v3}/**/*.test.ts",
     "test/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,new,pages,signed,status,token}.test.ts",

@@ -1,5 +1,6 @@
 /** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
 
+import { hash } from "node:crypto";
 import { joinHostPort } from "#lib/host-port.ts";
 import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
 import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
@@ -19,6 +20,7 @@ import type { ServeOptions } from "./config/serve-flags.ts";
 import { warnAboutNameServers } from "./config/served-zones.ts";
 import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
 import { createDnsMetrics, DnsServer } from "./dns/server.ts";
+import type { ZoneOptions } from "./dns/zone.ts";
 import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
@@ -71,7 +73,7 @@ export async function startServing(
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.named("discovery/access"), keyEvents);
 
-    const store = await openRegistry(options, logger);
+    const store = await openRegistry(options, logger, hashZoneSettings(options));
     const discovery = await createDiscovery({
       ...options,
       registry: store.registry,
@@ -131,21 +133,34 @@ async function openCertificate(
   return new module.ManagedCertificate(acme, data, logger.named("discovery/acme"));
 }
 
-async function startDns({ options, discovery, metrics, budget, logger }: Core): Promise<DnsServer> {
-  const dns = await DnsServer.start({
-    listen: options.listenDns,
-    skipsUnusable: options.skipsUnusableDns,
+/** Returns the settings that the zones' records depend on. */
+function getZoneSettings(options: ServeOptions): ZoneOptions & { readonly clientPort: number } {
+  return {
     zones: options.dnsZones,
     allowedDomains: options.dnsAllowedDomains,
     clientPort: options.dnsClientPort,
-    rateLimit: options.dnsRateLimit,
-    secondaries: options.dnsSecondaries,
-    allowTransfer: options.dnsAllowTransfer,
     nameServers: options.dnsNameServers,
     nameServerAddresses: options.dnsNameServerAddresses,
     caaRecords: listCaaRecords(options),
     contact: options.contact,
     hasSecondaries: options.hasDnsSecondaries,
+  };
+}
+
+/** Returns undefined without secondaries. The hash includes the version, because another one may build other records. */
+function hashZoneSettings(options: ServeOptions): string | undefined {
+  if (!options.hasDnsSecondaries) return undefined;
+  return hash("sha256", JSON.stringify([VERSION, getZoneSettings(options)]));
+}
+
+async function startDns({ options, discovery, metrics, budget, logger }: Core): Promise<DnsServer> {
+  const dns = await DnsServer.start({
+    listen: options.listenDns,
+    skipsUnusable: options.skipsUnusableDns,
+    ...getZoneSettings(options),
+    rateLimit: options.dnsRateLimit,
+    secondaries: options.dnsSecondaries,
+    allowTransfer: options.dnsAllowTransfer,
     discovery,
     budget,
     logger: logger.named("discovery/dns"),

@@ -174,6 +174,7 @@ type NodeCode =
   | "token_behind"
   | "token_unused"
   | "too_many_views"
+  | "transfer_too_slow"
   | "two_logs"
   | "unavailable"
   | "unhealthy"

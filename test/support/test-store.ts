@@ -38,10 +38,12 @@ export async function openTestRegistry(
   folder: string,
   intercept: Intercept = {},
   logger = silentLogger,
+  zoneSettings?: string,
 ): Promise<Registry> {
   if (STORE === "sqlite") {
     const { openSqliteStore } = await import("#discovery/registry/sqlite/sqlite.ts");
     const store = await openSqliteStore(join(folder, "registry.db"));
+    await store.startJournal(zoneSettings);
     intercept.sqlite?.(store);
     const { LocalRegistry } = await import("#discovery/registry/local-registry.ts");
     return new LocalRegistry(store, logger);
@@ -50,7 +52,7 @@ export async function openTestRegistry(
   const { openSingleMemberKeyspace: patientKeyspace } = await import("./single-member-keyspace.ts");
   const keyspace = patientKeyspace(ENDPOINT);
   intercept.etcd?.(keyspace);
-  return EtcdRegistry.open({ keyspace, prefix: `${folder}/`, timers: PATIENT_TIMERS });
+  return EtcdRegistry.open({ keyspace, prefix: `${folder}/`, timers: PATIENT_TIMERS, zoneSettings });
 }
 
 /** The registry's time limits are this many times longer, so that a busy machine does not look like an outage. */

@@ -7,19 +7,11 @@
 
 import ipaddr from "ipaddr.js";
 import { EXPIRING_TXT } from "#wire/discovery/token-status.ts";
-import { listUnhealthyMembers } from "#wire/signed/assess-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { isPermanent, isSealed, type Scheme, type TokenCluster } from "../rules/cluster.ts";
-import type { RRset, Srv } from "../rules/dns-records.ts";
+import type { Scheme } from "../rules/cluster.ts";
+import type { PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
 import { isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, parseKnownUrls } from "../rules/peer-url.ts";
-import {
-  getWantedSize,
-  hasReported,
-  listCurrentMembers,
-  listCurrentVoters,
-} from "../rules/signed/current-members.ts";
-import { getStoredReport } from "../rules/signed/stored-messages.ts";
 import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
 /** Where and how a cluster is published. */
@@ -79,9 +71,9 @@ function listSrvNames(origin: string, srvName: string | undefined): (readonly [s
 }
 
 /** Returns all records of a cluster's current members at a site. Proxies are not published. */
-export function buildClusterRecords(cluster: TokenCluster, site: Site): readonly RRset[] {
-  const ttl = isSealed(cluster) ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
-  const members = listCurrentMembers(cluster);
+export function buildClusterRecords(cluster: PublishedCluster, site: Site): readonly RRset[] {
+  const ttl = cluster.isSealed ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
+  const { members } = cluster;
   const peers = new Map(members.map((member) => [member, parseEndpoints(member.peerUrls)]));
   const scheme = [...peers.values()].flat()[0]?.scheme;
   const summary: RRset = {
@@ -90,12 +82,12 @@ export function buildClusterRecords(cluster: TokenCluster, site: Site): readonly
     ttl,
     data: [
       [
-        `size=${getWantedSize(cluster)}`,
-        `registered=${listCurrentVoters(cluster).length}`,
-        `sealed=${isSealed(cluster)}`,
+        `size=${cluster.size}`,
+        `registered=${members.filter(({ isLearner }) => !isLearner).length}`,
+        `sealed=${cluster.isSealed}`,
         // This lets doctor warn a member that knows only the domain. It has no date, because extending a token does not
-        // change the zone's serial. A signed token lasts as long as its cluster.
-        ...(cluster.signed === undefined && !isPermanent(cluster) ? [EXPIRING_TXT] : []),
+        // change the zone's serial.
+        ...(cluster.expires ? [EXPIRING_TXT] : []),
       ],
     ],
   };
@@ -105,11 +97,11 @@ export function buildClusterRecords(cluster: TokenCluster, site: Site): readonly
   const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   // Unhealthy members are given to clients only if no healthy member is left, because the report may be outdated.
   const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
-  const unhealthy = new Set(listUnhealthyMembers(getStoredReport(cluster)?.health));
+  const unhealthy = new Set(cluster.unhealthyIds);
   const addresses: RRset[] = [];
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
-    const isJoining = hasReported(cluster) && (member.isLearner || member.name === "");
+    const isJoining = cluster.hasReported && (member.isLearner || member.name === "");
     const clients = isJoining
       ? []
       : listClientEndpoints(member, servers, cluster.clientPort ?? site.clientPort);

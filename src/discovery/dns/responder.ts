@@ -2,12 +2,12 @@
 
 import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
-import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
+import type { Lane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
-import type { RRset } from "../rules/dns-records.ts";
-import { isHashedLabel, isHostLabel, isWithin, normalizeDnsName } from "../rules/domain-name.ts";
+import { type PublishedCluster, type RRset, toPublishedCluster } from "../rules/dns-records.ts";
+import { isWithin, normalizeDnsName } from "../rules/domain-name.ts";
 import type { Discovery } from "../service/service.ts";
 import { DnsCache, UNCHANGING, type Version } from "./cache.ts";
 import { buildClusterRecords, listClusterNames, type Site } from "./cluster-records.ts";
@@ -34,16 +34,11 @@ import {
   type ZoneOptions,
 } from "./zone.ts";
 
-/** A zone transfer builds the records of this many clusters at a time. */
-const CLUSTERS_PER_TURN = 8;
-/** BIND's default `max-records-per-type`. This many records of up to 530 bytes also fit in one message. */
-const SET_RECORDS_MAX = 100;
-
 export type Transport = "udp" | "tcp";
 
 export type ClusterSource = Pick<
   Discovery,
-  "index" | "findByLabel" | "findByDomain" | "hasDomainBelow" | "all" | "onChange"
+  "index" | "findByLabel" | "findByDomain" | "hasDomainBelow" | "onChange"
 >;
 
 export interface ResponderOptions extends ZoneOptions {
@@ -63,7 +58,7 @@ export interface ResponderStats {
   readonly bytes: number;
 }
 
-interface ClusterPart extends ZonePart {
+export interface ClusterPart extends ZonePart {
   readonly origin: string;
 }
 
@@ -156,42 +151,9 @@ export class Responder {
     return buildSoa(zone, this.#source.index);
   }
 
-  /**
-   * Yields a snapshot of a zone without its SOA record, and without the sets that a secondary could reject.
-   * This lists the addresses of all clusters, so it is only for secondaries.
-   * @param onDamaged Called for each token that is left out because its records cannot be built.
-   */
-  async *listZoneRecords(
-    zone: Zone,
-    onDamaged?: (cluster: TokenCluster, error: unknown) => void,
-  ): AsyncIterable<RRset> {
-    yield* zone.records;
-    yield* zone.delegations;
-    // A token and a domain can have the same name. Send only one of them, because a secondary would merge their
-    // records.
-    const origins = new Set<string>();
-    let count = 0;
-    for await (const cluster of this.#source.all()) {
-      if (++count % CLUSTERS_PER_TURN === 0) await ownLane.nextTurn();
-      let parts: readonly ClusterPart[] = [];
-      try {
-        parts = this.#buildParts(zone, cluster);
-      } catch (error) {
-        onDamaged?.(cluster, error);
-      }
-      for (const { origin, records } of parts) {
-        if (isContested(zone, origin)) {
-          if (origins.has(origin) || (origin !== cluster.domain && (await this.#source.findByDomain(origin))))
-            continue;
-          origins.add(origin);
-        }
-        yield* records.filter(isTransferable);
-      }
-    }
-  }
-
   listRecords(cluster: TokenCluster): readonly RRset[] {
-    return this.zones.flatMap((zone) => this.#buildParts(zone, cluster).flatMap(({ records }) => records));
+    const published = toPublishedCluster(cluster);
+    return this.zones.flatMap((zone) => this.buildParts(zone, published).flatMap(({ records }) => records));
   }
 
   /** Returns the cluster's own domain if it is served, or else the token's name in the first `--dns-zone`. */
@@ -271,7 +233,8 @@ export class Responder {
     return () => {
       const builtMeanwhile = this.#cache.findRecords(key);
       if (builtMeanwhile !== undefined) return builtMeanwhile;
-      const parts = cluster === undefined ? [] : this.#buildParts(zone, cluster);
+      const parts =
+        cluster === undefined ? [] : this.buildParts(zone, toPublishedCluster(cluster), cluster.expiresAt);
       if (parts.length > 0) this.#cache.putRecords(key, parts, version);
       return parts;
     };
@@ -291,7 +254,7 @@ export class Responder {
   }
 
   /** Returns a cluster's records in a zone: those below its label and those in its own domain. */
-  #buildParts(zone: Zone, cluster: TokenCluster): readonly ClusterPart[] {
+  buildParts(zone: Zone, cluster: PublishedCluster, expiresAt?: number): readonly ClusterPart[] {
     const { clientPort } = this.#options;
     // Drop records that would replace the zone's own: a member's ID or a custom token can match the name of a child
     // zone or a name server.
@@ -303,7 +266,7 @@ export class Responder {
         isAllowed,
       ),
       names: listClusterNames(origin, cluster.srvName),
-      expiresAt: cluster.expiresAt,
+      expiresAt,
     });
     const parts: ClusterPart[] = [];
     const origin = zone.holdsTokens ? getOrigin(cluster, zone) : undefined;
@@ -335,23 +298,7 @@ function getScopeName(zone: Zone, label: string | undefined): string {
   return zone.holdsDomains || label === undefined ? zone.name : label;
 }
 
-/**
- * Whether secondaries will accept the set, because one unacceptable set makes BIND reject the whole zone. Its
- * `check-names` requires an SRV target to be a host name, which excludes underscores. A set is either sent whole or left
- * out, because members that saw only some of their peers would bootstrap the wrong cluster.
- */
-function isTransferable(set: RRset): boolean {
-  if (set.data.length > SET_RECORDS_MAX) return false;
-  return set.type !== "SRV" || set.data.every(({ target }) => target.split(".").every(isHostLabel));
-}
-
-/** Whether both a custom token and a cluster's own domain can have this name. */
-function isContested(zone: Zone, origin: string): boolean {
-  const isShared = zone.holdsTokens && zone.holdsDomains && getParentDomain(origin) === zone.name;
-  return isShared && !isHashedLabel(getChildLabel(origin, zone.name));
-}
-
-function getOrigin(cluster: TokenCluster, zone: Zone): string | undefined {
+function getOrigin(cluster: Pick<TokenCluster, "token" | "isTokenLabel">, zone: Zone): string | undefined {
   const label = getDnsLabel(cluster);
   return label && `${label}.${zone.name}`;
 }

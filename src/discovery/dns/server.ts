@@ -27,10 +27,11 @@ import { buildEmptyReply, type DnsReply } from "./reply.ts";
 import { Responder, type ResponderOptions, type ResponderStats } from "./responder.ts";
 import { TCP_LIMITS, type TcpConnections, type TcpHandler, TcpServer } from "./server-tcp.ts";
 import { type UdpHandler, UdpQueries, UdpServer } from "./server-udp.ts";
-import { ZoneTransfers } from "./transfer.ts";
+import { type TransferOptions, ZoneTransfers } from "./transfer.ts";
 import type { Zone } from "./zone.ts";
 
 export interface DnsOptions extends ResponderOptions {
+  readonly discovery: ResponderOptions["discovery"] & TransferOptions["discovery"];
   /** Each address serves UDP and TCP. Port 0 picks a port that is free for both. */
   readonly listen: readonly HostPort[];
   /** Skips an address that is in use or not ready, with a warning, as long as another address works. */
@@ -52,7 +53,7 @@ export interface DnsStats {
   readonly tcpQueries: number;
   /** UDP queries that got a truncated reply because of the rate limit. */
   readonly rateLimited: number;
-  readonly transfers: number;
+  readonly transfers: ZoneTransfers["completed"];
   readonly tcpConnections: number;
   readonly cache: ResponderStats;
 }
@@ -96,6 +97,7 @@ export class DnsServer {
     this.#udpQueries = new UdpQueries(this.#responder, options.rateLimit);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
+      discovery: options.discovery,
       allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
       logger: options.logger.named("discovery/dns/transfer"),
     });
@@ -276,9 +278,7 @@ export function createDnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry 
       truncated: dns.stats.rateLimited,
     }),
   );
-  addCounter("quorate_dns_transfers_total", "Zone transfers served", "type", () => ({
-    axfr: dns.stats.transfers,
-  }));
+  addCounter("quorate_dns_transfers_total", "Zone transfers served", "type", () => dns.stats.transfers);
   gauge("quorate_dns_tcp_connections", "Open DNS connections over TCP", () => dns.stats.tcpConnections);
   gauge("quorate_dns_answer_cache_bytes", "Size of cached DNS answers in bytes", () => dns.stats.cache.bytes);
   return registry;

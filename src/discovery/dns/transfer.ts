@@ -1,30 +1,46 @@
 /**
- * Zone transfers over TCP (AXFR, RFC 5936; IXFR, RFC 1995). A transfer sends a consistent snapshot with a
- * serial read before it started. A concurrent change has a higher serial, so its NOTIFY triggers another transfer.
+ * Zone transfers over TCP. IXFR (RFC 1995) sends the changes since the secondary's serial, condensed into one
+ * difference. If the registry no longer knows them, it sends the whole zone, as AXFR (RFC 5936) does. A change during a
+ * transfer has a higher serial, so its NOTIFY triggers another transfer.
  */
 import { Packet } from "dns2";
 import { assert } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Networks } from "#lib/networks.ts";
-import type { TokenCluster } from "../rules/cluster.ts";
+import type { RegistryChanges, RegistryVersion } from "../registry/journal.ts";
+import type { Token } from "../rules/cluster.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { hashToken } from "../rules/hash-token.ts";
+import type { Discovery } from "../service/service.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { type DnsQuery, readQuery } from "./query.ts";
 import { buildEmptyReply, writeOpt } from "./reply.ts";
 import type { Responder } from "./responder.ts";
-import type { Zone } from "./zone.ts";
+import { buildSoa, toSoaSerial, type Zone } from "./zone.ts";
+import { ZoneContents } from "./zone-contents.ts";
 
 /** The maximum number of concurrent transfers. Further requests get SERVFAIL, which secondaries retry. */
 const TRANSFERS_MAX = 10;
+/** Up to this many changed tokens are always sent as a difference. More only are if most tokens have not changed. */
+const FEW_TOKENS = 1000;
+/** A message is sent after this long even if it is not full, because both ends close an idle connection. */
+const MESSAGE_MS_MAX = 2000;
 
 export interface TransferOptions {
-  readonly responder: Pick<Responder, "findZoneByName" | "getSoa" | "listZoneRecords">;
+  readonly responder: Pick<Responder, "findZoneByName" | "getSoa" | "buildParts">;
+  readonly discovery: Pick<Discovery, "readVersion" | "checkReady">;
   /** The networks that may transfer zones. */
   readonly allowed: Networks;
   readonly logger: Logger;
+}
+
+interface TransferPlan {
+  readonly type: "axfr" | "ixfr";
+  readonly serial: number;
+  /** The records in sending order, a few sets at a time. */
+  readonly parts: readonly (AsyncIterable<readonly RRset[]> | Iterable<readonly RRset[]>)[];
 }
 
 export class ZoneTransfers {
@@ -32,8 +48,8 @@ export class ZoneTransfers {
   readonly #logRejection = createThrottledLog((msg, fields) => this.#options.logger.warn(msg, fields));
   readonly #logDamage = createThrottledLog((msg, fields) => this.#options.logger.warn(msg, fields));
   #running = 0;
-  /** The number of successful transfers. */
-  completed = 0;
+  /** The number of successful transfers, by what they sent: the whole zone or a difference. */
+  readonly completed = { axfr: 0, ixfr: 0 };
 
   constructor(options: TransferOptions) {
     this.#options = options;
@@ -55,59 +71,91 @@ export class ZoneTransfers {
       return buildEmptyReply(query, message, RCODE.REFUSED);
     }
     if (zone === undefined) return buildEmptyReply(query, message, RCODE.NOTAUTH);
-    if (query.type === TYPE.IXFR) {
-      const soa = responder.getSoa(zone);
-      const serial = readClientSerial(message);
-      if (serial !== undefined && isCurrent(serial, soa.data[0]?.serial ?? 0))
-        return buildUpToDateReply(query, zone, soa);
-    }
+    const soa = responder.getSoa(zone);
+    const serial = query.type === TYPE.IXFR ? readClientSerial(message) : undefined;
+    if (serial !== undefined && countSerialsBehind(serial, soa.data[0]?.serial ?? 0) <= 0)
+      return buildUpToDateReply(query, zone, soa);
     if (this.#running >= TRANSFERS_MAX) return buildEmptyReply(query, message, RCODE.SERVFAIL);
-    return this.#stream(query, zone, from);
+    return this.#stream(query, zone, from, serial);
   }
 
-  async *#stream(query: DnsQuery, zone: Zone, from: string): AsyncGenerator<Uint8Array> {
-    const { responder, logger } = this.#options;
+  /** @param since The secondary's serial, if it accepts a difference. */
+  async *#stream(query: DnsQuery, zone: Zone, from: string, since?: number): AsyncGenerator<Uint8Array> {
     this.#running++;
     const startedAt = performance.now();
     try {
-      const soa = responder.getSoa(zone);
+      const { type, serial, parts } = await this.#plan(zone, since);
       let writer = startMessage(query, zone.name);
+      let sentAt = performance.now();
       let records = 0;
       let bytes = 0;
       const finish = (): Uint8Array => {
         const message = finishMessage(writer, query);
         bytes += message.length;
+        writer = startMessage(query);
+        sentAt = performance.now();
         return message;
       };
-      const onDamaged = ({ token }: TokenCluster, error: unknown): void =>
-        this.#logDamage("left a token with malformed data out of a zone transfer", {
-          zone: zone.name,
-          "token-hash": hashToken(token),
-          error,
-        });
-      // A transfer starts and ends with the SOA record (RFC 5936 §2.2).
-      for (const sets of [[soa], responder.listZoneRecords(zone, onDamaged), [soa]]) {
-        for await (const set of sets) {
-          records += set.data.length;
-          if (writer.add("answer", set)) continue;
-          yield finish();
-          writer = startMessage(query);
-          const fits = writer.add("answer", set);
-          assert(
-            fits,
-            () => `${set.data.length} ${set.type} records of ${set.name} do not fit in one message`,
-          );
+      for (const part of parts) {
+        for await (const sets of part) {
+          // The first message needs two records, from which the secondary tells the type of the transfer.
+          if (records > 1 && performance.now() - sentAt > MESSAGE_MS_MAX) yield finish();
+          for (const set of sets) {
+            records += set.data.length;
+            if (writer.add("answer", set)) continue;
+            yield finish();
+            const fits = writer.add("answer", set);
+            assert(
+              fits,
+              () => `${set.data.length} ${set.type} records of ${set.name} do not fit in one message`,
+            );
+          }
         }
       }
       yield finish();
-      this.completed++;
-      const serial = soa.data[0]?.serial;
+      this.completed[type]++;
       const tookMs = Math.round(performance.now() - startedAt);
-      logger.info("transferred a zone", { zone: zone.name, to: from, serial, records, bytes, tookMs });
+      const fields = { zone: zone.name, to: from, type, since, serial, records, bytes, tookMs };
+      this.#options.logger.info("transferred a zone", fields);
+    } catch (error) {
+      // The registry may have been closed during a long transfer. Report that as a shutdown.
+      this.#options.discovery.checkReady();
+      throw error;
     } finally {
       this.#running--;
     }
   }
+
+  /** Chooses between a difference (RFC 1995 §4) and the whole zone (RFC 5936 §2.2). */
+  async #plan(zone: Zone, since: number | undefined): Promise<TransferPlan> {
+    const { responder, discovery } = this.#options;
+    const onDamaged = (token: Token, error: unknown): void =>
+      this.#logDamage("left a token with malformed data out of a zone transfer", {
+        zone: zone.name,
+        "token-hash": hashToken(token),
+        error,
+      });
+    const contents = new ZoneContents(zone, responder, onDamaged);
+    const version = await discovery.readVersion();
+    const serial = toSoaSerial(version.index);
+    const soa = [[buildSoa(zone, serial)]];
+    const changes =
+      since === undefined
+        ? undefined
+        : await findChanges(version, version.index - countSerialsBehind(since, serial));
+    if (since === undefined || changes === undefined)
+      return { type: "axfr", serial, parts: [soa, contents.listAll(version), soa] };
+    const deleted = contents.listDifference("deleted", changes, version);
+    const added = contents.listDifference("added", changes, version);
+    return { type: "ixfr", serial, parts: [soa, [[buildSoa(zone, since)]], deleted, soa, added, soa] };
+  }
+}
+
+/** Returns undefined if the changes are not known, or if the whole zone is less work, as after a mass expiry. */
+async function findChanges(version: RegistryVersion, since: number): Promise<RegistryChanges | undefined> {
+  const changes = since < version.index ? await version.findChanges(since) : undefined;
+  if (changes === undefined || changes.tokens.size <= FEW_TOKENS) return changes;
+  return changes.tokens.size < (await version.countTokens()) / 2 ? changes : undefined;
 }
 
 /** Builds the reply for a client that is up to date (RFC 1995 §2). */
@@ -143,7 +191,7 @@ function readClientSerial(message: Uint8Array): number | undefined {
   return Packet.parse(Buffer.from(message)).authorities[0]?.serial;
 }
 
-/** Whether the client has our serial or a later one, in RFC 1982 arithmetic. */
-function isCurrent(client: number, ours: number): boolean {
-  return (client - ours) >>> 0 < 0x8000_0000;
+/** Returns how far the client is behind us, in RFC 1982 arithmetic. It is negative if the client is ahead. */
+function countSerialsBehind(client: number, ours: number): number {
+  return (ours - client) | 0;
 }

@@ -18,6 +18,7 @@ import { rejectCursor } from "../rules/rejection.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import { ChangeListeners } from "./change-listeners.ts";
 import { GroupCommit } from "./group-commit.ts";
+import type { RegistryVersion } from "./journal.ts";
 import type {
   ClusterPage,
   Decide,
@@ -27,7 +28,6 @@ import type {
   TokenRead,
   Updated,
 } from "./registry.ts";
-import { readSnapshot } from "./snapshot.ts";
 import type { SqliteStore } from "./sqlite/sqlite.ts";
 import type { StoreChange, StoreStats } from "./store.ts";
 import { TokenCache, type TokenEntry } from "./token-cache.ts";
@@ -150,7 +150,11 @@ export class LocalRegistry implements Registry {
           after: undefined,
           tombstone: state,
         };
-    this.#tokens.stage(entry, state, this.#commits.stage(change, lastIndex));
+    // A change without an event can still alter DNS, as when a declared member gets its v3 ID. It needs a new serial.
+    const needsIndex =
+      lastIndex < this.#commits.nextIndex && this.#store.journal?.isPublished(change) === true;
+    const index = needsIndex ? this.#commits.nextIndex : lastIndex;
+    this.#tokens.stage(entry, state, this.#commits.stage(change, index));
   }
 
   findTokenByLabel(label: string): Promise<Token | undefined> {
@@ -169,18 +173,9 @@ export class LocalRegistry implements Registry {
     return this.#store.hasDomainBelow(domain);
   }
 
-  all(): AsyncIterable<TokenCluster> {
-    return readSnapshot({ walk: () => this.#walk(), onChange: (listener) => this.listeners.add(listener) });
-  }
-
-  async *#walk(): AsyncIterable<TokenCluster> {
-    for (let after: number | undefined = 0; after !== undefined; ) {
-      const { clusters, until } = await this.#store.search(after, {});
-      yield* clusters;
-      after = until;
-      // The store may be synchronous. Without this, a zone transfer would block all other requests.
-      await nextTurn();
-    }
+  readVersion(): Promise<RegistryVersion> {
+    const journal = must(this.#store.journal, () => "a zone transfer from a registry without a journal");
+    return Promise.resolve(journal.getVersion(this.index));
   }
 
   async readPage(query: TokenQuery): Promise<ClusterPage> {

@@ -23,12 +23,24 @@ export interface OpenedRegistry {
   readonly serveBackups?: () => Promise<{ close(): Promise<void> }>;
 }
 
-/** @throws EnvironmentError if the store cannot be used. */
-export async function openRegistry(options: ServeOptions, logger: Logger): Promise<OpenedRegistry> {
+/**
+ * @param zoneSettings The hash of everything but the tokens that the zones' records depend on. Only a service with
+ * secondaries has it, and the registry then keeps a journal.
+ * @throws EnvironmentError if the store cannot be used.
+ */
+export async function openRegistry(
+  options: ServeOptions,
+  logger: Logger,
+  zoneSettings?: string,
+): Promise<OpenedRegistry> {
   const { etcd, data } = options;
   if (etcd === undefined) {
     const location = join(data, REGISTRY_FILE);
     const store = await openSqliteStore(location, logger);
+    await store.startJournal(zoneSettings).catch(async (error: unknown) => {
+      await store.close();
+      throw error;
+    });
     return {
       registry: new LocalRegistry(store, logger),
       location,
@@ -43,6 +55,7 @@ export async function openRegistry(options: ServeOptions, logger: Logger): Promi
     keyspace: await connectStore(etcd, logger),
     prefix: etcd.prefix,
     frontEnds,
+    zoneSettings,
     logger,
   });
   return { registry, location: describeStore(etcd), metrics: registry.metrics, frontEnds };

@@ -7,6 +7,7 @@ import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";
 import type { RegistrationPlan, StoredTokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
+import type { RegistryVersion } from "./journal.ts";
 import type { StoreStats } from "./store.ts";
 import type { Usage } from "./usage.ts";
 
@@ -98,8 +99,8 @@ export interface Registry {
   findDomainOwner(domain: string): Promise<Token | undefined>;
   /** Returns whether a cluster owns a subdomain of `domain`. */
   hasDomainBelow(domain: string): Promise<boolean>;
-  /** Yields the stored clusters as they were at one moment, including expired ones. */
-  all(): AsyncIterable<TokenCluster>;
+  /** Reads the current version for a zone transfer. The registry must have been opened with zone settings. */
+  readVersion(): Promise<RegistryVersion>;
   /**
    * Reads the next few clusters in the store's own order, including expired ones. It may omit those that do not match.
    * @throws RefusedError bad_cursor.

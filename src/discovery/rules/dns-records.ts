@@ -1,4 +1,43 @@
-/** Resource record types. Names follow dns/zone.ts and keep the case in which they are published. Pure. */
+/**
+ * Resource record types, and the part of a cluster that its records are built from. Names follow dns/zone.ts and keep
+ * the case in which they are published. Pure.
+ */
+import { listUnhealthyMembers } from "#wire/signed/assess-health.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
+import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current-members.ts";
+import { getStoredReport } from "./signed/stored-messages.ts";
+
+/** Everything that a cluster's records depend on. It has no times, so its JSON only changes if DNS may change. */
+export interface PublishedCluster
+  extends Pick<TokenCluster, "token" | "isTokenLabel" | "domain" | "srvName" | "clientPort"> {
+  /** The number of voting members that the cluster wants. */
+  readonly size: number;
+  readonly isSealed: boolean;
+  /** Whether it is an open token that expires. A signed token lasts as long as its cluster. */
+  readonly expires: boolean;
+  readonly hasReported: boolean;
+  /** The current members, without proxies. */
+  readonly members: readonly ReportedMember[];
+  readonly unhealthyIds: readonly string[];
+}
+
+/** Throws if the store has damaged the cluster's signed messages. */
+export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
+  return {
+    token: cluster.token,
+    isTokenLabel: cluster.isTokenLabel,
+    domain: cluster.domain,
+    srvName: cluster.srvName,
+    clientPort: cluster.clientPort,
+    size: getWantedSize(cluster),
+    isSealed: isSealed(cluster),
+    expires: cluster.signed === undefined && !isPermanent(cluster),
+    hasReported: hasReported(cluster),
+    members: listCurrentMembers(cluster),
+    unhealthyIds: listUnhealthyMembers(getStoredReport(cluster)?.health),
+  };
+}
 
 export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT" | "MX" | "CAA";
 

@@ -4,6 +4,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import type { ExpiryClock } from "#lib/expiry-clock.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
+import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
 import type { StoreStats } from "../registry/store.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
@@ -88,16 +89,9 @@ export class LiveTokens {
     return this.registry.hasDomainBelow(domain);
   }
 
-  /** Iterates over the clusters as they were at one moment. */
-  async *all(): AsyncIterable<TokenCluster> {
-    const now = this.now();
-    try {
-      for await (const cluster of this.registry.all()) if (!isExpired(cluster, now)) yield cluster;
-    } catch (error) {
-      // The registry may have been closed during a long iteration. Report that as a shutdown.
-      this.checkNotClosing();
-      throw error;
-    }
+  /** See `Registry.readVersion`. */
+  readVersion(): Promise<RegistryVersion> {
+    return this.registry.readVersion();
   }
 
   /** Searches a bounded part of the registry. No filter has an index, because every index would slow down `/new`. */

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { buildClusterRecords, listClusterNames, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/zone.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const site: Site = { origin: "t.zone", labels: "id", taken: new Set(["ns.t.zone"]), clientPort: 2379 };
@@ -16,7 +17,9 @@ function buildCluster(size: number, values: readonly string[]): TokenCluster {
 
 test("the TXT record says that the names expire, unless the token is permanent", () => {
   const readTxt = (expiresAt: number | undefined) =>
-    buildClusterRecords({ ...buildCluster(1, []), expiresAt }, site).find(({ type }) => type === "TXT")?.data;
+    buildClusterRecords(toPublishedCluster({ ...buildCluster(1, []), expiresAt }), site).find(
+      ({ type }) => type === "TXT",
+    )?.data;
   expect(readTxt(1000)).toEqual([["size=1", "registered=0", "sealed=false", "expires=true"]]);
   expect(readTxt(undefined)).toEqual([["size=1", "registered=0", "sealed=false"]]);
 });
@@ -42,8 +45,8 @@ describe("a cluster's records, for any registrations,", () => {
   test("have at most one server and one client SRV name, both of the same scheme, beside those of confd", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
-        const names = buildClusterRecords(given, { ...site, labels: style }).flatMap((set) =>
-          set.type === "SRV" ? [set.name.split(".")[0]] : [],
+        const names = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style }).flatMap(
+          (set) => (set.type === "SRV" ? [set.name.split(".")[0]] : []),
         );
         expect([
           [],
@@ -58,7 +61,7 @@ describe("a cluster's records, for any registrations,", () => {
   test("form unique, non-empty sets with valid names and no duplicates", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
-        const sets = buildClusterRecords(given, { ...site, labels: style });
+        const sets = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style });
         const keys = sets.map((set) => `${set.name.toLowerCase()} ${set.type}`);
         expect(new Set(keys).size).toBe(keys.length);
         for (const set of sets) {
@@ -77,7 +80,7 @@ describe("a cluster's records, for any registrations,", () => {
   test("have an address for every generated SRV target, and for no other name", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
-        const sets = buildClusterRecords(given, { ...site, labels: style });
+        const sets = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style });
         const advertised = given.members.flatMap((member) => member.peerUrls.join(" ").toLowerCase());
         const owners = sets.flatMap((set) =>
           set.type === "A" || set.type === "AAAA" ? [set.name.toLowerCase()] : [],
@@ -98,7 +101,7 @@ describe("a cluster's records, for any registrations,", () => {
   test("all have a short TTL until the token is complete, and a long one afterwards", () => {
     fc.assert(
       fc.property(cluster, (given) => {
-        const ttls = new Set(buildClusterRecords(given, site).map((set) => set.ttl));
+        const ttls = new Set(buildClusterRecords(toPublishedCluster(given), site).map((set) => set.ttl));
         expect([...ttls]).toEqual([given.sealedIndex === undefined ? 2 : 300]);
       }),
     );
@@ -107,7 +110,10 @@ describe("a cluster's records, for any registrations,", () => {
 
 test("a cluster whose domain is too long for SRV names keeps the records that fit", () => {
   const origin = `${"a".repeat(60)}.${"b".repeat(60)}.${"c".repeat(60)}.${"d".repeat(60)}`;
-  const sets = buildClusterRecords(buildCluster(1, ["m=http://10.0.0.1:2380"]), { ...site, origin });
+  const sets = buildClusterRecords(toPublishedCluster(buildCluster(1, ["m=http://10.0.0.1:2380"])), {
+    ...site,
+    origin,
+  });
   expect(sets.map((set) => [set.type, set.name.length])).toEqual([
     ["TXT", 243],
     ["A", 246],

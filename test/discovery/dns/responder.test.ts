@@ -7,6 +7,7 @@ import { Lane } from "#lib/limits/scheduler.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { buildLongValue } from "../support/make.ts";
 import { getTokenDomain } from "../support/token-label.ts";
+import { listZoneRecords } from "./support/zone-records.ts";
 import { buildDnsQuery, formatRecordSet, formatReply, type QueryShape } from "./zone-text.ts";
 
 const TOKEN = "11112222333344445555666677778888";
@@ -278,12 +279,14 @@ test("a custom token has DNS names if its name is a valid lower-case label", asy
 });
 
 describe("the records of a zone transfer", () => {
-  const listZoneLines = async (responder: Responder, name: string): Promise<string[]> => {
+  const listZoneLines = async (
+    responder: Responder,
+    discovery: FakeDiscovery,
+    name: string,
+  ): Promise<string[]> => {
     const zone = responder.findZoneByName(name);
     if (zone === undefined) throw new Error(`no zone ${name}`);
-    const lines: string[] = [];
-    for await (const set of responder.listZoneRecords(zone)) lines.push(...formatRecordSet(set));
-    return lines;
+    return (await listZoneRecords(responder, discovery, zone)).flatMap(formatRecordSet);
   };
 
   test("match the answers to ordinary queries", async () => {
@@ -292,7 +295,7 @@ describe("the records of a zone transfer", () => {
     discovery.create("f".repeat(32), { size: 2, domain: "a.example.com" });
     discovery.register("f".repeat(32), "infra0=https://infra0.example.net:2380");
     for (const zone of [ZONE, "example.com"]) {
-      const lines = await listZoneLines(responder, zone);
+      const lines = await listZoneLines(responder, discovery, zone);
       expect(lines.length).toBeGreaterThan(3);
       for (const line of lines) {
         const [name = "", , , type = ""] = line.split(" ");
@@ -307,14 +310,14 @@ describe("the records of a zone transfer", () => {
     const zone = responder.findZoneByName(ZONE.toUpperCase());
     if (zone === undefined) throw new Error("no zone");
     const srv: number[] = [];
-    for await (const set of responder.listZoneRecords(zone))
+    for (const set of await listZoneRecords(responder, discovery, zone))
       if (set.type === "SRV") srv.push(set.data.length);
     expect(srv).toEqual([]);
   });
 
   test("delegate a child zone once, and leave out the child's names", async () => {
     const { discovery, responder } = setUp({ zones: ["d.example.com", "x.d.example.com"] });
-    expect(await listZoneLines(responder, "example.com")).toEqual([
+    expect(await listZoneLines(responder, discovery, "example.com")).toEqual([
       "example.com. 300 IN NS ns.example.com.",
       "ns.example.com. 300 IN A 192.0.2.53",
       "example.com. 300 IN MX 0 .",
@@ -322,7 +325,7 @@ describe("the records of a zone transfer", () => {
       "ns.d.example.com. 300 IN A 192.0.2.53",
     ]);
     discovery.create(TOKEN, { size: 1, domain: "y.d.example.com" });
-    expect(await listZoneLines(responder, "example.com")).toHaveLength(5);
+    expect(await listZoneLines(responder, discovery, "example.com")).toHaveLength(5);
     expect(formatReply(await ask(responder, { name: "x.d.example.com", type: "SOA" }))).toContain(
       "x.d.example.com. 2 IN SOA",
     );

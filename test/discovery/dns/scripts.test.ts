@@ -16,6 +16,7 @@ import { Responder, type Transport } from "#discovery/dns/responder.ts";
 import { UsageError } from "#lib/errors.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { getTokenLabel } from "../support/token-label.ts";
+import { listZoneRecords } from "./support/zone-records.ts";
 import { buildDnsQuery, formatRecordSet, formatReply } from "./zone-text.ts";
 
 type Options = Readonly<Record<string, readonly string[]>>;
@@ -101,7 +102,8 @@ class Session {
     const zone = this.#current.findZoneByName(name);
     if (zone === undefined) return "(no such zone)";
     const lines = formatRecordSet(this.#current.getSoa(zone));
-    for await (const set of this.#current.listZoneRecords(zone)) lines.push(...formatRecordSet(set));
+    for (const set of await listZoneRecords(this.#current, this.#discovery, zone))
+      lines.push(...formatRecordSet(set));
     return lines.join("\n");
   }
 }

@@ -1,10 +1,10 @@
 /**
- * AXFR and IXFR: who may request a transfer, what it contains, and that it is a consistent snapshot (RFC 5936, RFC
- * 1995).
+ * AXFR and IXFR: who may request a transfer, and what it contains (RFC 5936, RFC 1995). incremental-transfer.test.ts
+ * has the tests that need a real registry.
  */
 import dnsPacket, { type Answer } from "dns-packet";
 import * as fc from "fast-check";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { RCODE } from "#discovery/dns/protocol.ts";
 import { readQuery } from "#discovery/dns/query.ts";
 import { Responder } from "#discovery/dns/responder.ts";
@@ -35,7 +35,12 @@ function primary(registry = new FakeDiscovery(), allowedDomains = ["example.com"
   });
   onTestFinished(() => responder.close());
   const logger = createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
-  const transfers = new ZoneTransfers({ responder, allowed: new Networks([SECONDARY]), logger });
+  const transfers = new ZoneTransfers({
+    responder,
+    discovery: registry,
+    allowed: new Networks([SECONDARY]),
+    logger,
+  });
   return { registry, transfers, log };
 }
 
@@ -88,9 +93,9 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
     'infra1.example.com A "10.0.1.11"',
     "example.com SOA 4",
   ]);
-  expect(transfers.completed).toBe(1);
+  expect(transfers.completed).toEqual({ axfr: 1, ixfr: 0 });
   expect(log).toMatchObject([
-    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, serial: 4, records: 15 },
+    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, type: "axfr", serial: 4, records: 15 },
   ]);
 });
 
@@ -114,6 +119,14 @@ test("a large zone is sent in several messages, all with the id and only the fir
   expect(records.filter(({ type }) => type === "SRV")).toHaveLength(clusters * 12);
   expect(records.filter(({ type }) => type === "SOA")).toHaveLength(2);
   expect(records.at(-1)?.type).toBe("SOA");
+});
+
+test("a slow search for a small zone's records keeps sending messages, so that the connection is not idle", async () => {
+  const { registry, transfers } = primary();
+  for (const digit of "abc") registry.createExample(digit.repeat(32), 1);
+  vi.spyOn(performance, "now").mockImplementation(() => 3000 * registry.reads.length);
+  const messages = await collectTransfer(transfers.answer(encodeQuery("example.com", "AXFR"), SECONDARY));
+  expect(messages.map((message) => decode(message).answers?.length)).toEqual([3, 0, 0, 1]);
 });
 
 test("a cluster with a hundred members is transferred completely", async () => {
@@ -186,23 +199,6 @@ test("a transfer never contains a record that a secondary would reject, whatever
     }).toEqual({ large: [], badNames: [], inChildZone: [] });
   });
   await fc.assert(property, { numRuns: 60 });
-});
-
-test("a registration during a transfer raises the serial of the next transfer only", async () => {
-  const { registry, transfers } = primary();
-  registry.createExample("a".repeat(32), 1);
-  registry.createExample("b".repeat(32), 1);
-  let left = 1;
-  registry.beforeEach = () => {
-    if (left-- > 0) registry.register("b".repeat(32), "late=http://10.0.1.99:2380");
-  };
-  const query = encodeQuery("discovery.internal", "AXFR");
-  const first = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY))).map(show);
-  expect(first.at(0)).toBe("discovery.internal SOA 5");
-  expect(first.at(-1)).toBe("discovery.internal SOA 5");
-  expect(first.join("\n")).toContain("registered=1");
-  const next = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY))).map(show);
-  expect(next.at(0)).toBe("discovery.internal SOA 6");
 });
 
 describe("a zone transfer", () => {

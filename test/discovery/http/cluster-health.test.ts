@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { formatTokenList } from "#cli/commands/token/text.ts";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenList } from "#wire/discovery/admin-api.ts";
 import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
@@ -48,7 +49,7 @@ async function open() {
       report: (health: Partial<Health> = {}, more: Partial<Report> = {}) =>
         post({ ...reportWithHealth(clock.now, ++sequence, health), label, ...more }),
       targets: async (service: string) =>
-        buildClusterRecords((await found()).cluster, {
+        buildClusterRecords(toPublishedCluster((await found()).cluster), {
           origin: "z",
           labels: "name",
           taken: new Set(),

@@ -7,6 +7,7 @@ import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { summarizeToken } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
+import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
@@ -417,7 +418,7 @@ test("the page, the admin list and DNS show the members of the latest report", a
     size: 3,
     problem: "no member has reported the cluster's health",
   });
-  const records = buildClusterRecords(found.cluster, {
+  const records = buildClusterRecords(toPublishedCluster(found.cluster), {
     origin: "z",
     labels: "name",
     taken: new Set(),

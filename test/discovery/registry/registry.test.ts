@@ -12,16 +12,18 @@ import {
   rejectMissingToken,
   toDeletionTombstone,
 } from "#discovery/rules/cluster-rules.ts";
+import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE, selectByStore } from "#test/support/test-store.ts";
 import {
   awaitRejection,
   BASE_URL,
   buildLongValue,
-  collectAll,
   getNodeUrl,
   HOUR_MS,
+  listClusters,
   NOW,
   request,
   rules,
@@ -32,9 +34,9 @@ const CUSTOM = "discovery/a" as Token;
 let minted = 0;
 
 /** `peer` is a second front end. A registry that cannot be shared is its own peer. */
-async function open(folder = createTemporaryFolder()) {
-  const registry = await openTestRegistry(folder);
-  const peer = STORE === "etcd" ? await openTestRegistry(folder) : registry;
+async function open(folder = createTemporaryFolder(), zoneSettings?: string) {
+  const registry = await openTestRegistry(folder, {}, silentLogger, zoneSettings);
+  const peer = STORE === "etcd" ? await openTestRegistry(folder, {}, silentLogger, zoneSettings) : registry;
   const opened = [...new Set([registry, peer])];
   const close = async (): Promise<void> => {
     for (const each of opened.splice(0)) await each.close();
@@ -105,7 +107,7 @@ describe("reading the registry", () => {
       1,
       undefined,
     ]);
-    expect(await collectAll(registry.all())).toEqual([]);
+    expect(await listClusters(registry)).toEqual([]);
   });
 
   test("in current mode includes every acknowledged change, and the next event has a higher index", async () => {
@@ -148,28 +150,29 @@ describe("reading the registry", () => {
     const tokens = ["a", "A", "a/b", "a0", "../meta", "é", "\uFEFFa", "😀", "%_", "a\0b"] as Token[];
     await Promise.all(tokens.map((token) => createCustom(registry, token)));
     for (const listed of [
-      await collectAll(peer.all()),
+      await listClusters(peer),
       await sweep(peer, (due) => due.listExpired(NOW + HOUR_MS, 50)),
     ])
       expect(listed?.map(({ token }) => token).toSorted()).toEqual(tokens.toSorted());
   });
 
-  test("lists all clusters from one snapshot, without tombstones", async () => {
-    const { registry, peer } = await open();
+  test("lists all clusters of one version, without tombstones", async () => {
+    const { registry, peer } = await open(createTemporaryFolder(), "settings");
     await deleteToken(registry, (await mint(registry)).token);
     const made = await Promise.all(range(212).map(() => mint(registry)));
     const byKey = made.toSorted((a, b) => tokenToKey(a.token).localeCompare(tokenToKey(b.token)));
     const many = selectByStore({ sqlite: made, etcd: byKey });
     const [changed, deleted] = many.slice(-2) as [TokenCluster, TokenCluster];
-    const seen: TokenCluster[] = [];
-    for await (const cluster of peer.all())
+    const seen: PublishedCluster[] = [];
+    for await (const cluster of (await peer.readVersion()).all(() => {}))
       if (seen.push(cluster) === 1)
         await Promise.all([
           register(registry, changed.token, 1),
           deleteToken(registry, deleted.token),
           mint(registry),
         ]);
-    expect(seen).toEqual(many);
+    const byToken = (a: PublishedCluster, b: PublishedCluster): number => a.token.localeCompare(b.token);
+    expect(seen.toSorted(byToken)).toEqual(made.map(toPublishedCluster));
   });
 });
 
@@ -214,9 +217,7 @@ describe("updating the registry", () => {
       range(25).map((n) => register(registry, token, n, { value: buildLongValue(n) })),
     );
     await registry.settled();
-    expect((await collectAll(peer.all())).map(({ members }) => members.length)).toEqual(
-      clusters.map(() => 25),
-    );
+    expect((await listClusters(peer)).map(({ members }) => members.length)).toEqual(clusters.map(() => 25));
     await Promise.all(updates);
   });
 
@@ -253,7 +254,7 @@ describe("a domain", () => {
       range(2).map(() => ({ reason: { code: "domain_taken" } })),
     );
     const owner = (await peer.findDomainOwner(domain)) ?? TOKEN;
-    expect(await collectAll(peer.all())).toMatchObject([{ token: owner }]);
+    expect(await listClusters(peer)).toMatchObject([{ token: owner }]);
     await deleteToken(registry, owner);
     expect(await peer.findDomainOwner(domain)).toBeUndefined();
     expect((await mint(peer, { domain })).token).toBe(await registry.findDomainOwner(domain));

@@ -10,7 +10,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { openTestRegistry, selectByStore } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
-import { BASE_URL, collectAll, HOUR_MS, NOW, newCluster } from "../support/make.ts";
+import { BASE_URL, HOUR_MS, listClusters, NOW, newCluster } from "../support/make.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 /** Starts a service that collects expired tokens as often as timers allow. */
@@ -94,7 +94,7 @@ test("the collector keeps a token that has not expired yet", async () => {
   const young = await discovery.create({ size: 3, baseUrl: BASE_URL });
   clock.now = NOW + HOUR_MS;
   expect((await collected).map(({ before }) => before?.token)).toEqual([old.token]);
-  expect(await collectAll(discovery.all())).toEqual([young]);
+  expect(await listClusters(discovery)).toEqual([young]);
 });
 
 function fakeRegistry(tokens: ExpiredTokens): Pick<Registry, "runHousekeeping"> {

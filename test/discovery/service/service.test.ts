@@ -23,11 +23,11 @@ import { HeldStore } from "../support/held-store.ts";
 import {
   awaitRejection,
   BASE_URL,
-  collectAll,
   getNodeAddress,
   getNodeId,
   getNodeUrl,
   HOUR_MS,
+  listClusters,
   NOW,
   request,
 } from "../support/make.ts";
@@ -558,7 +558,7 @@ describe("token expiry", () => {
     expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("token_expired");
     expect((await awaitRejection(discovery.deleteMember(token, getNodeId(1)))).code).toBe("token_expired");
     expect((await awaitRejection(discovery.deleteToken(token))).code).toBe("token_expired");
-    expect(await collectAll(discovery.all())).toEqual([]);
+    expect(await listClusters(discovery)).toEqual([]);
     clock.now = NOW + 2 * HOUR_MS;
     expect(await discovery.find(token)).toEqual({ type: "unknown", index: 2 });
     expect(store.batches).toHaveLength(1);
@@ -702,19 +702,6 @@ describe("DNS data:", () => {
   });
 });
 
-test("all() lists every cluster across several pages", async () => {
-  const { discovery } = await setUp();
-  const made = await Promise.all(Array.from({ length: 450 }, () => create(discovery)));
-  const seen = await collectAll(discovery.all());
-  const tokens = made.map(({ token }) => token);
-  expect(seen.map(({ token }) => token)).toEqual(
-    selectByStore({
-      sqlite: tokens,
-      etcd: tokens.toSorted((a, b) => tokenToKey(a).localeCompare(tokenToKey(b))),
-    }),
-  );
-});
-
 test("a registration's result includes the token's warnings", async () => {
   const { discovery } = await setUp();
   const { token } = await create(discovery, 2);
@@ -778,19 +765,10 @@ test("a change that the store rejects fails only the later changes of the same t
   );
   expect(accepted).toEqual(["m1", "m4", "m6"]);
   expect(await joinAs(discovery, a, 3)).toMatchObject({ created: true, rank: 1 });
-  expect(await collectAll(discovery.all())).toMatchObject([
+  expect(await listClusters(discovery)).toMatchObject([
     { members: [{ name: "m1" }, { name: "m3" }] },
     { members: [{ name: "m4" }, { name: "m6" }] },
   ]);
-});
-
-test("walking all clusters yields to other requests between pages", async () => {
-  const { discovery } = await setUp();
-  await Promise.all(Array.from({ length: 250 }, () => create(discovery)));
-  const other = nextTurn("other");
-  const walk = collectAll(discovery.all()).then(() => "walk");
-  expect(await Promise.race([other, walk])).toBe("other");
-  await walk;
 });
 
 test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1), descriptor(NOW)])(

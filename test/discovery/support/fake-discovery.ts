@@ -5,9 +5,10 @@
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
 import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
-import { readSnapshot } from "#discovery/registry/snapshot.ts";
+import { type OnDamaged, type RegistryVersion, toPublishedOrNothing } from "#discovery/registry/journal.ts";
 import type { MemberId, Token, TokenCluster, TokenMember } from "#discovery/rules/cluster.ts";
 import { getDnsLabel } from "#discovery/rules/dns-label.ts";
+import type { PublishedCluster } from "#discovery/rules/dns-records.ts";
 
 export interface CreateOptions {
   readonly size: number;
@@ -25,8 +26,6 @@ export class FakeDiscovery implements ClusterSource {
   gate: Promise<void> | undefined;
   /** If set, reads fail with this error. */
   failure: Error | undefined;
-  /** Called in `all` before each cluster, so that a test can change the registry under a reader. */
-  beforeEach: (next: TokenCluster) => void = () => {};
 
   create(token: string, { size, domain, kind = "minted" }: CreateOptions): TokenCluster {
     this.index++;
@@ -108,24 +107,32 @@ export class FakeDiscovery implements ClusterSource {
     );
   }
 
-  all(): AsyncIterable<TokenCluster> {
-    return readSnapshot(this);
+  /** Returns a copy of the current state, without a journal. */
+  readVersion(): Promise<RegistryVersion> {
+    const clusters = [...this.clusters.values()];
+    const find = (isWanted: (cluster: TokenCluster) => boolean) =>
+      Promise.resolve(toPublishedOrNothing(clusters.find(isWanted)));
+    return Promise.resolve({
+      index: this.index,
+      find: (token) => find((cluster) => cluster.token === token),
+      findByDomain: (domain) => find((cluster) => cluster.domain === domain),
+      all: (onDamaged) => this.#publishAll(clusters, onDamaged),
+      countTokens: () => Promise.resolve(clusters.length),
+      findChanges: () => Promise.resolve(undefined),
+    });
   }
 
-  /** Reads one cluster at a time, so that it sees the changes made between two of them. */
-  async *walk(): AsyncIterable<TokenCluster> {
-    let passed = 0;
-    // The map is in the order of creation.
-    const ahead = (): TokenCluster | undefined =>
-      [...this.clusters.values()].find(({ createdIndex }) => createdIndex > passed);
-    for (let next = ahead(); next !== undefined; next = ahead()) {
-      this.beforeEach(next);
-      const read = await this.#read("walk", ahead);
-      if (read === undefined) return;
-      passed = read.createdIndex;
-      yield read;
+  async *#publishAll(
+    clusters: readonly TokenCluster[],
+    onDamaged: OnDamaged,
+  ): AsyncIterable<PublishedCluster> {
+    for (const cluster of clusters) {
+      const published = await this.#read("transfer", () => toPublishedOrNothing(cluster, onDamaged));
+      if (published !== undefined) yield published;
     }
   }
+
+  checkReady(): void {}
 
   onChange(listener: ChangeListener): () => void {
     this.#listeners.add(listener);

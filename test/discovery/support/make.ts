@@ -1,8 +1,10 @@
 /** Fixtures for the discovery service's tests: rules, requests, and clusters that are built with the real rules. */
+import type { Registry } from "#discovery/registry/registry.ts";
 import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { createCluster, type Rules, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 
 export const HOUR_MS = 3_600_000;
@@ -99,6 +101,19 @@ export async function awaitRejection(work: Promise<unknown>): Promise<RefusedErr
     throw error;
   }
   throw new Error("it was not refused");
+}
+
+/** Reads all pages of a service's live clusters, or of a registry's stored ones. */
+export async function listClusters(source: Discovery | Registry): Promise<TokenCluster[]> {
+  const clusters: TokenCluster[] = [];
+  let cursor: string | undefined;
+  do {
+    const query = { limit: 1000, cursor };
+    const page = await ("list" in source ? source.list(query) : source.readPage(query));
+    clusters.push(...page.clusters);
+    cursor = page.next;
+  } while (cursor !== undefined);
+  return clusters;
 }
 
 /** Collects an async iterable into an array. */

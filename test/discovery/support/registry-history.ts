@@ -6,7 +6,7 @@ import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
-import { BASE_URL, collectAll, getNodeId, HOUR_MS, NOW, request } from "./make.ts";
+import { BASE_URL, getNodeId, HOUR_MS, listClusters, NOW, request } from "./make.ts";
 import { newNumberedCluster } from "./numbered.ts";
 
 const TTL_MS = HOUR_MS;
@@ -103,7 +103,7 @@ export class RegistryHistory {
         live.push(token);
       }
     }
-    const listed = (await collectAll(discovery.all())).map(({ token }) => token);
+    const listed = (await listClusters(discovery)).map(({ token }) => token);
     assert.deepEqual(listed.toSorted(), live.toSorted());
     return lines.toSorted();
   }

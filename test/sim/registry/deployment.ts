@@ -25,6 +25,8 @@ export class Deployment {
   readonly time = new VirtualTime();
   readonly etcd = new MemoryEtcd();
   readonly started: FrontEnd[] = [];
+  /** Set it to give the next front ends a journal. */
+  zoneSettings: string | undefined;
   #minted = 0;
 
   async start(prepare?: (machine: Machine) => void, options?: Partial<DiscoveryOptions>): Promise<FrontEnd> {
@@ -39,6 +41,7 @@ export class Deployment {
       keyspace: machine,
       timers: machine,
       prefix: LAYOUT.prefix,
+      zoneSettings: this.zoneSettings,
       logger,
     });
     const discovery = await createDiscovery({

@@ -74,8 +74,8 @@ zone "${ZONE}" { type secondary; primaries { ${service.dns.replace(":", " port "
   await expect.poll(querySecondary, polling).toContain("0 0 2380");
 
   await waitForExpiry(url);
-  expect(await query(lab, service.dns, ZONE, "AXFR")).not.toContain(domain);
   await expect.poll(querySecondary, polling).toContain("status: NXDOMAIN");
+  expect(await query(lab, service.dns, ZONE, "AXFR")).not.toContain(domain);
   // The secondary chooses the TTL of its negative answers itself, from the SOA record.
   expect(await querySecondary()).toMatch(/\s2\s+IN\s+SOA\s/);
 });

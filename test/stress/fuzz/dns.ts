@@ -90,16 +90,18 @@ const chained = fc
   });
 
 export async function fuzzDns(seed: number): Promise<number> {
+  const discovery = createRegistry();
   const responder = new Responder({
     zones: ["discovery.internal", "z"],
     allowedDomains: ["example.com"],
     clientPort: 2379,
     nameServers: [],
     nameServerAddresses: ["192.0.2.53", "2001:db8::53"],
-    discovery: createRegistry(),
+    discovery,
   });
   const transfers = new ZoneTransfers({
     responder,
+    discovery,
     allowed: new Networks(["0.0.0.0/0"]),
     logger: silentLogger,
   });

@@ -8,6 +8,7 @@ import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { FORMAT, parseRecord } from "#discovery/registry/etcd/token-record.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
 import { assessTokenHealth, buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
@@ -109,7 +110,9 @@ function ignoreRejection(work: () => void): void {
 }
 
 function checkUsable(state: TokenCluster): void {
-  const sets = buildClusterRecords(state, SITE).map(({ name, type }) => `${name.toLowerCase()} ${type}`);
+  const sets = buildClusterRecords(toPublishedCluster(state), SITE).map(
+    ({ name, type }) => `${name.toLowerCase()} ${type}`,
+  );
   strictEqual(new Set(sets).size, sets.length, "two record sets have one name and type");
   listTokenWarnings(state);
   assessTokenHealth(state, 0);

@@ -95,8 +95,8 @@ export class EtcdTarget implements CopyTarget {
    * `counts`, which only version 0.2 writes.
    */
   async #checkEmpty(): Promise<void> {
-    const { prefix, activity, lock, meta, probe, updated, wallClock } = this.#etcd.layout;
-    const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock];
+    const { prefix, activity, lock, meta, probe, updated, wallClock, zones } = this.#etcd.layout;
+    const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock, zones];
     const { pairs, count } = await this.#etcd.range({
       ...prefixSpan(prefix),
       limit: ignored.length + HOURS_MAX + 3,

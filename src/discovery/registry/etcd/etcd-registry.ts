@@ -12,14 +12,15 @@ import {
   type Tombstone,
 } from "#discovery/rules/cluster.ts";
 import { isCluster, type RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
-import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
+import { must } from "#lib/assert.ts";
 import { hasCode } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type { FrontEnds } from "../front-ends.ts";
+import type { RegistryVersion } from "../journal.ts";
 import type {
   ClusterPage,
   Decide,
@@ -32,12 +33,13 @@ import type {
 } from "../registry.ts";
 import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
+import { EtcdJournal } from "./etcd-journal.ts";
 import { EtcdUsage } from "./etcd-usage.ts";
 import { forgetTombstones } from "./forget-tombstones.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
-import { getCursorAfterKey, readPage, scanTokens } from "./scan.ts";
+import { getCursorAfterKey, readPage } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
 import { storeRegistration } from "./store-registration.ts";
 import { Sweep } from "./sweep.ts";
@@ -66,6 +68,8 @@ export interface EtcdRegistryOptions {
   readonly logger?: Logger;
   readonly timers?: Timers;
   readonly frontEnds?: FrontEnds;
+  /** See `openRegistry`. */
+  readonly zoneSettings?: string | undefined;
 }
 
 export class EtcdRegistry implements Registry {
@@ -77,6 +81,7 @@ export class EtcdRegistry implements Registry {
   readonly #writer: TokenWriter;
   readonly #feed: ChangeFeed;
   readonly #clocks: PeerClocks;
+  readonly #journal: EtcdJournal | undefined;
   readonly #domains = new LRUCache<string, { readonly owner: Token | undefined }>({
     max: CACHED_DOMAINS_MAX,
   });
@@ -125,6 +130,7 @@ export class EtcdRegistry implements Registry {
     logger = silentLogger,
     timers = SYSTEM_TIMERS,
     frontEnds,
+    zoneSettings,
   }: EtcdRegistryOptions) {
     const id = nanoid(10);
     const link = new StoreLink({
@@ -139,6 +145,8 @@ export class EtcdRegistry implements Registry {
     this.#reader = new EtcdTokenReader(link);
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
     this.#clocks = new PeerClocks(id, link, frontEnds);
+    this.#journal =
+      zoneSettings === undefined ? undefined : new EtcdJournal(link, this.#clocks, zoneSettings);
     this.usage = new EtcdUsage(link, this.#clocks);
     this.#writer = new TokenWriter(link, this.#reader, new TokenSwapper(id, link, this.#reader, this.#feed));
   }
@@ -212,14 +220,8 @@ export class EtcdRegistry implements Registry {
     }
   }
 
-  async *all(): AsyncIterable<TokenCluster> {
-    const { range, layout, logger } = this.#link;
-    for await (const { token, record } of scanTokens(range, layout)) {
-      const cluster = getRecordCluster(record);
-      if (cluster !== undefined) yield cluster;
-      if (record === undefined)
-        logger.warn("skipped a token whose value is unreadable", { token: hashToken(token) });
-    }
+  readVersion(): Promise<RegistryVersion> {
+    return must(this.#journal, () => "a zone transfer from a registry without a journal").readVersion();
   }
 
   async readPage({ cursor }: TokenQuery): Promise<ClusterPage> {
@@ -354,6 +356,7 @@ export class EtcdRegistry implements Registry {
     void this.usage.refresh(Math.max(revision, this.#feed.revision));
     void this.#raiseSerial();
     this.#deleteAbandoned();
+    await this.#journal?.start();
   }
 
   #scheduleProbe(ms: number): void {

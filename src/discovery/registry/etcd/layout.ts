@@ -24,11 +24,13 @@ export class Layout {
   readonly meta: string;
   readonly probe: string;
   readonly tokens: Required<KeySpan>;
-  /** Written with every batch of changes. Its revision is the position of the registry. */
+  /** Written with every batch of changes, as a JSON list of its tokens. Its revision is the position of the registry. */
   readonly updated: string;
   readonly wallClock: string;
-  /** Covers `tokens`, `updated` and `wallClock`, which sort after all other keys. */
+  /** Covers `tokens`, `updated` and `wallClock`, between which no other keys sort. */
   readonly watched: KeySpan;
+  /** The DNS settings of the last zone transfer (etcd-journal.ts). */
+  readonly zones: string;
 
   constructor(prefix: string) {
     this.prefix = prefix;
@@ -40,6 +42,7 @@ export class Layout {
     this.updated = `${prefix}updated`;
     this.wallClock = `${prefix}wall-clock`;
     this.watched = { key: this.tokens.key, end: prefixSpan(this.wallClock).end };
+    this.zones = `${prefix}zones`;
   }
 
   /** The spans of all tokens and their pointers. */

@@ -36,7 +36,7 @@ interface SendResult {
 export class TokenSwapper {
   readonly #link: StoreLink;
   readonly #reader: EtcdTokenReader;
-  readonly #batcher: Batcher<Txn, TxnResult>;
+  readonly #batcher: Batcher<{ token: Token; txn: Txn }, TxnResult>;
   readonly #writer: string;
   /** The idempotency hashes that are being written in a shared batch. */
   readonly #batchedHashes = new Set<string>();
@@ -49,10 +49,11 @@ export class TokenSwapper {
     this.#reader = reader;
     this.#batcher = new Batcher(link, {
       inFlightMax: BATCHES_IN_FLIGHT_MAX,
-      send: async (txns) => {
+      send: async (swaps) => {
         // Each swap is a nested transaction, so that one conflict does not fail the others.
-        const success = txns.map((txn): TxnOperation => ({ type: "txn", ...txn }));
-        success.push({ type: "put", key: link.layout.updated, value: "" });
+        const success = swaps.map(({ txn }): TxnOperation => ({ type: "txn", ...txn }));
+        const tokens = JSON.stringify(swaps.map(({ token }) => token));
+        success.push({ type: "put", key: link.layout.updated, value: tokens });
         const { nested, revision } = await link.write({ compare: [], success });
         await feed.waitFor(revision);
         return nested;
@@ -156,7 +157,7 @@ export class TokenSwapper {
     const link = this.#link;
     for (let wasRepeated = false; ; wasRepeated = true) {
       try {
-        return { result: await this.#batcher.add(txn, weight), wasRepeated };
+        return { result: await this.#batcher.add({ token, txn }, weight), wasRepeated };
       } catch (error) {
         if (!wasRepeated && !isUncertain(error)) throw error;
         if (!wasRepeated && hasCode(error, "registry_full"))

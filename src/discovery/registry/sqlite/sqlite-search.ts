@@ -9,10 +9,7 @@ import type { ClusterRow } from "./sqlite-rows.ts";
  * The number of rows that one call examines. Tombstones count too, so that a long run of them cannot block the service.
  */
 const WINDOW_ROWS = 200;
-/**
- * The number of rows per call for a walk over all clusters. It is lower, because a walk loads every row and runs
- * outside the lanes.
- */
+/** The number of rows per call for a zone transfer. It is lower, because a transfer loads every row. */
 const WALK_ROWS = 50;
 /**
  * The text that `hasWords` searches, in SQL. It omits the hash, and also the domain, whose labels are stored in

@@ -16,6 +16,7 @@ import { FileGuard } from "./file-guard.ts";
 import { saveMembers } from "./save-members.ts";
 import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
 import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
+import { SqliteJournal } from "./sqlite-journal.ts";
 import {
   type ClusterRow,
   type MemberRow,
@@ -70,6 +71,7 @@ function toPromise<T>(path: string, work: () => T): Promise<T> {
 }
 
 export class SqliteStore {
+  journal: SqliteJournal | undefined;
   readonly #db: Database.Database;
   readonly #path: string;
   readonly #sql: Statements;
@@ -97,6 +99,19 @@ export class SqliteStore {
     this.#complete = counts?.complete ?? 0;
     this.#members = counts?.members ?? 0;
     this.#lastIndex = counts?.last_index ?? 1;
+  }
+
+  /** Starts or ends the journal (see `SqliteJournal.start`). A service calls this once, before any other write. */
+  startJournal(zoneSettings: string | undefined): Promise<void> {
+    return toPromise(this.#path, () =>
+      this.#transact(() => {
+        ({ journal: this.journal, index: this.#lastIndex } = SqliteJournal.start(
+          this.#db,
+          this,
+          zoneSettings,
+        ));
+      }),
+    );
   }
 
   /** Returns the store's usage. The first call starts to count the stored tokens. */
@@ -199,6 +214,7 @@ export class SqliteStore {
           }
         }
         this.#tokens.advance();
+        this.journal?.record(changes, this.#lastIndex, index);
         this.#sql.setLastIndex.run(index);
       });
       for (const { before, after, tombstone } of changes)

@@ -9,8 +9,8 @@ import { getErrorCode } from "#lib/errors.ts";
 import {
   BASE_URL,
   buildLongValue,
-  collectAll,
   HOUR_MS,
+  listClusters,
   newCluster,
   request,
 } from "#test/discovery/support/make.ts";
@@ -151,17 +151,6 @@ describe("batching for etcd", () => {
       expect(answered).toBeLessThanOrEqual(100);
     }),
   );
-
-  test(
-    "lists the registry from one snapshot",
-    inSimulatedTime(async (a, b) => {
-      const tokens = await times(450, () => create(a));
-      const custom = (await a.discovery.createCustom("zone/last" as Token, 1)).cluster.token;
-      const listed = collectAll(b.discovery.all());
-      await a.discovery.deleteToken(custom);
-      expect((await listed).map(({ token }) => token).toSorted()).toEqual([...tokens, custom]);
-    }),
-  );
 });
 
 describe("when the etcd store fails,", () => {
@@ -225,10 +214,10 @@ describe("when the etcd store fails,", () => {
         planWrites(a, { failsMs: 3000 });
         const creation = a.discovery.create({ size: 1, baseUrl: BASE_URL, ...settings });
         expect(await getOutcome(creation)).toBe("registry_uncertain");
-        expect(await collectAll(b.discovery.all())).toHaveLength(1);
+        expect(await listClusters(b.discovery)).toHaveLength(1);
         planWrites(a, {});
         await time.sleep(60_000);
-        expect(await collectAll(b.discovery.all())).toEqual([]);
+        expect(await listClusters(b.discovery)).toEqual([]);
       })(),
   );
 
@@ -352,7 +341,7 @@ describe("in the etcd store,", () => {
         { type: "delete", key: LAYOUT.tokenKey(deleted) },
       );
       expect(await getOutcome(join(a, damaged, 1))).toBe("registry_corrupt");
-      expect(await collectAll(a.discovery.all())).toMatchObject([{ token: intact }]);
+      expect(await listClusters(a.discovery)).toMatchObject([{ token: intact }]);
       await time.sleep(200_000);
       expect(await listExpired(a, YEAR_MS)).toEqual([intact]);
       await time.sleep(2000);

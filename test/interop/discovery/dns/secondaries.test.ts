@@ -1,106 +1,16 @@
 /** Real secondaries transfer our zones, and pick up a registration after a NOTIFY. */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
-
-const TOKENS = "discovery.internal";
-const DOMAIN = "example.com";
+import { bind, DOMAIN, knot, splitPort, TOKENS } from "./secondary-servers.ts";
 
 interface Secondary {
   readonly port: number;
   readonly program: Program;
 }
-
-interface Kind {
-  readonly program: string;
-  start(lab: Lab, binary: string, port: number, primary: string): Program;
-  /** The log lines for receiving a NOTIFY and for serving the zone with a given serial. */
-  notified(zone: string): RegExp;
-  serves(zone: string, serial: number | string): RegExp;
-}
-
-const splitPort = (address: string): readonly [host: string, port: string] => {
-  const at = address.lastIndexOf(":");
-  return [address.slice(0, at), address.slice(at + 1)];
-};
-
-const knot: Kind = {
-  program: "knotd",
-  start(lab, binary, port, primary) {
-    const [host, primaryPort] = splitPort(primary);
-    const dir = join(lab.dir, "knot");
-    mkdirSync(dir);
-    const config = join(dir, "knot.conf");
-    writeFileSync(
-      config,
-      `server:
-    listen: 127.0.0.1@${port}
-    rundir: "${dir}"
-database:
-    storage: "${dir}"
-log:
-  - target: stderr
-    any: info
-remote:
-  - id: quorate
-    address: ${host}@${primaryPort}
-acl:
-  - id: notify-from-quorate
-    address: ${host}
-    action: notify
-template:
-  - id: default
-    storage: "${dir}"
-    master: quorate
-    acl: notify-from-quorate
-zone:
-  - domain: ${TOKENS}
-  - domain: ${DOMAIN}
-`,
-    );
-    return lab.start("knotd", binary, ["-c", config]);
-  },
-  notified: (zone) => new RegExp(`\\[${zone}\\.\\] notify, incoming, remote`),
-  serves: (zone, serial) =>
-    new RegExp(`\\[${zone}\\.\\] refresh, .*zone updated,.* serial (\\S+ -> )?${serial}\\b`),
-};
-
-const bind: Kind = {
-  program: "named",
-  start(lab, binary, port, primary) {
-    const [host, primaryPort] = splitPort(primary);
-    const dir = join(lab.dir, "bind");
-    mkdirSync(dir);
-    const config = join(dir, "named.conf");
-    const zone = (name: string): string =>
-      `zone "${name}" { type secondary; primaries { ${host} port ${primaryPort}; }; file "${name}.db"; notify no; };`;
-    writeFileSync(
-      config,
-      `options {
-    directory "${dir}";
-    pid-file none;
-    session-keyfile none;
-    listen-on port ${port} { 127.0.0.1; };
-    listen-on-v6 { none; };
-    recursion no;
-    check-names secondary fail;
-    dnssec-validation no;
-};
-controls { };
-${zone(TOKENS)}
-${zone(DOMAIN)}
-`,
-    );
-    return lab.start("named", binary, ["-g", "-c", config]);
-  },
-  notified: (zone) => new RegExp(`zone ${zone}/IN: notify from`),
-  serves: (zone, serial) => new RegExp(`zone ${zone}/IN: transferred serial ${serial}\\b`),
-};
 
 const dig = findProgram("dig");
 
@@ -190,6 +100,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const beforeSecond = secondary.program.mark();
     await register(service, discovery, 1);
     await catchUp(TOKENS, beforeSecond);
+    expect(secondary.program.output.slice(beforeFirst)).not.toMatch(kind.receivedWholeZone);
     const answers = await queryDns(lab, digBinary, at, "SRV", srv);
     expect(answers).toHaveLength(2);
     const zone = (await queryDns(lab, digBinary, service.dns, "+noshort", "AXFR", TOKENS)).join("\n");
