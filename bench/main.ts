@@ -25,6 +25,7 @@ import { measureOverload } from "./subjects/overload.ts";
 import { measureScaleOut } from "./subjects/scale-out.ts";
 import { measureStart } from "./subjects/start.ts";
 import { measureTokens } from "./subjects/tokens.ts";
+import { measureTransfer } from "./subjects/transfer.ts";
 import { measureCompaction, measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
 import { measureWake } from "./subjects/wake.ts";
@@ -60,6 +61,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   start: { heading: "The start of a large registry", measure: measureStart, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
+  transfer: { heading: "Zone transfers", measure: measureTransfer, load: "h2load" },
   "etcd-start": { heading: "The start of three real etcd members", measure: measureEtcdStart },
   footprint: { heading: "Nodes at their start and at rest", measure: measureFootprint },
   node: { heading: "The v2 API", measure: measureNode, load: "wrk" },
@@ -87,7 +89,7 @@ const FLAGS = {
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
     tokens: integer(
-      "Tokens that the registry grows to, in powers of ten, and the most that start has",
+      "Tokens that the registry grows to, in powers of ten, and the most for start and transfer",
       1_000_000,
       1000,
       1_000_000,

@@ -48,6 +48,7 @@ export async function startQuorate(
   name: string,
   store?: Etcd,
   { program } = THIS_CHECKOUT,
+  moreFlags: Readonly<Record<string, string>> = {},
 ): Promise<Quorate> {
   const httpPort = await findFreePort();
   const dnsPort = await findFreePort();
@@ -64,6 +65,7 @@ export async function startQuorate(
     "--rate-limit": "0",
     "--client-limit": "0",
     "--dns-rate-limit": "0",
+    ...moreFlags,
   };
   const { pid, stop } = await run.processes.start(
     "server",
