@@ -34,7 +34,7 @@ export type RejectionCode =
   | "token_deleted"
   /** The registry has reached `--storage-limit`. */
   | "storage_full"
-  /** The client's network has used its share of `--storage-limit`. */
+  /** A network has reached its limit of tokens, of proxies or of writes. */
   | "share_used"
   // a member's registration
   | "value_malformed"

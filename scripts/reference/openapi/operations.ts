@@ -71,7 +71,7 @@ export const CAUSES: Readonly<Record<V2RejectionName, string>> = {
   bodyTooLarge: "the body is too large",
   otherParameters: "the idempotency key was used with other parameters",
   tooManyRequests:
-    "--rate-limit, --storage-limit or the network's share of it is reached, or too many wrong keys were sent",
+    "--rate-limit, --storage-limit or the network's part of it is reached, or too many wrong keys were sent",
   unavailable: "overload, or the registry cannot be used; retry",
 };
 

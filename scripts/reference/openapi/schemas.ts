@@ -199,11 +199,14 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   StorageUse: object<StorageUse>({
     limit_bytes: integer("the storage limit"),
     free_bytes: integer("room for new tokens, including the part that needs a key"),
+    counting: optional(
+      boolean("true while the tokens are still being counted, so that the figures are too low"),
+    ),
     networks: list(ref("NetworkUse"), "the networks that use the storage, largest first"),
   }),
   NetworkUse: object<NetworkUse>({
     network: text("an IPv4 /24, an IPv6 /48, or `key NAME`"),
-    bytes: integer("storage that is charged to the network"),
+    bytes: integer("storage that the tokens created by this network take"),
     rejections: integer(
       "requests and connections that this front end's limits have rejected since its start",
     ),

@@ -103,6 +103,7 @@ export const TOKEN_LIST = defineObject<TokenList>({
 export const STORAGE_USE = defineObject<StorageUse>({
   limit_bytes: INTEGER,
   free_bytes: INTEGER,
+  counting: v.optional(v.boolean()),
   networks: v.array(defineObject<NetworkUse>({ network: TEXT, bytes: INTEGER, rejections: INTEGER })),
 });
 export const PURGE_RESULT = defineObject<PurgeResult>({

@@ -147,7 +147,7 @@ export const SERVE_FLAGS = {
     "data-dir": withFormerName("data", text("directory for the registry", "./quorate-data", "DIR")),
     "max-size": integer("maximum cluster size", 100, 1, 1000),
     "storage-limit": integer(
-      "maximum size of the registry in MiB, of which one network may use about a tenth; 0 means half of the free disk space or of etcd's quota, up to 4096",
+      "maximum size of the registry in MiB, of which one network may use about a sixteenth; 0 means half of the free disk space or of etcd's quota, up to 4096",
       0,
       0,
       1_000_000_000,

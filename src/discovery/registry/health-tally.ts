@@ -10,22 +10,40 @@ import { listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 export type HealthCounts = Record<HealthVerdict["state"], number>;
 
+/**
+ * How a cluster's health goes on if nothing changes. It is degraded until `faultsUntil`, then has its verdict until
+ * `verdictUntil`, and is silent after that. The times are in milliseconds since 1970.
+ */
+export interface HealthCourse {
+  readonly faultsUntil: number;
+  readonly verdict: HealthVerdict["state"];
+  readonly verdictUntil: number;
+}
+
+/** Returns undefined for a token without a health, such as an open token. */
+export function predictHealth(state: StoredTokenState): HealthCourse | undefined {
+  if (!isCluster(state) || state.signed === undefined) return undefined;
+  const faults = listAnnouncements(state, 0).filter(isFault);
+  const faultsUntil = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
+  const verdict = assessTokenHealth(state, faultsUntil);
+  if (verdict === undefined) return undefined;
+  if (verdict.checkedAt === undefined) return { faultsUntil, verdict: "silent", verdictUntil: 0 };
+  return { faultsUntil, verdict: verdict.state, verdictUntil: verdict.checkedAt + SILENT_AFTER_MS };
+}
+
 export class HealthTally {
   /** For each verdict and time: the number of clusters that lose the verdict then, minus those that gain it. */
   readonly #byTime = { healthy: new Map<number, number>(), degraded: new Map<number, number>() };
   #total = 0;
 
-  count(state: StoredTokenState, sign: 1 | -1): void {
-    if (!isCluster(state)) return;
-    const faults = listAnnouncements(state, 0).filter(isFault);
-    const faultsEnd = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
-    const verdict = assessTokenHealth(state, faultsEnd);
-    if (verdict === undefined) return;
+  add(course: HealthCourse | undefined, sign: 1 | -1): void {
+    if (course === undefined) return;
+    const { faultsUntil, verdict, verdictUntil } = course;
     this.#total += sign;
-    this.#add("degraded", faultsEnd, sign);
-    if (verdict.state === "silent" || verdict.checkedAt === undefined) return;
-    this.#add(verdict.state, faultsEnd, -sign);
-    this.#add(verdict.state, verdict.checkedAt + SILENT_AFTER_MS, sign);
+    this.#add("degraded", faultsUntil, sign);
+    if (verdict === "silent") return;
+    this.#add(verdict, faultsUntil, -sign);
+    this.#add(verdict, verdictUntil, sign);
   }
 
   #add(verdict: "healthy" | "degraded", until: number, count: number): void {

@@ -23,6 +23,7 @@ import type {
   ClusterPage,
   Decide,
   ExpiredTokens,
+  ReadEvictable,
   Registry,
   StatePage,
   TokenRead,
@@ -47,7 +48,7 @@ export class LocalRegistry implements Registry {
     const logger = parent.named("discovery/registry");
     const logFailedBatch = createThrottledLog((msg, fields) => logger.error(msg, fields));
     this.listeners = new ChangeListeners(logger);
-    this.usage = store.getUsage();
+    this.usage = store.usage;
     this.#store = store;
     this.#tokens = new TokenCache((token) => store.load(token));
     this.#commits = new GroupCommit(store, {
@@ -192,6 +193,20 @@ export class LocalRegistry implements Registry {
   async scan(cursor = "0"): Promise<StatePage> {
     if (!/^\d{1,15}$/.test(cursor)) rejectCursor();
     const { rows, until } = await this.#store.scan(Number(cursor));
+    return this.#toPage(rows, until?.toString());
+  }
+
+  openEvictable(_networks: ReadonlySet<string>, now: number): Promise<ReadEvictable> {
+    const positions = new Map<string, number>();
+    return Promise.resolve(async (network, count) => {
+      const rows = await this.#store.listEvictable(network, positions.get(network) ?? 0, now, count);
+      positions.set(network, Math.max(0, ...rows.values()));
+      return rows.size === 0 ? undefined : this.#toPage(rows, undefined);
+    });
+  }
+
+  /** @param rows The states with their creation indexes. */
+  #toPage(rows: ReadonlyMap<TokenCluster | Tombstone, number>, next: string | undefined): StatePage {
     const forget: StatePage["forget"] = async (tombstones) => {
       // A token with a staged change is being created again, and its cache entry must stay.
       const idle = tombstones.filter(({ token }) => this.#tokens.pendingCommit(token) === undefined);
@@ -200,7 +215,7 @@ export class LocalRegistry implements Registry {
       const dropped = new Set<number | undefined>(await dropping);
       return idle.filter((it) => dropped.has(rows.get(it)));
     };
-    return { states: [...rows.keys()], next: until?.toString(), forget };
+    return { states: [...rows.keys()], next, forget };
   }
 
   async hasExpired(now: number): Promise<boolean> {

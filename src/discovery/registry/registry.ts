@@ -26,6 +26,9 @@ export interface StatePage {
   forget(tombstones: readonly Tombstone[]): Promise<readonly Tombstone[]>;
 }
 
+/** Reads a network's next few tokens and tombstones, oldest first. Returns undefined once none is left. */
+export type ReadEvictable = (network: string, count: number) => Promise<StatePage | undefined>;
+
 export interface TokenRead {
   readonly state: StoredTokenState;
   /** `state` includes the token's events up to this index, and every later event gets a higher one. */
@@ -112,6 +115,8 @@ export interface Registry {
    * @throws RefusedError bad_cursor.
    */
   scan(cursor: string | undefined): Promise<StatePage>;
+  /** Prepares to read the tokens and tombstones of these networks that are not protected at `now`. */
+  openEvictable(networks: ReadonlySet<string>, now: number, stopping: AbortSignal): Promise<ReadEvictable>;
   /** Returns whether `listExpired` would find a cluster. Unlike `runHousekeeping`, it never writes to the store. */
   hasExpired(now: number): Promise<boolean>;
   /** Runs `work`, unless another front end is doing so. */

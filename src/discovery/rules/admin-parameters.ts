@@ -1,7 +1,7 @@
 /** The parameters of the admin API, which are also the flags of `quorate token`. Pure. */
 import { boolean, choice, duration, type Flag, integer, text, withoutVariable } from "#lib/flags/flags.ts";
 import { LIFETIME_MS_MAX } from "./lifetime.ts";
-import { parseNetworks } from "./storage/purge.ts";
+import { parseNetworks } from "./purge.ts";
 
 export const TOKEN_FILTERS = {
   label: withoutDefault(text("only tokens with this label", "", "LABEL")),
@@ -31,7 +31,9 @@ export const PURGE_FILTERS = {
   label: withoutVariable(TOKEN_FILTERS.label),
   "older-than": withoutVariable(TOKEN_FILTERS["older-than"]),
   "newer-than": withoutVariable(TOKEN_FILTERS["newer-than"]),
-  "include-protected": withoutVariable(boolean("also delete the tokens that eviction would keep")),
+  "include-protected": withoutVariable(
+    boolean("also delete protected tokens, and those in the middle of a bootstrap"),
+  ),
 };
 
 /** The CLI and the console resolve these filters to a list of networks. */

@@ -81,12 +81,6 @@ export interface RuleOutcome {
   readonly state: TokenCluster | Tombstone;
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
-  /** Whether the token's creator was charged for this change in advance (storage/stored-size.ts). */
-  readonly isPrepaid?: boolean;
-  /**
-   * Whether the old version that this change leaves behind is free of charge as long as the store has plenty of room.
-   */
-  readonly usesSpareRoom?: boolean;
   /** Set if a signed message has added a founder. */
   readonly plan?: RegistrationPlan;
 }

@@ -91,15 +91,6 @@ export interface RefusedRegistration {
 export interface SignedMessages extends SignedState {
   /** When the report arrived, in milliseconds since 1970. */
   readonly reportedAt?: number;
-  /** The address that is charged for the part of a report that exceeds the prepaid size. */
-  readonly reportedFrom?: string;
-  /**
-   * The time at which the token will have regained all its prepaid messages (stored-size.ts), in milliseconds since
-   * 1970.
-   */
-  readonly busyUntil?: number;
-  /** Like `busyUntil`, for the token's free announcements (signed/accept-announcement.ts). */
-  readonly announcingUntil?: number;
 }
 
 export interface TokenCluster {
@@ -124,7 +115,7 @@ export interface TokenCluster {
   readonly label?: string | undefined;
   /** The name of the key that created the token. */
   readonly createdBy?: string | undefined;
-  /** The address that is charged for the token's storage (stored-size.ts). Older tokens have none. */
+  /** The address that created the token. Its storage counts for that address's network. Older tokens have none. */
   readonly createdFrom?: string | undefined;
   /** The SHA-256 of the owner key, in hex. */
   readonly ownerKeyHash?: string | undefined;
@@ -189,7 +180,7 @@ export interface Tombstone {
   readonly at: number;
   /** When the tombstone may be dropped, in milliseconds since 1970. */
   readonly forgetAt: number;
-  /** Set if the token expired early to make room (eviction.ts). */
+  /** Set if the token expired early to make room (service/evictor.ts). */
   readonly isEvicted?: true | undefined;
   readonly createdBy?: string | undefined;
   readonly createdFrom?: string | undefined;

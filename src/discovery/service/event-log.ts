@@ -25,7 +25,7 @@ export type TokenEvent =
   | "token resized"
   | "member deleted"
   | "token deleted"
-  | "token evicted"
+  | "tokens purged"
   | "token expired";
 export type RefusalEvent =
   | "token refused"
@@ -120,14 +120,6 @@ export class EventLog {
 
   logExpiry(cluster: TokenCluster): void {
     this.write("token expired", cluster, undefined, getProgressFields(cluster));
-  }
-
-  /** Logs an eviction or a purge, which the token's own clients did not ask for. */
-  logForcedDeletion(event: "token evicted" | "token deleted", cluster: TokenCluster, caller?: Caller): void {
-    this.write(event, cluster, caller, {
-      ...getProgressFields(cluster),
-      "created-from": cluster.createdFrom,
-    });
   }
 
   logChange({ before, after, ended, plan }: TokenChange, caller: Caller | undefined): void {

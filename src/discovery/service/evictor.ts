@@ -1,38 +1,39 @@
 /**
- * Frees storage before tokens expire: automatically when the registry is short of space (../rules/storage/eviction.ts),
- * and in bulk at an operator's request (../rules/storage/purge.ts). Both read the registry a page at a time, so that
- * requests are not delayed.
+ * Frees storage before tokens expire: by eviction when the registry is nearly full, and in bulk at an operator's request
+ * (../rules/purge.ts). Both work a page at a time, so that requests are not delayed.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { addPurgeCounts, type PurgeCount, type PurgeResult } from "#wire/discovery/admin-api.ts";
+import {
+  addPurgeCounts,
+  type PurgeCount,
+  type PurgeResult,
+  sumPurgeCounts,
+} from "#wire/discovery/admin-api.ts";
 import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import { isPermanent, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
+import { computeFootprint, isStranger } from "../rules/footprint.ts";
+import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/purge.ts";
 import type { Caller } from "../rules/requests.ts";
-import {
-  classifyForEviction,
-  EVICTED_KEPT_MS,
-  EvictionPlan,
-  toCandidate,
-  toEvictionTombstone,
-} from "../rules/storage/eviction.ts";
-import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/storage/purge.ts";
-import { forEachCharge } from "../rules/storage/stored-size.ts";
 import type { EventLog } from "./event-log.ts";
-import type { StorageLimit } from "./storage-limit.ts";
+import { type StorageLimit, sumBytes } from "./storage-limit.ts";
 
-/**
- * How often to check for a shortage. The check only reads a few sums, and a flood can use up a small registry's
- * headroom in a second.
- */
+/** Eviction starts when this part of the room is used, and goes on until only the second part is. */
+const EVICT_ABOVE = 3 / 4;
+const EVICT_UNTIL = 2 / 3;
+/** The heaviest network loses up to this many tokens in one commit. Then the networks are compared again. */
+const STEP_TOKENS = 25;
+/** How long an evicted token's tombstone is kept. It only serves to explain the error, so this can be short. */
+const EVICTED_KEPT_MS = 3_600_000;
+/** The check for a shortage only reads two sums, and a flood can use up a small registry's headroom in a second. */
 const CHECK_INTERVAL_MS = 250;
-/** The pause after a round, as a multiple of its duration. Eviction thus takes at most a fifth of the time. */
-const PAUSE_FACTOR = 4;
+/** The pause after a round, as a multiple of its duration. It is longer if the round has found nothing to evict. */
+const PAUSE_FACTORS = { useful: 4, useless: 30 };
+const LOG_INTERVAL_MS = 10_000;
 /** One request of a purge reads this many pages. */
 const PURGE_PAGES_MAX = 20;
 
@@ -45,6 +46,8 @@ export interface EvictorOptions {
   readonly now: () => number;
   /** Without this, only a call of `evict` starts a round. */
   readonly isAutomatic: boolean;
+  /** If set, nothing is evicted. */
+  readonly trustsClients: boolean;
   /** Drops the tombstones that are due. */
   readonly collectExpired: () => Promise<void>;
 }
@@ -56,7 +59,9 @@ export class Evictor {
   readonly #logger: Logger;
   #timer: NodeJS.Timeout | undefined;
   #running: Promise<void> | undefined;
-  #isStopped = false;
+  readonly #stopping = new AbortController();
+  /** The evictions that the log has reported, and when it last did so. */
+  #logged = { tokens: 0, tombstones: 0, at: Number.NEGATIVE_INFINITY };
 
   constructor(options: EvictorOptions) {
     this.#options = options;
@@ -77,9 +82,10 @@ export class Evictor {
 
   /** Stops after the current page. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#stopping.abort();
     clearTimeout(this.#timer);
     await this.#running;
+    this.#logEvictions();
   }
 
   /**
@@ -92,16 +98,13 @@ export class Evictor {
     const { registry, events, now, collectExpired } = this.#options;
     const counts = new Map<string, PurgeCount>();
     const count = (state: TokenCluster | Tombstone, isKept: boolean): void => {
-      const { network } = toCandidate(state, registry.usage.keepsHistory, now());
-      let bytes = 0;
-      forEachCharge(state, registry.usage.keepsHistory, (_, charge) => {
-        bytes += charge;
-      });
+      const footprint = computeFootprint(state);
+      const { network } = footprint;
       const none = { network, tokens: 0, permanent: 0, tombstones: 0, protected: 0, bytes: 0 };
       const field = isCluster(state) ? "tokens" : "tombstones";
       const permanent = isCluster(state) && isPermanent(state) ? 1 : 0;
       addPurgeCounts(counts, [
-        isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, permanent, bytes },
+        isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, permanent, bytes: sumBytes(footprint) },
       ]);
     };
     const isChosen = (state: TokenCluster | Tombstone): boolean =>
@@ -113,101 +116,147 @@ export class Evictor {
       const page = await registry.scan(next);
       for (const state of page.states) if (evaluatePurge(state, query, now()) === "kept") count(state, true);
       const chosen = page.states.filter(isChosen);
-      for (const state of caller === undefined ? chosen : await this.#delete(page, chosen, isChosen, 0)) {
+      for (const state of caller === undefined ? chosen : await this.#delete(page, chosen, isChosen, 0))
         count(state, false);
-        if (caller !== undefined && isCluster(state))
-          events.logForcedDeletion("token deleted", state, caller);
-      }
       next = page.next;
       if (next === undefined) break;
     }
-    if (caller !== undefined) await collectExpired();
-    return { networks: [...counts.values()], next };
+    const networks = [...counts.values()];
+    if (caller === undefined) return { networks, next };
+    const { tokens, permanent, tombstones } = sumPurgeCounts(networks);
+    if (tokens + tombstones > 0)
+      events.write("tokens purged", undefined, caller, { tokens, permanent, tombstones });
+    await collectExpired();
+    return { networks, next };
   }
 
   #scheduleCheck(ms: number): void {
-    if (this.#isStopped) return;
-    this.#timer = setTimeout(() => {
-      const startedAt = performance.now();
-      void this.evict().then(() =>
-        this.#scheduleCheck(Math.max(CHECK_INTERVAL_MS, PAUSE_FACTOR * (performance.now() - startedAt))),
-      );
-    }, ms).unref();
+    if (this.#stopping.signal.aborted) return;
+    this.#timer = setTimeout(() => void this.#check(), ms).unref();
+  }
+
+  async #check(): Promise<void> {
+    const startedAt = performance.now();
+    const before = this.evicted.tokens + this.evicted.tombstones;
+    await this.evict();
+    const factor =
+      PAUSE_FACTORS[this.evicted.tokens + this.evicted.tombstones > before ? "useful" : "useless"];
+    this.#scheduleCheck(Math.max(CHECK_INTERVAL_MS, factor * (performance.now() - startedAt)));
   }
 
   async #evict(): Promise<void> {
-    const { registry, storage } = this.#options;
-    if (storage.shortage === 0) return;
-    const before = { ...this.evicted };
+    const { total, protected: inHalf } = this.#getShortages();
     try {
       // The lock keeps several front ends from each freeing the whole shortage.
-      await registry.runHousekeeping(() => this.#runRound());
+      if (total > 0 || inHalf > 0) await this.#options.registry.runHousekeeping(() => this.#runRound());
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "eviction", error);
-      else if (!this.#isStopped && !isOutage(error))
+      else if (!this.#stopping.signal.aborted && !isOutage(error))
         this.#logger.warn("could not finish evicting tokens", { error });
     }
-    const tokens = this.evicted.tokens - before.tokens;
-    const tombstones = this.evicted.tombstones - before.tombstones;
+    if (performance.now() - this.#logged.at >= LOG_INTERVAL_MS) this.#logEvictions();
+  }
+
+  #logEvictions(): void {
+    const tokens = this.evicted.tokens - this.#logged.tokens;
+    const tombstones = this.evicted.tombstones - this.#logged.tombstones;
     if (tokens + tombstones === 0) return;
+    this.#logged = { ...this.evicted, at: performance.now() };
     this.#logger.warn(
       "the registry is running out of storage, so tokens were evicted from the networks that use the most; see `quorate token networks`",
       { tokens, tombstones },
     );
   }
 
-  async #runRound(): Promise<void> {
-    const { registry, storage, events, now } = this.#options;
-    const { keepsHistory } = registry.usage;
-    const plan = new EvictionPlan();
-    for await (const { states } of this.#readPages())
-      for (const state of states) plan.count(toCandidate(state, keepsHistory, now()));
-    if (!(await ownLane.runInSlices(plan.decide(storage.shortage, storage.ordinaryBytes)))) return;
-    const isUnchanged = (stored: TokenCluster, seen: TokenCluster): boolean => {
-      const standing = classifyForEviction(stored, now());
-      return standing !== "protected" && standing === classifyForEviction(seen, now());
+  /** Returns the bytes to free in the whole registry, and in the half for signed and permanent tokens. */
+  #getShortages(): { total: number; protected: number } {
+    const { registry, storage, trustsClients } = this.#options;
+    // Incomplete sums could make the wrong network look the heaviest.
+    if (trustsClients || registry.usage.isCounting) return { total: 0, protected: 0 };
+    const { total } = registry.usage.sums;
+    const { strangersLimit, protectedLimit } = storage.sizes;
+    const getShortage = (used: number, room: number): number =>
+      used > room * EVICT_ABOVE ? used - room * EVICT_UNTIL : 0;
+    return {
+      total: getShortage(sumBytes(total), strangersLimit),
+      protected: getShortage(total.protectedBytes, protectedLimit),
     };
-    for await (const page of this.#readPages()) {
-      const chosen = page.states.filter((state) => plan.take(toCandidate(state, keepsHistory, now())));
-      for (const state of await this.#delete(page, chosen, isUnchanged, EVICTED_KEPT_MS)) {
-        this.evicted[isCluster(state) ? "tokens" : "tombstones"]++;
-        if (isCluster(state)) events.logForcedDeletion("token evicted", state);
-      }
-    }
   }
 
-  async *#readPages(): AsyncGenerator<StatePage> {
-    let cursor: string | undefined;
-    while (!this.#isStopped) {
-      const page = await this.#options.registry.scan(cursor);
-      yield page;
-      cursor = page.next;
-      if (cursor === undefined) return;
-      await nextTurn();
+  async #runRound(): Promise<void> {
+    const { registry, storage, now } = this.#options;
+    const { smallNetwork } = storage.sizes;
+    const shortages = this.#getShortages();
+    // A network weighs only its base bytes, because anybody with a token's URL can add to its extra bytes.
+    const heavy: { network: string; weight: number; protectedBytes: number }[] = [];
+    for (const [network, { baseBytes: weight, protectedBytes }] of registry.usage.sums.networks)
+      if (weight > smallNetwork && isStranger(network) && (shortages.total > 0 || protectedBytes > 0))
+        heavy.push({ network, weight, protectedBytes });
+    if (heavy.length === 0) return;
+    const { signal } = this.#stopping;
+    const readOldest = await registry.openEvictable(new Set(heavy.map((it) => it.network)), now(), signal);
+    const isUnprotected = (state: TokenCluster | Tombstone): boolean =>
+      computeFootprint(state).protectedUntil <= now();
+
+    while (heavy.length > 0 && (shortages.total > 0 || shortages.protected > 0) && !signal.aborted) {
+      await ownLane.nextTurn();
+      const heaviest = heavy.reduce((most, each) => (each.weight > most.weight ? each : most));
+      const page = await readOldest(heaviest.network, STEP_TOKENS);
+      const chosen = (page?.states ?? []).filter((state) => {
+        const footprint = computeFootprint(state);
+        const helps = shortages.total > 0 || (shortages.protected > 0 && footprint.protectedBytes > 0);
+        // A custom or signed token may have been created again by somebody else since it was listed.
+        const isEvictable = footprint.network === heaviest.network && isUnprotected(state);
+        // Even a network with many signed or permanent tokens keeps its newest open ones, which may be in use.
+        const floor = smallNetwork + (footprint.protectedBytes > 0 ? 0 : heaviest.protectedBytes);
+        if (!helps || !isEvictable || heaviest.weight <= floor) return false;
+        heaviest.weight -= footprint.baseBytes;
+        heaviest.protectedBytes -= footprint.protectedBytes;
+        shortages.total -= sumBytes(footprint);
+        shortages.protected -= footprint.protectedBytes;
+        return true;
+      });
+      if (page === undefined || heaviest.weight <= smallNetwork) heavy.splice(heavy.indexOf(heaviest), 1);
+      for (const state of page ? await this.#delete(page, chosen, isUnprotected, EVICTED_KEPT_MS) : [])
+        this.evicted[isCluster(state) ? "tokens" : "tombstones"]++;
     }
   }
 
   /**
    * Deletes the chosen tokens and tombstones of a page, and returns those that were deleted.
-   * @param isStillChosen Runs inside the compare-and-swap, because a member may have registered since the page was
-   * read.
+   * @param isStillChosen Runs inside the compare-and-swap, because the token may have changed since the page was read.
    * @param keptMs The lifetime of the new tombstones.
    */
   async #delete(
     page: StatePage,
     chosen: readonly (TokenCluster | Tombstone)[],
-    isStillChosen: (stored: TokenCluster, seen: TokenCluster) => boolean,
+    isStillChosen: (stored: TokenCluster) => boolean,
     keptMs: number,
   ): Promise<readonly (TokenCluster | Tombstone)[]> {
     const { registry, now } = this.#options;
     const forgotten = await page.forget(chosen.filter((state): state is Tombstone => !isCluster(state)));
     const updates = chosen.filter(isCluster).map((seen) =>
       registry.update<TokenCluster | undefined>(seen.token, (stored) => {
-        if (!isCluster(stored) || stored.createdIndex !== seen.createdIndex || !isStillChosen(stored, seen))
+        if (!isCluster(stored) || stored.createdIndex !== seen.createdIndex || !isStillChosen(stored))
           return { result: undefined };
         return { result: stored, states: [toEvictionTombstone(stored, now(), keptMs)], events: 1 };
       }),
     );
     return [...forgotten, ...(await Promise.all(updates)).flatMap(({ result }) => result ?? [])];
   }
+}
+
+/** An evicted token counts as expired, so that a signed token's cluster can create it again with its next report. */
+function toEvictionTombstone(cluster: TokenCluster, now: number, keptMs: number): Tombstone {
+  const { token, createdBy, createdFrom, idempotencyHash } = cluster;
+  return {
+    token,
+    reason: "expired",
+    isEvicted: true,
+    at: now,
+    forgetAt: now + keptMs,
+    createdFrom,
+    ...(createdBy && { createdBy }),
+    ...(idempotencyHash && { idempotencyHash }),
+  };
 }

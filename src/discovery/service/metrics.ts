@@ -81,13 +81,21 @@ export class ServiceMetrics {
     );
     this.#metrics.computedGauge(
       "quorate_storage_bytes",
-      "The storage limit, and the part of it that is free for new tokens",
-      () => (["limit", "free"] as const).map((kind): MetricSample => [kind, discovery.storage[kind]]),
+      "The storage limit, the part of it that is free for new tokens, and the size and limit of strangers' signed and permanent tokens",
+      () => {
+        const { limit, free, protected: used, protectedLimit } = discovery.storage;
+        return Object.entries({ limit, free, protected: used, protected_limit: protectedLimit });
+      },
       ["of"],
+    );
+    this.#metrics.computedGauge(
+      "quorate_registry_counting",
+      "1 while this front end is still counting the stored tokens, so that its figures about them are too low",
+      () => Number(discovery.storage.isCounting),
     );
     this.#metrics.computedCounter(
       "quorate_storage_refusals_total",
-      "Changes rejected because a network's share or the whole registry was full",
+      "Changes rejected because a network had reached its limit, or the whole registry was full",
       () => Object.entries(discovery.storage.refused),
       ["of"],
     );

@@ -41,12 +41,12 @@ import { hashToken } from "../rules/hash-token.ts";
 import { getRepeatedCluster, rejectGuessableKey } from "../rules/idempotency.ts";
 import { extendCluster } from "../rules/lifetime.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
-import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
+import { RetryLaterError, rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import { removeMember } from "../rules/remove-member.ts";
 import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
 import { acceptMessage, isReportDue, toRegisterRequest } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
-import { countPrepaidMembers } from "../rules/storage/stored-size.ts";
+import { hasReported } from "../rules/signed/current-members.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import { ActivityRecorder } from "./activity-recorder.ts";
 import type { DiscoveryOptions } from "./discovery-options.ts";
@@ -56,7 +56,7 @@ import { ExpiryCollector } from "./expiry.ts";
 import { LiveTokens } from "./live-tokens.ts";
 import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-import { CREATION_WRITES, chargeRegistration, StorageLimit, type StorageState } from "./storage-limit.ts";
+import { StorageLimit, type StorageState } from "./storage-limit.ts";
 import { createTokenClock } from "./token-clock.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
@@ -108,7 +108,7 @@ export class Discovery extends LiveTokens {
     this.#polls = new LongPolls(this, ownLogger);
     this.systemNow = systemNow;
     this.#events = new EventLog(logger);
-    this.#storage = new StorageLimit(registry.usage, options);
+    this.#storage = new StorageLimit(registry.usage, options, monotonicNow);
     this.#refusals = new RefusalWriter(registry, this.#storage, monotonicNow);
     this.activity = new ActivityRecorder(registry, () => this.storage, systemNow, ownLogger);
     this.activity.include(() => this.#events.counts);
@@ -130,6 +130,7 @@ export class Discovery extends LiveTokens {
       logger,
       now: () => this.now(),
       isAutomatic: options.gcIntervalMs !== 0,
+      trustsClients: options.trustsClients === true,
       collectExpired: () => this.collectExpired(),
     });
   }
@@ -181,7 +182,7 @@ export class Discovery extends LiveTokens {
       const cluster = await this.registry.insert((nextIndex) => {
         this.checkNotClosing();
         const built = createCluster(this.rules, this.#mintToken(), request, this.#getMoment(nextIndex));
-        reservation.charge(undefined, built, { writes: CREATION_WRITES });
+        reservation.charge(undefined, built);
         return built;
       });
       this.#events.logCreation(cluster, request.caller);
@@ -260,8 +261,14 @@ export class Discovery extends LiveTokens {
       if (abandoned?.aborted === true && cluster.members.some((member) => member.id === request.id))
         throw new DOMException("the client has abandoned its registration", "AbortError");
       const plan = registerMember(cluster, request, this.#getMoment(nextIndex));
-      if (plan.cluster === cluster || !chargeRegistration(reservation, cluster, plan))
+      if (plan.cluster === cluster) return { result: plan };
+      try {
+        reservation.charge(cluster, plan.cluster, plan.isFirstContact && plan.role === "member");
+      } catch (error) {
+        if (plan.isFirstContact || !(error instanceof RetryLaterError)) throw error;
+        // A repeated registration must succeed even if it cannot be recorded. The member then stays as it was.
         return { result: plan };
+      }
       return { result: plan, states: [plan.cluster], events: plan.created ? 1 : 0 };
     };
     try {
@@ -288,8 +295,8 @@ export class Discovery extends LiveTokens {
   }
 
   /**
-   * Applies `confirmFounder`, and resolves once the confirmation is durable. No storage limit applies, because the
-   * registration has paid for this write, and only another registration can cause another one.
+   * Applies `confirmFounder`, and resolves once the confirmation is durable. No storage limit applies, because only
+   * another registration can cause another such write.
    */
   async confirm(token: Token, id: MemberId, waitIndex: number): Promise<Updated<TokenMember | undefined>> {
     // A cached confirmation is only final once the token is complete. Before that, another front end may have undone it.
@@ -331,10 +338,8 @@ export class Discovery extends LiveTokens {
     caller?: Caller,
   ): Promise<{ member: TokenMember; index: number }> {
     const { result } = await this.#change(token, caller, (state, moment) => {
-      const before = requireLive(state, caller);
-      const { cluster, member } = removeMember(before, id, moment, caller?.from);
-      const isPrepaid = before.removed.length < countPrepaidMembers(before);
-      return { state: cluster, events: 1, isPrepaid, member, index: moment.nextIndex };
+      const { cluster, member } = removeMember(requireLive(state, caller), id, moment, caller?.from);
+      return { state: cluster, events: 1, isEssential: true, member, index: moment.nextIndex };
     }).catch((error: unknown) => this.#events.logAndRethrow("deletion refused", token, caller, error));
     this.#events.logMemberRemoval(result.state, result.member, caller);
     return result;
@@ -360,7 +365,10 @@ export class Discovery extends LiveTokens {
       });
     return this.#change(token, { from }, (state, moment) => {
       checkRecipient(state, request);
-      return acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() });
+      const outcome = acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() });
+      const isExtraReport =
+        message.purpose === "report" && isCluster(state) && hasReported(state) && !this.isReportDue(state);
+      return { ...outcome, isEssential: isCluster(state) && !isExtraReport };
     }).catch((error: unknown) =>
       // A registration that was meant for another service must not even appear on the token's page.
       message.purpose === "registration" && !hasCode(error, "report_stale")
@@ -378,17 +386,13 @@ export class Discovery extends LiveTokens {
 
   /** Postpones a token's expiry. @throws RefusedError like `extendCluster` and `rejectMissingToken`. */
   async extend(token: Token, byMs: number, caller?: Caller): Promise<TokenCluster> {
-    const { result } = await this.#update(token, (stored) => {
-      const { earliest, latest } = this.clock.read();
-      const cluster = extendCluster(
-        requireLive(applyExpiry(this.rules, stored, earliest), caller),
-        byMs,
-        latest,
-      );
-      return { result: cluster, states: [cluster] };
+    const { result } = await this.#change(token, caller, (state, { now }) => ({
+      state: extendCluster(requireLive(state, caller), byMs, now),
+    }));
+    this.#events.write("token extended", result.state, caller, {
+      "expires-at": new Date(result.state.expiresAt),
     });
-    this.#events.write("token extended", result, caller, { "expires-at": new Date(result.expiresAt) });
-    return result;
+    return result.state;
   }
 
   /**
@@ -451,11 +455,11 @@ export class Discovery extends LiveTokens {
   }
 
   /**
-   * Stores a rule's outcome, charges the caller for it, and logs it.
+   * Stores a rule's outcome if the storage limit allows it, and logs it.
    * @param rule Gets the state with expiry applied. It may run several times (see `Decide`), so it must have no side
    * effects.
    */
-  async #change<T extends RuleOutcome>(
+  async #change<T extends RuleOutcome & { readonly isEssential?: boolean }>(
     token: Token,
     caller: Caller | undefined,
     rule: (state: StoredTokenState, moment: Moment) => T,
@@ -465,15 +469,14 @@ export class Discovery extends LiveTokens {
       const now = this.now();
       const old = applyExpiry(this.rules, stored, now);
       const outcome = rule(old, this.#getMoment(nextIndex));
-      const { state, events = 0, isPrepaid = false, usesSpareRoom = false } = outcome;
+      const { state, events = 0, isEssential } = outcome;
       const after = isCluster(state) ? state : undefined;
       const isNew = after !== undefined && !(isCluster(old) && old.createdIndex === after.createdIndex);
       const before = !isNew && isCluster(old) ? old : undefined;
       const ended = isNew && isCluster(stored) ? stored : undefined;
       const result = { ...outcome, before, after, ended };
       if (state === old) return { result };
-      if (after !== undefined)
-        reservation.charge(before, after, { isPrepaid, usesSpareRoom, writes: isNew ? CREATION_WRITES : 1 });
+      if (after !== undefined) reservation.charge(before, after, isEssential);
       return { result, states: ended ? [toTombstoneAt(this.rules, ended, now), state] : [state], events };
     }).finally(reservation.close);
     this.#events.logChange(updated.result, caller);

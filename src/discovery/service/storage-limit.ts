@@ -1,94 +1,46 @@
 /**
- * Limits the size of the registry per token, per network and in total. docs/internals/registry.md explains the numbers.
- *
- * A change that the token's creator has prepaid does not count against any share, so other clients cannot get it
- * rejected by using up the space.
+ * Decides which changes the registry has room for. "Limit storage" in docs/reference/public.md states the rule, and "The
+ * storage limit" in docs/internals/registry.md gives the reasons.
  */
 
 import { LRUCache } from "lru-cache";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
-import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
-import { ClientTally } from "#lib/limits/client-tally.ts";
+import { identifyClient } from "#lib/limits/client.ts";
 import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
-import type { Usage } from "../registry/usage.ts";
+import { NetworkSums, type Usage } from "../registry/usage.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import type { RegistrationPlan } from "../rules/cluster-rules.ts";
+import { type Amounts, computeFootprint, estimateStoredBytes, isStranger } from "../rules/footprint.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
-import {
-  ADDRESS_BYTES_MIN,
-  fitsShare,
-  getOrdinaryBytes,
-  getPinnedShare,
-  getShare,
-  getShortage,
-  KEYED_FRACTION,
-  PERMANENT_FRACTION,
-} from "../rules/storage/storage-shares.ts";
-import {
-  countPrepaidMembers,
-  estimateStoredBytes,
-  forEachCharge,
-  getPayer,
-  getPrepaidBytes,
-  isAnonymousPermanent,
-} from "../rules/storage/stored-size.ts";
 
 const MIB = 1024 * 1024;
-/**
- * The maximum size of a token. Only prepaid changes can go beyond it, and the token then still fits in etcd's request
- * limit of 1.5 MiB.
- */
+const HOUR_MS = 3_600_000;
 const TOKEN_BYTES_MAX = MIB;
+/** Proxies must not lock out a declared founder, so founders get more. It still fits in etcd's request limit of 1.5 MiB. */
+const FOUNDED_TOKEN_BYTES_MAX = 1.25 * MIB;
 /** The default limit is half of the store's capacity, up to this size. */
 const DEFAULT_BYTES_MAX = 4096 * MIB;
 /** etcd's default quota, which is assumed for a store that does not report one. */
 const ASSUMED_CAPACITY = 2048 * MIB;
-/**
- * The fractions of the capacity at which the service stops accepting new data, and then prepaid changes. The rest is
- * kept for deletions.
- */
-const NEW_DATA_UNTIL = 0.6;
-const PREPAID_UNTIL = 0.85;
-/** In a store with history, clients with a key can add new data up to this fraction of the capacity. */
-const KEYED_UNTIL = 0.8;
-/**
- * Beyond NEW_DATA_UNTIL, a network's prepaid changes are rejected once its history takes this fraction of the capacity.
- */
-const HEAVY_HISTORY_FRACTION = 1 / 512;
-/**
- * Beyond NEW_DATA_UNTIL, prepaid changes are also rejected for a token that exceeds this multiple of its prepaid size,
- * because nobody is charged for rewriting the excess.
- */
-const HEAVY_TOKEN_FACTOR = 2;
-/**
- * Writes that repeat forever, such as reports, cannot be prepaid. Their history is free of charge until the store
- * reaches this fraction of its capacity.
- */
-const SPARE_ROOM_UNTIL = 0.4;
-/** A token above this size is always charged for its history. */
-const SPARE_VERSION_BYTES_MAX = 64 * 1024;
-/**
- * The maximum number of networks whose rejections are counted. Beyond it, the least recently rejected network is
- * forgotten.
- */
-const REJECTED_NETWORKS_MAX = 1000;
+/** The registry is full once less than this is free. A network that holds or writes less is always small. */
+const FEW_TOKENS_BYTES = 32 * 1024;
+/** Parts of the limit. */
+const PARTS = { reserve: 1 / 16, protected: 1 / 2, network: 1 / 16, extras: 1 / 256, smallNetwork: 1 / 4096 };
+/** Beyond this part of the strangers' room, or of their half for protected tokens, only small networks can add to it. */
+const CROWDED_PART = 7 / 8;
+/** The part of the store's capacity up to which it takes each kind of change. Deletions use the rest. */
+const CAPACITY_PARTS = { stranger: 0.6, keyed: 0.8, essential: 0.85 };
+/** In an hour, a network may write this part of the room that is left in etcd, so many networks cannot use it all up. */
+const WRITTEN_PART = 1 / 64;
+/** Until etcd is this full, that limit spares essential changes, so that one network can run thousands of clusters. */
+const NEARLY_EMPTY_PART = 1 / 4;
+/** Rejections and writes are counted for this many networks. Beyond it, the least recent one is forgotten. */
+const COUNTED_NETWORKS_MAX = { rejections: 1000, writes: 10_000 };
 const RETRY_SECONDS = 60;
-/** Creating a token is also charged for writing its tombstone, so that a deletion is never rejected. */
-export const CREATION_WRITES = 2;
-/**
- * A voting member is charged for two more writes. A v2 founder needs one for its confirmation, and a v3 founder may need
- * both, to record that its response was sent and then that it was lost.
- */
-const REGISTRATION_WRITES = { member: 3, proxy: 1 } as const;
 
-/** While permanent tokens take all the room that they may, an existing one still gets this much for its proxies. */
-const PERMANENT_PROXIES_BYTES = 32 * 1024;
-
-const TOO_MANY_PERMANENT: Problem = {
-  problem:
-    "a token with declared members or a domain is permanent, and such tokens already take up half of the registry",
-  advice: "ask the operator for a key, or to delete permanent tokens or raise --storage-limit",
+const TOO_MANY_PROTECTED: Problem = {
+  problem: "signed and permanent tokens without a key have used up their half of the registry",
+  advice: "ask the operator for a key, or to delete such tokens or raise --storage-limit",
 };
 
 export interface StorageOptions {
@@ -96,7 +48,7 @@ export interface StorageOptions {
   readonly storageBytesMax?: number | undefined;
   /** `--max-permanent-tokens`: how many permanent tokens one network may hold without a key. Default: no limit. */
   readonly permanentTokensMax?: number | undefined;
-  /** Disables every limit per network, eviction and prepaid space, so that only the measured size is limited. */
+  /** Disables every limit per network, and eviction, so that only the measured size is limited. */
   readonly trustsClients?: boolean;
 }
 
@@ -105,19 +57,27 @@ export interface StorageState {
   readonly limit: number;
   /** The bytes that new tokens can still use, including the part that needs a key. */
   readonly free: number;
+  /** The bytes of strangers' signed and permanent tokens. */
+  readonly protected: number;
+  readonly protectedLimit: number;
+  /** Whether this front end has not added up all stored tokens yet. */
+  readonly isCounting: boolean;
   /** Set if every new token without a key is currently rejected, and says why. */
   readonly problem: string | undefined;
+  /** See `History.problem`. */
+  readonly historyProblem: string | undefined;
   /** The number of changes rejected since the start, by the limit that they reached. */
   readonly refused: Readonly<Record<"network" | "total", number>>;
 }
 
-export interface ChangeCost {
-  /** The number of versions that the change causes. Default: 1. */
-  readonly writes?: number;
-  /** Whether the token's creator has paid for these versions. */
-  readonly isPrepaid?: boolean;
-  /** Whether these versions are free until the store reaches SPARE_ROOM_UNTIL. */
-  readonly usesSpareRoom?: boolean;
+/** The limits that follow from `--storage-limit`, in bytes. */
+export interface StorageSizes {
+  readonly limit: number;
+  /** The limit without the reserve for clients with a key. */
+  readonly strangersLimit: number;
+  readonly protectedLimit: number;
+  /** A network that holds less than this loses nothing to eviction, and can still add to a crowded registry. */
+  readonly smallNetwork: number;
 }
 
 /** The storage that one request has reserved while its change is being written. */
@@ -125,79 +85,59 @@ export interface StorageReservation {
   /**
    * Checks a change against the limits, and reserves its space. If a decision runs again, the new charge replaces the
    * earlier one.
+   * @param isEssential Whether a cluster depends on the change, as on a founder's registration or a due report.
    * @throws RetryLaterError share_used, storage_full; RefusedError too_many_members, permanent_limit.
    */
-  charge(before: TokenCluster | undefined, after: TokenCluster, cost?: ChangeCost): void;
+  charge(before: TokenCluster | undefined, after: TokenCluster, isEssential?: boolean): void;
   /** Releases the reservation. Call this when the change is stored or has failed. */
   readonly close: () => void;
-}
-
-interface Admission {
-  /** The total number of bytes that the change adds. */
-  readonly bytes: number;
-  /** How many of those bytes are history, and the address that is charged for them. */
-  readonly written: number;
-  readonly writer: string;
-  /** The creator of the token, if the change adds a permanent token to that creator's network. */
-  readonly permanentFor: string | undefined;
-}
-
-/**
- * Charges for a registration. Returns false if the registration should succeed without being stored.
- * @throws like `StorageReservation.charge`.
- */
-export function chargeRegistration(
-  reservation: StorageReservation,
-  before: TokenCluster,
-  plan: RegistrationPlan,
-): boolean {
-  try {
-    const prepaidMembers = countPrepaidMembers(before);
-    const isPrepaid =
-      plan.isFirstContact && plan.rank < prepaidMembers && before.removed.length <= prepaidMembers;
-    reservation.charge(before, plan.cluster, { writes: REGISTRATION_WRITES[plan.role], isPrepaid });
-    return true;
-  } catch (error) {
-    if (plan.isFirstContact || !(error instanceof RetryLaterError)) throw error;
-    // A repeated registration must succeed even if there is no room. It is not recorded, so the member stays as it was.
-    return false;
-  }
 }
 
 export class StorageLimit {
   readonly #usage: Usage;
   readonly #options: StorageOptions;
-  /** The admitted changes that are not stored yet. */
-  readonly #pending = new ClientTally();
-  /** The number of permanent tokens among them. */
-  readonly #pendingPermanent = new ClientTally();
+  readonly #monotonicNow: () => number;
+  /** The growth of the admitted changes that are not stored yet. */
+  readonly #pending = new NetworkSums();
+  /** The bytes that each network has written to etcd. They fade away in about an hour. */
+  readonly #written = new LRUCache<string, { bytes: number; at: number }>({
+    max: COUNTED_NETWORKS_MAX.writes,
+  });
   readonly #rejectedCounts = { network: 0, total: 0 };
-  readonly #rejections = new LRUCache<string, number>({ max: REJECTED_NETWORKS_MAX });
+  readonly #rejections = new LRUCache<string, number>({ max: COUNTED_NETWORKS_MAX.rejections });
 
-  constructor(usage: Usage, options: StorageOptions) {
+  constructor(usage: Usage, options: StorageOptions, monotonicNow: () => number) {
     this.#usage = usage;
     this.#options = options;
+    this.#monotonicNow = monotonicNow;
+  }
+
+  get sizes(): StorageSizes {
+    const half = Math.floor(this.#capacity / 2);
+    const limit = this.#options.storageBytesMax ?? Math.min(half, DEFAULT_BYTES_MAX);
+    // A limit above what the store takes would keep eviction from ever starting.
+    const usable = Math.min(limit, CAPACITY_PARTS.stranger * this.#capacity);
+    return {
+      limit,
+      strangersLimit: Math.floor(usable * (1 - PARTS.reserve)),
+      protectedLimit: Math.floor(usable * PARTS.protected),
+      smallNetwork: Math.max(FEW_TOKENS_BYTES, usable * PARTS.smallNetwork),
+    };
   }
 
   get state(): StorageState {
-    const { limit, free, reserve } = this.#computeSpace();
-    const problem = free - reserve < ADDRESS_BYTES_MIN ? formatProblem(this.#describeFull()) : undefined;
-    return { limit, free: Math.max(0, free), problem, refused: this.#rejectedCounts };
-  }
-
-  /**
-   * The bytes that eviction should free. This is based on the charges, because etcd's measured size only falls at a
-   * compaction.
-   */
-  get shortage(): number {
-    return this.#options.trustsClients === true
-      ? 0
-      : getShortage(this.#computeSpace().room, this.#usage.total);
-  }
-
-  /** See `getOrdinaryBytes`. */
-  get ordinaryBytes(): number {
-    return getOrdinaryBytes(this.#computeSpace().room);
+    const { limit, strangersLimit, protectedLimit } = this.sizes;
+    const isFull = this.#getFree(strangersLimit, CAPACITY_PARTS.stranger) < FEW_TOKENS_BYTES;
+    return {
+      limit,
+      free: Math.max(0, Math.min(limit, this.#getFree(limit, CAPACITY_PARTS.stranger))),
+      protected: Math.max(0, this.#usage.sums.total.protectedBytes),
+      protectedLimit,
+      isCounting: this.#usage.isCounting,
+      problem: isFull ? formatProblem(this.#describeFull()) : undefined,
+      historyProblem: this.#usage.history?.problem,
+      refused: this.#rejectedCounts,
+    };
   }
 
   /**
@@ -205,27 +145,28 @@ export class StorageLimit {
    * rejections.
    */
   describe(networksMax: number): StorageUse {
-    const rejections = new Map(this.#rejections.entries());
-    const rejected = new Map<string, NetworkUse>();
-    for (const [network, count] of rejections)
-      rejected.set(network, { network, bytes: 0, rejections: count });
+    const { sums, isCounting } = this.#usage;
+    const toUse = (network: string): NetworkUse => ({
+      network,
+      bytes: Math.max(0, sumBytes(sums.get(network))),
+      rejections: this.#rejections.peek(network) ?? 0,
+    });
     // Sorting all networks of a large registry would delay requests, so only the largest so far are kept.
     let largest: NetworkUse[] = [];
     let bytesMin = 0;
-    this.#usage.forEachNetwork((network, bytes) => {
-      const use = { network, bytes, rejections: rejections.get(network) ?? 0 };
-      if (use.rejections > 0) rejected.set(network, use);
-      if (bytes > bytesMin) largest.push(use);
-      if (largest.length < 2 * networksMax) return;
+    for (const [network, amounts] of sums.networks) {
+      if (sumBytes(amounts) > bytesMin) largest.push(toUse(network));
+      if (largest.length < 2 * networksMax) continue;
       largest = sortByBytes(largest).slice(0, networksMax);
       bytesMin = largest.at(-1)?.bytes ?? 0;
-    });
-    const mostRejected = sortByBytes([...rejected.values()]).toSorted((a, b) => b.rejections - a.rejections);
-    const half = Math.floor(networksMax / 2);
-    const listed = new Set([...mostRejected.slice(0, half), ...sortByBytes(largest), ...mostRejected]);
+    }
+    const rejected = sortByBytes([...this.#rejections.keys()].map(toUse));
+    rejected.sort((a, b) => b.rejections - a.rejections);
+    const ranked = [...rejected.slice(0, Math.floor(networksMax / 2)), ...sortByBytes(largest), ...rejected];
+    const listed = [...new Set(ranked.map(({ network }) => network))].slice(0, networksMax);
     const { limit, free } = this.state;
-    const networks = sortByBytes([...listed].slice(0, networksMax));
-    return { limit_bytes: limit, free_bytes: free, networks };
+    const networks = sortByBytes(listed.map(toUse));
+    return { limit_bytes: limit, free_bytes: free, ...(isCounting && { counting: true }), networks };
   }
 
   /** Counts a request or connection that any limit has rejected, for `describe`. */
@@ -234,9 +175,9 @@ export class StorageLimit {
     this.#rejections.set(network, (this.#rejections.get(network) ?? 0) + 1);
   }
 
-  /** @throws EnvironmentError registry_full if even prepaid changes are rejected. */
+  /** @throws EnvironmentError registry_full if even founders are rejected. */
   checkWritable(): void {
-    if (!this.#computeSpace().isAtCeiling) return;
+    if (this.#usage.history === undefined || this.#getStoreRoom(CAPACITY_PARTS.essential) > 0) return;
     const { problem, advice } = this.#describeFull();
     throw new EnvironmentError("registry_full", problem, { advice });
   }
@@ -246,93 +187,74 @@ export class StorageLimit {
    * @param from The client's address. A request of the service itself has none.
    */
   createReservation(from = ""): StorageReservation {
-    let admitted: Admission | undefined;
-    const countPending = ({ bytes, permanentFor }: Admission, sign: 1 | -1): void => {
-      this.#pending.add(identifyClient(from), sign * bytes);
-      if (permanentFor !== undefined) this.#pendingPermanent.add(identifyClient(permanentFor), sign);
+    let reserved: { network: string; growth: Amounts } | undefined;
+    const close = (): void => {
+      if (reserved !== undefined) this.#pending.add(reserved.network, reserved.growth, -1);
+      reserved = undefined;
     };
-    const release = (): void => {
-      if (admitted !== undefined) countPending(admitted, -1);
-      admitted = undefined;
+    const charge: StorageReservation["charge"] = (before, after, isEssential = false) => {
+      close();
+      const { network, growth } = computeGrowth(before, after);
+      // Anybody with an open token's URL can add to it, so only its creation and signed messages count as keyed.
+      const isKeyed =
+        after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
+      const grows = sumBytes(growth) > 0 || growth.permanentTokens > 0;
+      const size = estimateStoredBytes(after);
+      checkTokenSize(size, grows ? TOKEN_BYTES_MAX : FOUNDED_TOKEN_BYTES_MAX);
+      if (grows) this.#checkGrowth(from, network, growth, isKeyed);
+      this.#countWrite(from, size, isEssential ? "essential" : isKeyed ? "keyed" : "stranger", isKeyed);
+      if (!grows) return;
+      reserved = { network, growth };
+      this.#pending.add(network, growth, 1);
     };
-    return {
-      charge: (before, after, cost = {}) => {
-        release();
-        admitted = this.#admit(from, before, after, cost);
-        countPending(admitted, 1);
-      },
-      close: () => {
-        if (admitted !== undefined && admitted.written > 0)
-          this.#usage.recordWrite(admitted.writer, admitted.written);
-        release();
-      },
-    };
+    return { charge, close };
   }
 
-  #admit(from: string, before: TokenCluster | undefined, after: TokenCluster, cost: ChangeCost): Admission {
-    const { keepsHistory } = this.#usage;
-    const growth = new Map<string, number>();
-    const pinnedGrowth = new Map<string, number>();
-    const add = (address: string, bytes: number, isPinned: boolean): void => {
-      growth.set(address, (growth.get(address) ?? 0) + bytes);
-      if (isPinned) pinnedGrowth.set(address, (pinnedGrowth.get(address) ?? 0) + bytes);
-    };
-    forEachCharge(after, keepsHistory, add);
-    if (before !== undefined)
-      forEachCharge(before, keepsHistory, (address, bytes, isPinned) => add(address, -bytes, isPinned));
-    const size = estimateStoredBytes(after);
-    const grows = [...growth.values()].some((bytes) => bytes > 0);
-    if (size > TOKEN_BYTES_MAX && grows)
-      rejectRequest(
-        "too_many_members",
-        `this token would take ${size} bytes, more than ${TOKEN_BYTES_MAX}: use shorter peer URLs and a shorter discovery URL`,
-      );
-    // A member is not charged for rewriting the data that other clients have added to its token.
-    const isPrepaid = cost.isPrepaid === true && (growth.get(from) ?? 0) <= 0;
-    const version = isPrepaid ? Math.min(size, getPrepaidBytes(after)) : size;
-    const { free, keyedFree, reserve, room, isAtCeiling, hasSpareRoom } = this.#computeSpace();
-    const isLimitedPermanent = isAnonymousPermanent(after) && this.#options.trustsClients !== true;
-    const permanentFor = isLimitedPermanent && !isAnonymousPermanent(before) ? getPayer(after) : undefined;
-    if (permanentFor !== undefined) this.#checkPermanentCount(permanentFor);
-    const addsPermanentData =
-      permanentFor !== undefined || (isLimitedPermanent && grows && isPadded(after, size));
-    if (addsPermanentData && this.#usage.permanent.bytes >= room * PERMANENT_FRACTION)
-      this.#reject(from, "total", TOO_MANY_PERMANENT);
-    const isFree = cost.usesSpareRoom === true && hasSpareRoom && size <= SPARE_VERSION_BYTES_MAX;
-    const written = keepsHistory && !isFree ? (cost.writes ?? 1) * version : 0;
-    if (!isPrepaid) add(from, written, true);
-    if (isAtCeiling || (isPrepaid && written > 0 && this.#hasExcessiveHistory(after, size)))
+  #checkGrowth(from: string, network: string, growth: Amounts, isKeyed: boolean): void {
+    const { limit, strangersLimit, protectedLimit, smallNetwork } = this.sizes;
+    const free = isKeyed
+      ? this.#getFree(limit, CAPACITY_PARTS.keyed)
+      : this.#getFree(strangersLimit, CAPACITY_PARTS.stranger);
+    if (free < Math.max(sumBytes(growth), FEW_TOKENS_BYTES))
       this.#reject(from, "total", this.#describeFull());
-    // Anybody with an open token's URL can add to it, so only its creation and signed messages count as keyed.
-    const isKeyed = after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
-    const usable = isKeyed ? keyedFree : free - reserve;
-    let total = isPrepaid ? written : 0;
-    for (const [address, bytes] of growth) {
-      if (bytes <= 0) continue;
-      if (usable < Math.max(bytes, ADDRESS_BYTES_MIN)) this.#reject(from, "total", this.#describeFull());
-      total += bytes;
-      if (isKeyed || address === "" || this.#options.trustsClients === true) continue;
-      this.#checkShare(address, bytes, getShare(usable), false);
-      const pinned = pinnedGrowth.get(address) ?? 0;
-      const pinnedTotal = this.#usage.pinnedTotal + this.#pending.total + pinned;
-      if (pinned > 0) this.#checkShare(address, pinned, getPinnedShare(room, pinnedTotal), true);
-    }
-    // Prepaid history is charged to the token's creator. Otherwise a creator could complete its tokens from another
-    // network, and get its whole share back while their history still takes up space.
-    return { bytes: total, written, writer: isPrepaid ? getPayer(after) || from : from, permanentFor };
+    if (!isStranger(network) || this.#options.trustsClients === true) return;
+
+    const getHeld = (amount: keyof Amounts): number =>
+      this.#usage.sums.get(network)[amount] + this.#pending.get(network)[amount];
+    if (growth.permanentTokens > 0) this.#checkPermanentCount(from, network, getHeld("permanentTokens"));
+    // The two kinds of bytes are limited separately, so that others cannot use up a network's tokens by adding proxies.
+    const base = growth.baseBytes > 0 ? getHeld("baseBytes") : 0;
+    const extra = growth.extraBytes > 0 ? getHeld("extraBytes") : 0;
+    if (base >= Math.max(smallNetwork, strangersLimit * PARTS.network))
+      this.#reject(from, "network", {
+        problem: `the network ${network} already holds ${formatBinarySize(base)} of tokens, which is its limit`,
+        advice: "delete tokens that you no longer need, or try again when some have expired",
+      });
+    if (extra >= Math.max(TOKEN_BYTES_MAX, strangersLimit * PARTS.extras))
+      this.#reject(from, "network", {
+        problem: `the tokens of the network ${network} already hold ${formatBinarySize(extra)} of proxies and unusually large members, which is their limit`,
+        advice: "delete such tokens if you no longer need them, or ask the operator for a key",
+      });
+
+    const crowdedPart = Math.max(base, extra) < smallNetwork ? 0 : 1 - CROWDED_PART;
+    if (free < strangersLimit * crowdedPart) this.#reject(from, "total", this.#describeFull());
+    const protectedBytes = this.#usage.sums.total.protectedBytes + this.#pending.total.protectedBytes;
+    if (
+      growth.protectedBytes > 0 &&
+      protectedBytes + growth.protectedBytes > protectedLimit * (1 - crowdedPart)
+    )
+      this.#reject(from, "total", TOO_MANY_PROTECTED);
   }
 
   /** Waiting frees no permanent token, so unlike the other limits, this one does not ask the client to try again. */
-  #checkPermanentCount(creator: string): void {
+  #checkPermanentCount(from: string, network: string, count: number): void {
     const { permanentTokensMax = Number.POSITIVE_INFINITY } = this.#options;
-    const client = identifyClient(creator);
-    const count =
-      this.#usage.permanent.tokens.get(client, "network") + this.#pendingPermanent.get(client, "network");
     if (count < permanentTokensMax) return;
-    this.#countRefusal(creator, "network");
+    this.#rejectedCounts.network++;
+    this.countRejection(from);
     rejectRequest(
       "permanent_limit",
-      `a token with declared members or a domain is permanent, and the network ${client.network} already holds ${count} of the ${permanentTokensMax} that it may have`,
+      `a token with declared members or a domain is permanent, and the network ${network} already holds ${count} of the ${permanentTokensMax} that it may have`,
       {
         advice:
           "delete one whose cluster is gone, or ask the operator for a key or a higher --max-permanent-tokens",
@@ -340,98 +262,91 @@ export class StorageLimit {
     );
   }
 
-  /**
-   * Whether to reject a token's prepaid change. A hostile client can leave several times the history that its token has
-   * prepaid. Once the store is nearly full, that client must be stopped, or the store would reach the ceiling at which
-   * everybody's prepaid changes are rejected.
-   */
-  #hasExcessiveHistory(cluster: TokenCluster, size: number): boolean {
-    if (cluster.createdBy !== undefined || this.#options.trustsClients === true) return false;
-    const { capacity, used } = this.#usage.space;
-    if (capacity === undefined || used <= NEW_DATA_UNTIL * capacity) return false;
-    const history = this.#usage.getHistory(identifyClient(getPayer(cluster)), "network");
-    return (
-      history > HEAVY_HISTORY_FRACTION * capacity || size > HEAVY_TOKEN_FACTOR * getPrepaidBytes(cluster)
-    );
+  /** Limits the history that the sender's network leaves in etcd, which stores the whole token again for each change. */
+  #countWrite(from: string, size: number, kind: keyof typeof CAPACITY_PARTS, isKeyed: boolean): void {
+    const { history } = this.#usage;
+    if (history === undefined) return;
+    // Most changes lead to one more write that no limit may reject: a confirmation, or a tombstone. Front ends do not
+    // share their counts, so each assumes that the client writes as much through the others.
+    const bytes = 2 * size * history.frontEnds;
+    const room = this.#getStoreRoom(CAPACITY_PARTS[kind]);
+    if (room < bytes) this.#reject(from, "total", this.#describeFull());
+    if (!isKeyed && from !== "" && this.#options.trustsClients !== true) {
+      const { network } = identifyClient(from);
+      const at = this.#monotonicNow();
+      const last = this.#written.get(network);
+      const written = last === undefined ? 0 : last.bytes * Math.exp((last.at - at) / HOUR_MS);
+      const isSpared = kind === "essential" && this.#getStoreRoom(NEARLY_EMPTY_PART) > 0;
+      if (written > Math.max(FEW_TOKENS_BYTES, room * WRITTEN_PART) && !isSpared)
+        this.#reject(from, "network", {
+          problem: `the network ${network} has written ${formatBinarySize(written)} to the registry in the last hour, which is its limit`,
+          advice: "try again later, or ask the operator for a key",
+        });
+      this.#written.set(network, { bytes: written + bytes, at });
+    }
+    history.recordWrite(bytes);
   }
 
-  #checkShare(from: string, bytes: number, share: number, isPinned: boolean): void {
-    const client = identifyClient(from);
-    const getHeld = (level: ClientLevel): number =>
-      (isPinned ? this.#usage.getPinned(client, level) : this.#usage.get(client, level)) +
-      this.#pending.get(client, level);
-    const used = getHeld("network");
-    if (fitsShare({ network: used + bytes, address: getHeld("address") + bytes }, share)) return;
-    const kind = isPinned ? " in unfinished tokens, signed tokens and other data that cannot be evicted" : "";
-    this.#reject(from, "network", {
-      problem: `the network ${client.network} holds ${formatBinarySize(used)} of the registry${kind}, and another ${formatBinarySize(bytes)} would exceed its share of ${formatBinarySize(share)}`,
-      advice: "delete tokens that you no longer need, or try again later",
-    });
+  get #capacity(): number {
+    return this.#usage.space.capacity ?? Math.max(ASSUMED_CAPACITY, 2 * (this.#options.storageBytesMax ?? 0));
   }
 
-  #computeSpace(): {
-    readonly limit: number;
-    readonly free: number;
-    /**
-     * Like `free`, but for clients with a key. History does not count against the limit here, because clients without a
-     * key can exceed the limit with their history, and that must not lock out clients with a key.
-     */
-    readonly keyedFree: number;
-    /** The part of `free` that is reserved for clients with a key. */
-    readonly reserve: number;
-    /** The bytes that clients without a key could use in an empty registry. */
-    readonly room: number;
-    readonly isAtCeiling: boolean;
-    readonly hasSpareRoom: boolean;
-  } {
-    const { storageBytesMax, trustsClients } = this.#options;
-    const { space, keepsHistory, total, heldTotal } = this.#usage;
-    const capacity = space.capacity ?? Math.max(ASSUMED_CAPACITY, 2 * (storageBytesMax ?? 0));
-    const limit = storageBytesMax ?? Math.min(Math.floor(capacity / 2), DEFAULT_BYTES_MAX);
-    const { total: pending } = this.#pending;
-    const charged = trustsClients === true ? space.used : total;
-    const size = Math.min(limit, NEW_DATA_UNTIL * capacity);
-    const reserve = Math.floor(size * KEYED_FRACTION);
-    const free = Math.floor(Math.min(limit - charged, NEW_DATA_UNTIL * capacity - space.used) - pending);
-    const freeOfHistory = Math.floor(
-      Math.min(limit - heldTotal, KEYED_UNTIL * capacity - space.used) - pending,
+  /** Returns the bytes that the store can take, by its own measurement, until it reaches a part of its capacity. */
+  #getStoreRoom(part: number): number {
+    return part * this.#capacity - this.#usage.space.used;
+  }
+
+  #getFree(limit: number, capacityPart: number): number {
+    const { space, sums } = this.#usage;
+    const used = this.#options.trustsClients === true ? space.used : sumBytes(sums.total);
+    return Math.floor(
+      Math.min(limit - used, this.#getStoreRoom(capacityPart)) - sumBytes(this.#pending.total),
     );
-    return {
-      limit,
-      reserve,
-      room: size - reserve,
-      free,
-      keyedFree: keepsHistory && trustsClients !== true ? freeOfHistory : free,
-      hasSpareRoom: space.used + pending < SPARE_ROOM_UNTIL * capacity,
-      // Without history, a prepaid change is small and a deletion needs no space.
-      isAtCeiling: keepsHistory && space.used + pending > PREPAID_UNTIL * capacity,
-    };
   }
 
   #describeFull(): Problem {
-    const cure = this.#usage.keepsHistory ? "compact its etcd cluster" : "free disk space";
+    const cure = this.#usage.history === undefined ? "free disk space" : "compact its etcd cluster";
     return {
       problem: "the registry is nearly full",
       advice: `try again later, or ask the operator to delete tokens, ${cure} or raise --storage-limit`,
     };
   }
 
-  #countRefusal(from: string, bound: "network" | "total"): void {
+  #reject(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
     this.#rejectedCounts[bound]++;
     this.countRejection(from);
-  }
-
-  #reject(from: string, bound: "network" | "total", { problem, advice }: Problem): never {
-    this.#countRefusal(from, bound);
     throw new RetryLaterError(bound === "total" ? "storage_full" : "share_used", problem, RETRY_SECONDS, {
       advice,
     });
   }
 }
 
-/** Whether proxies have made a token much larger than an ordinary one. @param size Its size in bytes. */
-function isPadded(cluster: TokenCluster, size: number): boolean {
-  return cluster.members.length > cluster.size && size > getPrepaidBytes(cluster) + PERMANENT_PROXIES_BYTES;
+export function sumBytes({ baseBytes, extraBytes }: Readonly<Amounts>): number {
+  return baseBytes + extraBytes;
+}
+
+function computeGrowth(
+  before: TokenCluster | undefined,
+  after: TokenCluster,
+): { network: string; growth: Amounts } {
+  const current = computeFootprint(after);
+  if (before === undefined) return { network: current.network, growth: current };
+  const old = computeFootprint(before);
+  const growth = {
+    baseBytes: current.baseBytes - old.baseBytes,
+    extraBytes: current.extraBytes - old.extraBytes,
+    protectedBytes: current.protectedBytes - old.protectedBytes,
+    permanentTokens: current.permanentTokens - old.permanentTokens,
+  };
+  return { network: current.network, growth };
+}
+
+function checkTokenSize(size: number, sizeMax: number): void {
+  if (size <= sizeMax) return;
+  rejectRequest(
+    "too_many_members",
+    `this token would take ${size} bytes, more than ${sizeMax}: use shorter peer URLs and a shorter discovery URL`,
+  );
 }
 
 function sortByBytes(networks: readonly NetworkUse[]): NetworkUse[] {

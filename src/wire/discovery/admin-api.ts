@@ -47,6 +47,8 @@ export interface NetworkUse {
 export interface StorageUse {
   readonly limit_bytes: number;
   readonly free_bytes: number;
+  /** Set while the front end is still counting the stored tokens, so that the figures are too low. */
+  readonly counting?: boolean | undefined;
   /** The largest comes first. */
   readonly networks: readonly NetworkUse[];
 }

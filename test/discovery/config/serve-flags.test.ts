@@ -189,7 +189,7 @@ test("--help lists the flags by group, and skips validation", () => {
   expect(text).toMatch(/\(default 168h;\s+QUORATE_TOKEN_TTL\)/);
 });
 
-test("--rate-limit=0 lifts the shares of networks, and the limits that --storage-limit replaced are accepted", () => {
+test("--rate-limit=0 lifts the limits per network, and the limits that --storage-limit replaced are accepted", () => {
   const flags = ["--rate-limit=0", "--storage-limit=2", "--registration-limit=100"];
   expect(readServeOptions(flags, {})).toMatchObject({
     trustsClients: true,

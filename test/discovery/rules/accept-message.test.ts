@@ -24,7 +24,7 @@ import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
 import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
-import { catchRejection, HOUR_MS, NOW, rules } from "../support/make.ts";
+import { catchRejection, NOW, rules } from "../support/make.ts";
 import {
   announcement,
   DAY_MS,
@@ -84,26 +84,6 @@ test("only a change of the members, the size or the healthy members uses an inde
   ] as const;
   expect(messages.map((each) => token.send(each).events ?? 0)).toEqual([1, 1, 0, 1, 0, 1, 1, 1, 0, 1]);
   expect(new SignedToken().send(report(NOW, 1))).toMatchObject({ events: 1, state: { kind: "signed" } });
-});
-
-test("fifteen founders are prepaid, and then four more registrations, new or repeated", () => {
-  const token = new SignedToken();
-  token.send(descriptor(NOW, { size: 17 }));
-  const founders = Array.from({ length: 16 }, (_, at) => registration(NOW, at + 1));
-  for (const each of founders) expect(token.send(each).isPrepaid).toBe(true);
-  const repeated = [1, 2, 3, 4].map((ms) => token.send(registration(NOW + ms, 1)).isPrepaid);
-  expect(repeated).toEqual([true, true, true, false]);
-});
-
-test("an unchanged report is free once an hour, and leaves the prepaid messages for changes", () => {
-  const token = new SignedToken();
-  let sequence = 0;
-  const isPrepaid = (n: number) =>
-    token.send(report(token.now, ++sequence, { members: [member(n)] })).isPrepaid;
-  isPrepaid(1);
-  expect([1, 1, 2, 3, 4, 5].map(isPrepaid)).toEqual([false, false, true, true, true, false]);
-  token.now += HOUR_MS;
-  expect([5, 5].map(isPrepaid)).toEqual([true, false]);
 });
 
 test("a report is due after the interval, also if the clock has gone back, and never before the first report", () => {
@@ -173,13 +153,6 @@ test("an announcement that is old, postdated or long is rejected", () => {
     "wrong_clock",
     "value_malformed",
   ]);
-});
-
-test("a machine that floods its token with announcements pays for them", () => {
-  const token = new SignedToken();
-  token.send(report(NOW, 1));
-  const outcomes = Array.from({ length: 30 }, (_, ms) => token.send(announcement(NOW + ms, 1)));
-  expect(outcomes.filter(({ usesSpareRoom }) => usesSpareRoom)).toHaveLength(20);
 });
 
 test("a report from a clock that is ahead cannot revive a deleted token, even with a short --token-ttl", () => {

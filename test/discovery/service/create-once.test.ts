@@ -1,8 +1,8 @@
 /** Idempotency keys across restarts and front ends, and after their token has expired or been deleted. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
+import { estimateStoredBytes } from "#discovery/rules/footprint.ts";
 import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
-import { estimateStoredBytes } from "#discovery/rules/storage/stored-size.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
@@ -73,7 +73,7 @@ test("front ends that race with one idempotency key create one token", async ({ 
   expect(results.filter(({ created }) => created)).toHaveLength(1);
 });
 
-test("the creator of a token pays for the hashes of its idempotency key", async () => {
+test("a token's size includes the hashes of its idempotency key", async () => {
   const discovery = await setUp().open();
   const plain = await discovery.create(PLAIN);
   const { cluster } = await discovery.createOnce(REQUEST);

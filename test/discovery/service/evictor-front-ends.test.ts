@@ -1,12 +1,17 @@
 /** Eviction by several front ends that share one simulated etcd. */
 import { expect, onTestFinished, test } from "vitest";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { must } from "#lib/assert.ts";
 import { Deployment, type FrontEnd } from "#test/sim/registry/deployment.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
-import { BASE_URL, HOUR_MS, request } from "../support/make.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
+import { BASE_URL, HOUR_MS } from "../support/make.ts";
+import { report } from "../support/signed-messages.ts";
 
-/** Starts two front ends, and fills their registry with unused tokens that are an hour old. */
-async function fill() {
+/** Starts two front ends, and fills their registry with tokens that nobody has used for two hours. */
+async function fill(kind: "open" | "signed" = "open") {
   const site = new Deployment();
   onTestFinished(() => site.stop());
   const { time } = site;
@@ -16,16 +21,28 @@ async function fill() {
     time.run(site.start(undefined, { storageBytesMax: 2 * 1024 * 1024, now, monotonicNow: now }));
   const a = await start();
   const b = await start();
-  for (let network = 0; network < 24; network++) {
-    const caller = { from: `198.51.${network}.1` };
-    const create = () => a.discovery.create({ size: 3, baseUrl: BASE_URL, caller });
-    await time.run(Promise.allSettled(Array.from({ length: 20 }, create)));
+  const keys: TokenKey[] = [];
+  const sendReport = ({ discovery }: FrontEnd, key: TokenKey, sequence: number, from = "10.0.0.1") =>
+    discovery.accept(key.token as Token, {
+      ...verifyMessage(key.token, key.sign(report(now(), sequence))),
+      from,
+      creator: () => ({ from }),
+    });
+  for (let network = 0; network < 16; network++) {
+    const from = `198.51.${network}.1`;
+    const create = (): Promise<unknown> => {
+      if (kind === "open") return a.discovery.create({ size: 15, baseUrl: BASE_URL, caller: { from } });
+      const key = new TokenKey();
+      keys.push(key);
+      return sendReport(a, key, 1, from);
+    };
+    await time.run(Promise.allSettled(Array.from({ length: 8 }, create)));
   }
   await time.pass(1000);
-  skippedMs = HOUR_MS;
+  skippedMs = 2 * HOUR_MS;
   const listEvicted = async () =>
     (await time.run(b.registry.scan(undefined))).states.filter((it) => !isCluster(it));
-  return { time, a, b, listEvicted };
+  return { time, a, b, listEvicted, keys, sendReport };
 }
 
 const countEvictions = ({ discovery }: FrontEnd): number => discovery.evictor.evicted.tokens;
@@ -64,17 +81,20 @@ test("another front end finishes the eviction of one that dies half-way", async 
   expect(await listEvicted()).toHaveLength(3 + countEvictions(b));
 });
 
-test("a member that registers at another front end saves its token from an eviction that is already on its way", async () => {
-  const { time, a, b, listEvicted } = await fill();
+test("a report at another front end saves its token from an eviction that is already on its way", async () => {
+  const { time, a, b, listEvicted, keys, sendReport } = await fill("signed");
   const update = a.registry.update.bind(a.registry);
-  const registrations: Promise<unknown>[] = [];
+  const reports: Promise<unknown>[] = [];
   a.machine.plan = (txn) => (listWrites(txn).length > 0 ? { arrivesMs: 500 } : {});
   a.registry.update = (token, decide) => {
-    const from = `10.1.${registrations.length}.1`;
-    registrations.push(time.sleep(100).then(() => b.discovery.register(request(1, { token, from }))));
+    const key = must(
+      keys.find((each) => each.token === token),
+      () => "the token is unknown",
+    );
+    reports.push(time.sleep(100).then(() => sendReport(b, key, 2)));
     return update(token, decide);
   };
   await time.run(a.discovery.evictor.evict());
-  expect(await time.run(Promise.all(registrations))).not.toHaveLength(0);
+  expect(await time.run(Promise.all(reports))).not.toHaveLength(0);
   expect(await listEvicted()).toEqual([]);
 });

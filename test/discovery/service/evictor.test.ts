@@ -5,7 +5,9 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import { sumBytes } from "#discovery/service/storage-limit.ts";
 import { getErrorCode } from "#lib/errors.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { sumPurgeCounts } from "#wire/discovery/admin-api.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
@@ -36,11 +38,13 @@ async function open(options: Partial<DiscoveryOptions> = {}) {
       from,
       creator: () => ({ from }),
     });
-  /** Fills the registry with unused tokens of 24 networks, and returns them. */
+  /** Fills the registry with unused tokens of 16 networks, and returns them, oldest first. */
   const flood = async (): Promise<TokenCluster[]> => {
     const created: TokenCluster[] = [];
-    for (let network = 0; network < 24; network++) {
-      const attempts = Array.from({ length: 40 }, () => create(`198.51.${network}.1`).catch(() => []));
+    for (let round = 0; round < 8; round++, clock.now++) {
+      const attempts = Array.from({ length: 16 }, (_, network) =>
+        create(`198.51.${network}.1`, 15).catch(() => []),
+      );
       created.push(...(await Promise.all(attempts)).flat());
     }
     return created;
@@ -49,38 +53,61 @@ async function open(options: Partial<DiscoveryOptions> = {}) {
   return { discovery, registry, clock, create, send, flood, isLive };
 }
 
-test("eviction frees room from the heaviest networks, and keeps protected tokens and those of light networks", async () => {
-  const { discovery, registry, clock, create, send, flood, isLive } = await open();
+test("eviction takes the oldest tokens of the heaviest networks, and logs one line", async () => {
+  const lines: string[] = [];
+  const logger = createLogger("info", (line) => lines.push(line));
+  const { discovery, registry, create, send, flood, isLive } = await open({ logger });
   const heavy = "198.51.0.1";
-  const light = await create(HONEST);
+  const small = await create(HONEST);
   const keyed = await create(heavy, 3, "ops");
-  const booting = await create(heavy);
-  await discovery.register(request(1, { token: booting.token }));
+  const legacy = await Promise.all([1, 2].map(() => discovery.create({ size: 70, baseUrl: BASE_URL })));
   const key = new TokenKey();
   await send(key, report(NOW, 1), heavy);
-  // An attacker's proxies make this token larger than an ordinary network's usage, but they are not charged to its
-  // creator.
-  const burdened = await create(HONEST, 1);
-  await discovery.register(request(1, { token: burdened.token }));
-  for (let n = 2; n < 7; n++)
-    await getOutcome(discovery.register(request(n, { token: burdened.token, value: buildLongValue(n) })));
+  // An attacker's proxies make this token's network the largest, but not the heaviest.
+  const inflated = await create(HONEST, 1);
+  await discovery.register(request(1, { token: inflated.token }));
+  for (let n = 2; n < 14; n++)
+    await discovery.register(request(n, { token: inflated.token, value: buildLongValue(n) }));
   const flooded = await flood();
-  await discovery.evictor.evict();
-  expect(discovery.evictor.evicted.tokens).toBe(0);
+  expect(sumBytes(registry.usage.sums.get("192.0.2.0/24"))).toBeGreaterThan(150_000);
 
-  clock.now += HOUR_MS / 2;
-  const before = registry.usage.total;
+  lines.length = 0;
   await discovery.evictor.evict();
-  await expect.poll(() => registry.usage.total).toBeLessThan(before - 0.05 * MIB);
-  for (const { token } of [light, keyed, booting, burdened, key]) expect(await isLive(token)).toBe(true);
-  const found = await Promise.all(flooded.map(({ token }) => discovery.find(token)));
-  const tombstones = found.flatMap(
-    ({ tombstone }: { type: string; tombstone?: { token: Token } }) => tombstone ?? [],
+  expect(sumBytes(registry.usage.sums.total) / (2 * MIB)).toSatisfy(
+    (part: number) => part > 0.6 && part < 0.7,
   );
-  expect(tombstones).toHaveLength(discovery.evictor.evicted.tokens);
-  await expect(discovery.register(request(1, { token: tombstones[0]?.token as Token }))).rejects.toThrow(
+  for (const { token } of [small, keyed, inflated, key, ...legacy]) expect(await isLive(token)).toBe(true);
+  const own = flooded.filter(({ createdFrom }) => createdFrom === heavy);
+  const areLive = await Promise.all(own.map(({ token }) => isLive(token)));
+  expect(areLive.join()).toMatch(/^(false,)+true(,true)*$/);
+  await expect(discovery.register(request(1, { token: own[0]?.token as Token }))).rejects.toThrow(
     "this token was evicted",
   );
+  expect(lines.filter((line) => !line.includes("refused"))).toEqual([
+    expect.stringContaining(`"tokens":${discovery.evictor.evicted.tokens}`),
+  ]);
+});
+
+test("a registry that clients with a key have filled leaves every network its newest open tokens", async () => {
+  const { discovery, create, send, isLive } = await open();
+  for (const key of [new TokenKey(), new TokenKey()]) await send(key, report(NOW, 1), HONEST);
+  const newest = await create(HONEST);
+  await Promise.all(Array.from({ length: 16 }, () => create(HONEST, 100, "ops")));
+  await discovery.evictor.evict();
+  expect(await isLive(newest.token)).toBe(true);
+});
+
+test("signed tokens that have fallen silent make room in the strangers' half, and open tokens stay", async () => {
+  const { discovery, clock, create, send, isLive } = await open();
+  const opened = await create("198.51.0.1", 30);
+  const attack = (network: number) =>
+    getOutcome(send(new TokenKey(), report(clock.now, 1), `198.51.${network}.1`));
+  for (let network = 0; network < 10; network++) while ((await attack(network)) === "ok");
+  await discovery.evictor.evict();
+  expect([discovery.evictor.evicted.tokens, await attack(9)]).toEqual([0, "storage_full"]);
+  clock.now += 2 * HOUR_MS;
+  await discovery.evictor.evict();
+  expect([await isLive(opened.token), await attack(9)]).toEqual([true, "ok"]);
 });
 
 test("nothing is evicted while there is room", async () => {
@@ -92,40 +119,22 @@ test("nothing is evicted while there is room", async () => {
 });
 
 test("eviction starts by itself", async () => {
-  const { discovery, clock, flood } = await open({ gcIntervalMs: HOUR_MS });
+  const { discovery, flood } = await open({ gcIntervalMs: HOUR_MS });
   await flood();
-  clock.now += HOUR_MS;
   await expect.poll(() => discovery.evictor.evicted.tokens, { timeout: 30_000 }).toBeGreaterThan(0);
 });
 
-test("a token whose first member registers after it was chosen is not evicted", async () => {
-  const { discovery, registry, clock, flood } = await open();
-  await flood();
-  clock.now += HOUR_MS;
-  const update = registry.update.bind(registry);
-  const register = new Set<Token>();
-  registry.update = async (token, decide) => {
-    if (!register.has(token)) {
-      register.add(token);
-      await discovery.register(request(1, { token }));
-    }
-    return update(token, decide);
-  };
-  await discovery.evictor.evict();
-  expect([register.size > 0, discovery.evictor.evicted.tokens]).toEqual([true, 0]);
-});
-
-test("a /48 and fifty /24 networks cannot block others with reports, in a registry of 16 MiB", async () => {
-  const { discovery, create, send } = await open({ storageBytesMax: 16 * MIB });
+test("a /48 and fifty /24 networks cannot block others with reports, in a registry of 64 MiB", async () => {
+  const { discovery, create, send } = await open({ storageBytesMax: 64 * MIB });
   for (let network = 0; network <= 50; network++) {
     let host = 0;
     const attack = () => {
       const from = network === 0 ? `2001:db8:1:${++host}::1` : `198.51.${network}.${++host}`;
-      return getOutcome(send(new TokenKey(), report(NOW, 1), from));
+      return getOutcome(send(new TokenKey(), report(NOW, 1, { size: network < 10 ? 100 : 3 }), from));
     };
     while ((await Promise.all([attack(), attack(), attack(), attack()])).includes("ok"));
   }
-  expect(discovery.storage.free).toBeGreaterThan(4 * MIB);
+  expect(discovery.storage.free).toBeGreaterThan(32 * MIB);
   await send(new TokenKey(), descriptor(NOW), HONEST);
   const { token } = await create(HONEST);
   for (const n of [1, 2, 3, 4]) await discovery.register(request(n, { token }));
@@ -185,31 +194,19 @@ test("a purge that is cut short can be run again, and spares what has changed si
   expect((await registry.scan(undefined)).states).toHaveLength(2);
 });
 
-test("a purge of a network finds the tokens that it has filled but not created", async () => {
-  const { discovery, create, isLive } = await open();
-  const from = "198.51.0.1";
-  const [filled, touched, keyed] = await Promise.all([
-    create("203.0.113.1", 1),
-    create(HONEST),
-    create(HONEST, 1, "ops"),
+test("a purge logs a summary, and the sums lose what it has deleted", async () => {
+  const lines: string[] = [];
+  const { discovery, registry, create } = await open({
+    logger: createLogger("info", (line) => lines.push(line)),
+  });
+  await Promise.all([create(HONEST), create(HONEST), create(HONEST, 3, "ops")]);
+  lines.length = 0;
+  await discovery.evictor.purge({ newerThanMs: HOUR_MS, includesProtected: true }, undefined, OPERATOR);
+  expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { msg: "tokens purged", tokens: 3, "key-name": "ops" },
+    { forgotten: 3 },
   ]);
-  for (const { token } of [filled, keyed])
-    await discovery.register({ ...request(1, { token, value: buildLongValue(1) }), from });
-  await discovery.register({ ...request(1, { token: touched.token }), from });
-  const purge = async (includesProtected: boolean) => {
-    const query = { networks: ["198.51.0.0/24"], includesProtected };
-    return sumPurgeCounts((await discovery.evictor.purge(query, undefined, OPERATOR)).networks);
-  };
-
-  expect(await purge(false)).toMatchObject({ tokens: 0, protected: 1 });
-  const deleted = await purge(true);
-  expect(deleted.tokens).toBe(1);
-  expect(deleted.bytes).toBeGreaterThan(buildLongValue(1).length);
-  expect(await Promise.all([filled, touched, keyed].map(({ token }) => isLive(token)))).toEqual([
-    false,
-    true,
-    true,
-  ]);
+  await expect.poll(() => registry.usage.sums.networks.size).toBe(0);
 });
 
 test("an admin key creates tokens in a full registry, and the API and the console show who filled it and delete their tokens", async () => {

@@ -62,8 +62,10 @@ test("eviction and a purge keep the permanent tokens of the heaviest network", a
   const booted = await create(heavy, { ...DECLARED, size: 1 });
   await discovery.register(request(1, { token: booted.token, id: getFirstMember(booted).id }));
   const others: TokenCluster[] = [];
-  for (let network = 0; network < 24; network++) {
-    const attempts = Array.from({ length: 40 }, () => create(`198.51.${network}.1`, {}).catch(() => []));
+  for (let network = 0; network < 16; network++) {
+    const attempts = Array.from({ length: 8 }, () =>
+      create(`198.51.${network}.1`, { size: 15 }).catch(() => []),
+    );
     others.push(...(await Promise.all(attempts)).flat());
   }
   clock.now += 2 * DAY_MS;
@@ -107,21 +109,22 @@ test("the limit still holds after a restart, and does not apply on a trusted net
   expect(await getOutcome(trusting.create("192.0.2.1"))).toBe("ok");
 });
 
-test("permanent tokens from many networks leave room for other tokens, and their founders and proxies still register", async () => {
+test("permanent tokens from many networks leave room for other tokens, and their founders still register", async () => {
   const { discovery, usage, create } = await open({ storageBytesMax: MIB });
   const first = await create("192.0.2.1");
   let network = 0;
   while ((await getOutcome(create(`198.51.${network++}.1`))) === "ok");
-  expect((await awaitRejection(create("203.0.113.1"))).message).toContain("take up half of the registry");
-  expect(usage.heldTotal).toBeLessThan(MIB / 2);
+  expect((await awaitRejection(create("203.0.113.1"))).message).toContain(
+    "used up their half of the registry",
+  );
+  expect(usage.sums.total.baseBytes).toBeLessThanOrEqual(MIB / 2);
   await create("203.0.113.1", {});
   await discovery.register(request(1, { token: first.token, id: getFirstMember(first).id }));
-  for (const n of [2, 3, 4]) await discovery.register(request(n, { token: first.token, discoveryUrls: [] }));
+  for (const n of [2, 3]) await discovery.register(request(n, { token: first.token, discoveryUrls: [] }));
   // Huge proxies would make the permanent tokens grow beyond their half.
-  const pad = (n: number) =>
-    discovery.register(request(n, { token: first.token, value: buildLongValue(n), from: `10.${n}.0.1` }));
-  await pad(5);
-  await expect(pad(6).then(() => pad(7))).rejects.toThrow("take up half of the registry");
+  await expect(
+    discovery.register(request(4, { token: first.token, value: buildLongValue(4) })),
+  ).rejects.toThrow("used up their half");
 });
 
 test("the limit applies to new tokens while the old ones are still being counted", async () => {

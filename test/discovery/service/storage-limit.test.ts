@@ -2,11 +2,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
+import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import { sumBytes } from "#discovery/service/storage-limit.ts";
 import { getErrorCode } from "#lib/errors.ts";
-import { identifyClient } from "#lib/limits/client.ts";
-import { Deployment } from "#test/sim/registry/deployment.ts";
+import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
+import type { Machine } from "#test/sim/registry/machine.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
@@ -47,10 +49,11 @@ function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = 
 
 /** Creates large and then small tokens until each address is rejected. */
 async function fill(discovery: Discovery, ...addresses: readonly string[]): Promise<void> {
-  for (const bytes of [16_000, 0])
+  for (const size of [15, 1])
     await Promise.all(
       addresses.map(async (address) => {
-        for (let n = 0; n < 1000 && (await getOutcome(create(discovery, address, bytes))) === "ok"; n++);
+        const wanted = { size, baseUrl: BASE_URL, caller: { from: address } };
+        while ((await getOutcome(discovery.create(wanted))) === "ok");
       }),
     );
 }
@@ -66,35 +69,26 @@ async function open(options: Partial<DiscoveryOptions> = {}, folder = createTemp
 }
 
 test.each([
-  ["an IPv4 /24", (n: number) => `192.0.2.${n}`, "192.0.2.200", "192.0.3.1"],
-  ["an IPv6 /48", (n: number) => `2001:db8:1:${n}::1`, "2001:db8:1:ff00::1", "2001:db8:2::1"],
-])(
-  "the addresses of %s have one share, and a quiet neighbour still gets a token",
-  async (_, getAddress, near, far) => {
-    const { discovery, usage } = await open();
-    await fill(discovery, ...[1, 2, 3, 4, 5, 6].map(getAddress));
-    expect(usage.total / (4 * MIB)).toSatisfy((part: number) => part > 0.09 && part < 0.13);
-    await expect(create(discovery, getAddress(1))).rejects.toMatchObject({
-      code: "share_used",
-      retryAfterSeconds: 60,
-    });
-    expect([await getOutcome(create(discovery, near)), await getOutcome(create(discovery, far))]).toEqual([
-      "ok",
-      "ok",
-    ]);
-  },
-);
-
-test("a network cannot exceed its share by using a new address for each token", async () => {
-  const { discovery, usage } = await open({ storageBytesMax: MIB });
-  for (let n = 0; n < 100; n++) await getOutcome(create(discovery, `2001:db8:1:${n}00::1`));
-  expect(usage.total).toBeLessThan(0.14 * MIB);
+  ["an IPv4 /24", (n: number) => `192.0.2.${n}`, "192.0.3.1"],
+  ["an IPv6 /48", (n: number) => `2001:db8:1:${n}::1`, "2001:db8:2::1"],
+])("the addresses of %s share one limit, until they delete a token", async (_, getAddress, far) => {
+  const { discovery, usage } = await open();
+  const first = await discovery.create({ size: 15, baseUrl: BASE_URL, caller: { from: getAddress(1) } });
+  await fill(discovery, ...[1, 2, 3].map(getAddress));
+  expect(sumBytes(usage.sums.total) / (4 * MIB)).toSatisfy((part: number) => part > 0.05 && part < 0.07);
+  await expect(create(discovery, getAddress(9))).rejects.toMatchObject({
+    code: "share_used",
+    retryAfterSeconds: 60,
+  });
+  await create(discovery, far);
+  await discovery.deleteToken(first.token);
+  await create(discovery, getAddress(9));
 });
 
-test("concurrent requests cannot overdraw a share", async () => {
+test("concurrent requests cannot exceed a network's limit", async () => {
   const { discovery, usage } = await open();
-  await Promise.allSettled(Array.from({ length: 200 }, () => create(discovery, from, 16_000)));
-  expect(usage.total).toBeLessThan(0.125 * 4 * MIB);
+  await Promise.allSettled(Array.from({ length: 200 }, () => create(discovery, from)));
+  expect(sumBytes(usage.sums.total)).toBeLessThan(MIB / 4);
 });
 
 test("in a full registry, existing tokens complete, report, announce and can be deleted, even from a hostile address", async () => {
@@ -127,61 +121,92 @@ test("in a full registry, existing tokens complete, report, announce and can be 
   await send(discovery, key, { purpose: "deletion", time: clock.now });
 });
 
-test("proxies, refusals and deletions are charged to the client that causes them, not to the token's creator", async () => {
-  const { discovery, usage } = await open({ storageBytesMax: 2 * MIB });
-  await discovery.createCustom(token, 1, { caller: { from: "192.0.2.1" } });
-  await discovery.register(request(1, { token }));
-  const other = await discovery.createCustom("discovery/b" as Token, 2, { caller: { from: "192.0.2.1" } });
-  // The creator has prepaid one deletion for each slot, and the registrations before and after it.
-  for (const n of [40, 41, 42]) {
-    await discovery.register(request(n, { token: other.cluster.token, from }));
-    await discovery.deleteMember(other.cluster.token, getNodeId(n), caller);
-  }
-  const before = usage.get(identifyClient("192.0.2.1"), "address");
-  for (let n = 2; n < 8; n++) {
-    await discovery.register(request(n, { token: other.cluster.token, from }));
-    await discovery.deleteMember(other.cluster.token, getNodeId(n), caller);
-    await getOutcome(discovery.register(request(n, { token, from, value: `m${n}=nonsense` })));
-  }
-  let outcome: string | undefined = "ok";
-  for (let n = 2; n < 32 && outcome === "ok"; n++)
-    outcome = await getOutcome(discovery.register(request(n, { token, from, value: buildLongValue(n) })));
-  expect([outcome, usage.get(identifyClient("192.0.2.1"), "address")]).toEqual(["share_used", before]);
-});
-
-test("a restart counts the same charges, including those for tombstones", async () => {
-  const first = await open();
-  await fill(first.discovery, "192.0.2.1");
-  await first.discovery.deleteToken((await create(first.discovery, from)).token);
-  await first.discovery.close();
-  const { discovery, usage } = await open({}, first.folder);
-  await expect.poll(() => usage.get(identifyClient(from), "network")).toBe(456);
-  // The history in etcd, which is half of this share, then counts only towards the total.
-  await expect
-    .poll(() => usage.get(identifyClient("192.0.2.1"), "address"))
-    .toBeGreaterThan((usage.keepsHistory ? 0.04 : 0.1) * 4 * MIB);
-  await fill(discovery, "192.0.2.1");
-  expect(usage.total).toBeLessThan(0.125 * 4 * MIB);
-});
-
-test("expiry returns a network's share", async () => {
-  const { discovery, usage, clock } = await open({ tokenTtlMs: HOUR_MS, gcIntervalMs: 20 });
-  const created = await create(discovery, from);
-  await discovery.register(request(1, { token: created.token, value: buildLongValue(1), from }));
-  expect(usage.heldTotal).toBeGreaterThan(8000);
-  clock.now += 3 * HOUR_MS;
-  // The history in etcd stays until a compaction.
-  await expect.poll(() => usage.heldTotal).toBe(0);
-});
-
-test("a network gains no room by letting another one complete its tokens", async () => {
+test("tokens that were created empty cannot be filled beyond the limit", async () => {
   const { discovery, usage } = await open({ storageBytesMax: MIB });
-  const bootstrap = async () => {
-    const created = await create(discovery, "192.0.2.1");
-    for (const n of [1, 2, 3]) await discovery.register(request(n, { token: created.token, from }));
+  const created = [];
+  for (let n = 0; n < 40; n++)
+    created.push(await discovery.create({ size: 9, baseUrl: BASE_URL, caller: { from: `198.51.${n}.1` } }));
+  for (const { token: each } of created)
+    for (const n of [1, 2, 3])
+      await getOutcome(discovery.register(request(n, { token: each, value: buildLongValue(n) })));
+  expect(sumBytes(usage.sums.total) / MIB).toSatisfy((part: number) => part > 0.8 && part < 15 / 16);
+  await discovery.register(
+    request(1, {
+      token: (await discovery.createCustom(token, 1, { caller: { from, keyName: "ops" } })).cluster.token,
+    }),
+  );
+});
+
+test("the sums and the health are the same after a restart, and expiry empties them", async () => {
+  const first = await open({ tokenTtlMs: HOUR_MS, reportTtlMs: HOUR_MS });
+  const { discovery } = first;
+  const members = [1, 2, 3].map((n) => member(n));
+  const [healthy, degraded, deleted] = [new TokenKey(), new TokenKey(), new TokenKey()];
+  for (const key of [healthy, degraded, deleted])
+    await send(discovery, key, report(NOW, 1, { members, health: health(NOW) }));
+  await send(discovery, degraded, announcement(NOW, 1, "split"));
+  await send(discovery, deleted, { purpose: "deletion", time: NOW });
+  await discovery.deleteToken((await create(discovery, from)).token);
+  await discovery.createCustom(token, 1, { caller: { from: "192.0.2.1", keyName: "ops" } });
+  for (const n of [1, 2]) await discovery.register(request(n, { token, value: buildLongValue(n) }));
+  await getOutcome(discovery.register(request(3, { token, value: "m3=nonsense" })));
+  await discovery.close();
+
+  const { usage, clock, discovery: second } = await open({ gcIntervalMs: 20 }, first.folder);
+  await expect.poll(() => usage.isCounting).toBe(false);
+  expect([...usage.sums.networks.keys()].toSorted()).toEqual(["2001:db8::/48", "key ops"]);
+  expect(usage.sums).toEqual(first.usage.sums);
+  expect(second.health).toEqual({ healthy: 1, degraded: 1, silent: 0 });
+  clock.now += 400 * HOUR_MS;
+  await expect.poll(() => usage.sums.networks.size).toBe(0);
+  expect(second.health).toEqual({ healthy: 0, degraded: 0, silent: 0 });
+});
+
+test("a front end says that it is still counting, and meanwhile limits new tokens", async () => {
+  const site = new Deployment();
+  onTestFinished(() => site.stop());
+  const { time } = site;
+  await time.run(create((await time.run(site.start())).discovery, from));
+  const slowDown = (machine: Machine): void => {
+    const range = machine.range.bind(machine);
+    machine.range = async (query, timeoutMs) => {
+      if (query.key === LAYOUT.tokens.key) await time.sleep(5000);
+      return range(query, timeoutMs);
+    };
   };
-  while ((await getOutcome(bootstrap())) === "ok");
-  expect(usage.total).toBeLessThan(0.125 * MIB);
+  const { discovery } = await time.run(site.start(slowDown, { permanentTokensMax: 1 }));
+  expect(discovery.describeStorage(9)).toMatchObject({ counting: true, networks: [] });
+  expect(
+    await new ServiceMetrics(discovery).registry.getSingleMetricAsString("quorate_registry_counting"),
+  ).toMatch(/ 1$/);
+  await time.run(create(discovery, "192.0.2.1", 10));
+  expect(await time.run(getOutcome(create(discovery, "192.0.2.1", 10)))).toBe("permanent_limit");
+  await time.pass(15_000);
+  const { counting, networks } = discovery.describeStorage(9);
+  expect([counting, networks.length]).toEqual([undefined, 2]);
+});
+
+test("a front end warns if its etcd does not compact", async () => {
+  const site = new Deployment();
+  onTestFinished(() => site.stop());
+  const { time } = site;
+  const { discovery, logged, machine } = await time.run(
+    site.start((each) => Object.assign(each, { space: () => Promise.resolve({ capacity: MIB, used: 0 }) })),
+  );
+  await time.pass(2000);
+  expect(discovery.storage).toMatchObject({ historyProblem: undefined });
+  expect(logged).toContainEqual(expect.stringContaining("has never been compacted"));
+
+  await time.run(create(discovery, from));
+  site.etcd.compacted = site.etcd.revision;
+  await time.pass(2000);
+  const now = machine.now.bind(machine);
+  machine.now = () => now() + 3 * HOUR_MS;
+  await time.pass(3000);
+  expect(discovery.storage.historyProblem).toMatch(
+    /not been compacted for 3 hours.*--auto-compaction-retention/,
+  );
+  expect(logged).toContain(discovery.storage.historyProblem);
 });
 
 type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
@@ -222,17 +247,18 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
 };
 
 test.each(Object.entries(ATTACKS))(
-  "%s write at most one share to etcd, through all front ends together",
+  "%s from one network add little to an etcd that is a quarter full",
   async (_, attack) => {
     const site = new Deployment();
     onTestFinished(() => site.stop());
     const { time } = site;
-    const start = () => time.run(site.start(undefined, { storageBytesMax: 4 * MIB }));
+    let bytes = 0;
+    const space = () => Promise.resolve({ capacity: 8 * MIB, used: 2 * MIB + bytes });
+    const start = () => time.run(site.start((machine) => Object.assign(machine, { space })));
     const a = await start();
     const b = await start();
     await time.run(a.registry.saveTime(time.now));
     await time.run(a.discovery.createCustom(token, 3));
-    let bytes = 0;
     for (const { machine } of [a, b])
       machine.plan = (txn) => {
         for (const write of listWrites(txn))
@@ -243,7 +269,7 @@ test.each(Object.entries(ATTACKS))(
       await time.run(getOutcome(attack((n % 2 === 0 ? a : b).discovery, n)));
       await time.run(time.sleep(100));
     }
-    expect(bytes / (4 * MIB)).toSatisfy((part: number) => part > 0.005 && part < 0.125);
+    expect(bytes / (8 * MIB)).toSatisfy((part: number) => part > 0.002 && part < 0.025);
     expect(await time.run(getOutcome(create(a.discovery, "10.0.0.1")))).toBe("ok");
   },
 );

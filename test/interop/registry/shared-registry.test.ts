@@ -41,23 +41,25 @@ test("many networks cannot fill a small store, and a compaction frees their hist
   expect(await front.curl("/metrics")).toContain('quorate_storage_bytes{of="limit"} 2000000');
   const url = await front.newToken("size=1");
   let networks = 0;
-  const create = (zoneLength: number): Promise<Response> =>
-    fetch(`${front.url}/new`, {
-      method: "POST",
-      headers: { "x-forwarded-for": `2001:db8:${++networks}::1` },
-      body: new URLSearchParams({ size: "1", member: `a=http://[fe80::1%25${"a".repeat(zoneLength)}]:2380` }),
-    });
-  for (const zoneLength of [8000, 2000]) while ((await create(zoneLength)).ok);
-  expect(await (await create(2000)).text()).toContain("the registry is nearly full");
+  const send = (target: string, init: RequestInit = {}): Promise<Response> =>
+    fetch(target, { ...init, headers: { "x-forwarded-for": `2001:db8:${++networks}::1` } });
+  const create = (): Promise<Response> => send(`${front.url}/new?size=1`);
+  // A member that is registered and deleted again leaves only history.
+  const churned = `${await front.newToken("size=2")}/b1`;
+  const large = new URLSearchParams({ value: `b=http://[fe80::1%25${"a".repeat(8000)}]:2380` });
+  while ((await create()).ok) {
+    expect((await send(churned, { method: "PUT", body: large })).status).toBe(201);
+    expect((await send(churned, { method: "DELETE" })).status).toBe(200);
+  }
+  expect(await (await create()).text()).toContain("the registry is nearly full");
   const body = new URLSearchParams({ value: "a=http://10.0.0.1:2380" });
   expect((await fetch(`${url}/a1`, { method: "PUT", body })).status).toBe(201);
   expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
   expect(await ctl("alarm", "list")).toBe("");
-  // The front end frees the older half of the history at each compaction that it sees.
   await retryUntilAccepted(/the registry is nearly full/, async () => {
     await ctl("put", "any", "");
     await compact(ctl);
-    const response = await create(2000);
+    const response = await create();
     if (!response.ok) throw new Error(await response.text());
   });
 });

@@ -8,7 +8,6 @@ import { must } from "#lib/assert.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type EtcdBinaries, etcd35, etcd36, requireBoth } from "#test/support/lab/binaries.ts";
-import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import type { NetworkUse } from "#wire/discovery/admin-api.ts";
 import { fleetsNeed } from "../replacement/fleet.ts";
@@ -32,8 +31,6 @@ const DELAY_MS_MAX = 2000;
  * networks that hold as little as a real user.
  */
 const LEFT_PART_MAX = 0.05;
-/** With `--store etcd`, deleted tokens take room until the next compaction. */
-const COMPACTION_TIMEOUT_MS = 180_000;
 
 type Print = (line: string) => void;
 /** The milliseconds that each boot and replacement took, by its kind. */
@@ -214,17 +211,10 @@ class PublicSoak {
     this.#print("The users' tokens and the signed cluster still work.");
 
     const beforeBytes = sumAttackerBytes(networks);
-    const checkGone = async (): Promise<string> => {
-      const leftBytes = sumAttackerBytes((await this.#site.readStorage()).networks);
-      const result = `The attacker held ${formatBinarySize(beforeBytes)}, and now holds ${formatBinarySize(leftBytes)}.`;
-      ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
-      return result;
-    };
-    this.#print(
-      this.#site.store === "sqlite"
-        ? await checkGone()
-        : await eventually("the attacker's storage is gone", checkGone, SLOW_POLL_MS, COMPACTION_TIMEOUT_MS),
-    );
+    const leftBytes = sumAttackerBytes((await this.#site.readStorage()).networks);
+    const result = `The attacker held ${formatBinarySize(beforeBytes)}, and now holds ${formatBinarySize(leftBytes)}.`;
+    ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
+    this.#print(result);
   }
 }
 

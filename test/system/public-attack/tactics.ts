@@ -22,7 +22,7 @@ export interface Tactic {
   readonly act: (client: AttackerClient) => Promise<unknown>;
 }
 
-/** The last network only creates the shared tokens, which the others fill. It thus stays too small for a purge by size. */
+/** The last network only creates the shared tokens, which the others fill. It thus stays too light for eviction. */
 const CREATOR = ATTACKER_NETWORKS - 1;
 const SHARED_TOKENS = 12;
 const LARGE_MEMBERS = 32;
@@ -39,7 +39,7 @@ const pickAddress = (): string => pickAttackerAddress(randomInt(ATTACKER_NETWORK
 /** Requests come from few addresses of each network, so that they can reuse connections. */
 const pickSender = (first = 0, end = ATTACKER_NETWORKS): string =>
   pickAttackerAddress(randomInt(first, end), randomInt(4));
-/** A network whose protected tokens have used up its share cannot start a bootstrap, so the networks divide the work. */
+/** A network whose protected tokens have used up its limit cannot start a bootstrap, so the networks divide the work. */
 const pickHoarder = (): string => pickSender(0, CREATOR / 2);
 const pickFounder = (): string => pickSender(CREATOR / 2, CREATOR);
 

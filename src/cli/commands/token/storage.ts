@@ -6,7 +6,7 @@ import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { NETWORKS_MAX, selectNetworks, sumPurgeCounts } from "#wire/discovery/admin-api.ts";
+import { NETWORKS_MAX, type StorageUse, selectNetworks, sumPurgeCounts } from "#wire/discovery/admin-api.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { formatEscapedTable } from "./text.ts";
 
@@ -30,6 +30,7 @@ REJECTIONS counts what this front end has rejected since it started, because of 
     const rows = use.networks.map((it) => [it.network, formatBinarySize(it.bytes), String(it.rejections)]);
     const free = `${formatBinarySize(use.free_bytes)} of ${formatBinarySize(use.limit_bytes)} are free`;
     print(values, use, `${formatEscapedTable([["NETWORK", "STORAGE", "REJECTIONS"], ...rows])}\n\n${free}`);
+    warnIfCounting(use);
     return 0;
   },
 });
@@ -70,15 +71,12 @@ report.
         advice: "add --network, --larger-than, --min-rejections, --label, --older-than or --newer-than",
       });
     const client = createAdminClient(values, given);
+    const needsSums = largerThan !== undefined || minRejections !== undefined;
+    const use = needsSums ? await client.showStorage(NETWORKS_MAX) : undefined;
+    if (use !== undefined) warnIfCounting(use);
     const counts = await client.purge({
       networks:
-        largerThan === undefined && minRejections === undefined
-          ? network
-          : selectNetworks(await client.showStorage(NETWORKS_MAX), {
-              among: network,
-              largerThan,
-              minRejections,
-            }),
+        use === undefined ? network : selectNetworks(use, { among: network, largerThan, minRejections }),
       label,
       olderThanMs: olderThan,
       newerThanMs: newerThan,
@@ -110,3 +108,8 @@ report.
     return 0;
   },
 });
+
+function warnIfCounting({ counting }: StorageUse): void {
+  if (counting === true)
+    printNote("the service is still counting its tokens, so the sizes are too low; try again in a minute");
+}

@@ -104,18 +104,21 @@ export function checkBackup(lastAt: number | undefined, isExpected: boolean, now
   return { link, tone: "warning", summary, problems };
 }
 
-export function checkStorage({ limit, free, problem }: StorageState): ServiceCheck {
+export function checkStorage(storage: StorageState): ServiceCheck {
+  const { limit, free, problem, historyProblem, isCounting } = storage;
   const link: Link = ["Storage", STORAGE_DETAILS];
-  const summary = `${formatBinarySize(limit - free)} of ${formatBinarySize(limit)} used`;
+  const summary = `${formatBinarySize(limit - free)} of ${formatBinarySize(limit)} used${isCounting ? " so far; still counting" : ""}`;
+  const problems = historyProblem === undefined ? [] : [historyProblem];
   if (problem !== undefined)
-    return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`] };
-  if (limit - free <= limit * STORAGE_SHARE_MAX) return { link, tone: "good", summary };
-  return {
-    link,
-    tone: "warning",
-    summary,
-    problems: ["the registry is nearly full; delete tokens, or raise --storage-limit"],
-  };
+    return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`, ...problems] };
+  if (limit - free > limit * STORAGE_SHARE_MAX)
+    problems.push("the registry is nearly full; delete tokens, or raise --storage-limit");
+  if (storage.protected > storage.protectedLimit * STORAGE_SHARE_MAX)
+    problems.push(
+      "signed and permanent tokens without a key have nearly used up their half; delete some, or raise --storage-limit",
+    );
+  if (problems.length > 0) return { link, tone: "warning", summary, problems };
+  return { link, tone: isCounting ? "pending" : "good", summary };
 }
 
 /**

@@ -2,8 +2,8 @@
 import { html } from "hono/html";
 import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
+import type { PurgeQuery } from "#discovery/rules/purge.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
-import type { PurgeQuery } from "#discovery/rules/storage/purge.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { integer } from "#lib/flags/flags.ts";
@@ -126,6 +126,7 @@ function renderList(use: StorageUse, path: string, given: URLSearchParams, notic
   );
   const main = html`<h1>${title}</h1>${notice}
 <p>${formatBinarySize(use.limit_bytes - use.free_bytes)} of ${formatBinarySize(use.limit_bytes)} used</p>
+${use.counting ? banner("pending", "Still counting", html`This front end has not read all tokens yet, so these figures are too low.`) : ""}
 ${rows.length === 0 ? html`<p class="empty">No network uses any storage.</p>` : table}
 <section><h2>Delete tokens in bulk</h2><p class="hint">A token must match every filter that you fill in. Nothing is deleted until you confirm the preview.</p>
 <form action="${path}" class="card fields"><input type="hidden" name="preview" value="true"><div class="filters">${inputs}</div><button>Preview…</button></form></section>`;

@@ -26,6 +26,7 @@ import type {
   Decide,
   ExpiredTokens,
   Freshness,
+  ReadEvictable,
   Registry,
   StatePage,
   TokenRead,
@@ -35,11 +36,10 @@ import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { EtcdJournal } from "./etcd-journal.ts";
 import { EtcdUsage } from "./etcd-usage.ts";
-import { forgetTombstones } from "./forget-tombstones.ts";
 import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
-import { getCursorAfterKey, readPage } from "./scan.ts";
+import { getCursorAfterKey, openEvictable, readPage, toStatePage } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
 import { storeRegistration } from "./store-registration.ts";
 import { Sweep } from "./sweep.ts";
@@ -231,14 +231,16 @@ export class EtcdRegistry implements Registry {
 
   async scan(cursor: string | undefined): Promise<StatePage> {
     const { tokens, next } = await readPage(this.#link.range, this.#link.layout, this.usage.bytes, cursor);
-    const forget: StatePage["forget"] = async (tombstones) => {
-      const stored = tombstones.flatMap((tombstone) => {
-        const found = tokens.find(({ record }) => record?.state === tombstone);
-        return found === undefined ? [] : [{ ...found, modRevision: found.pair.modRevision, tombstone }];
-      });
-      return (await forgetTombstones(this.#link, stored)).map(({ tombstone }) => tombstone);
-    };
-    return { states: tokens.flatMap(({ record }) => record?.state ?? []), next, forget };
+    const versions = tokens.map(({ token, record, pair }) => ({
+      token,
+      record,
+      modRevision: pair.modRevision,
+    }));
+    return toStatePage(this.#link, versions, next);
+  }
+
+  openEvictable(networks: ReadonlySet<string>, now: number, stopping: AbortSignal): Promise<ReadEvictable> {
+    return openEvictable(this.#link, this.#reader, networks, now, stopping);
   }
 
   getCursorAfter({ token, isTokenLabel }: TokenCluster): string {

@@ -1,10 +1,9 @@
-/** The usage of a registry in etcd: its tokens, their uncompacted versions, and the size of the whole database. */
-import { identifyClient } from "#lib/limits/client.ts";
-import { ClientTally } from "#lib/limits/client-tally.ts";
+/** The usage of a registry in etcd. A front end counts the tokens after its start, and then follows the watch. */
+import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { HealthTally } from "../health-tally.ts";
+import { HealthTally, predictHealth } from "../health-tally.ts";
 import type { StoreStats } from "../store.ts";
-import { type Space, Usage } from "../usage.ts";
+import { type History, NetworkSums, type Space, type Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
@@ -17,20 +16,20 @@ const COUNT_WAIT_MS = 5000;
 const NO_TOKENS: StoreStats = { clusters: 0, complete: 0, members: 0, bytes: 0 };
 /** A cluster that has more revisions than this and has never been compacted is probably not configured to compact. */
 const NEW_REVISIONS_MAX = 10_000;
+/** With a retention of one hour, etcd keeps a revision for up to two. */
+const UNCOMPACTED_HOURS_MAX = 3;
+const COMPACTION_ADVICE = "without --auto-compaction-retention=1h, its history fills it";
 
-export class EtcdUsage extends Usage {
-  readonly keepsHistory = true;
+export class EtcdUsage implements Usage, History {
+  sums = new NetworkSums();
+  health = new HealthTally();
+  isCounting = true;
+  readonly history: History = this;
+  problem: string | undefined;
   readonly #link: StoreLink;
   readonly #clocks: PeerClocks;
-  /**
-   * `#older` counts the versions written up to revision `#olderUntil`, and `#newer` the later ones. A compaction at
-   * that revision frees the older versions.
-   */
-  #older = new ClientTally();
-  #newer = new ClientTally();
-  #olderUntil = 1;
-  #isCompacted = false;
-  #warnAt = 0;
+  /** A revision that was not compacted when last tried, and since when it has been tried. */
+  #uncompacted: { readonly revision: number; readonly since: number } | undefined;
   /** The count includes the changes up to this revision. Undefined while a count is needed. */
   #countedAt: number | undefined;
   #counting = Promise.resolve();
@@ -45,7 +44,6 @@ export class EtcdUsage extends Usage {
   #measuring: Promise<void> | undefined;
 
   constructor(link: StoreLink, clocks: PeerClocks) {
-    super();
     this.#link = link;
     this.#clocks = clocks;
   }
@@ -66,19 +64,13 @@ export class EtcdUsage extends Usage {
     return this.#stats;
   }
 
-  protected override get history(): readonly ClientTally[] {
-    return [this.#older, this.#newer];
+  get frontEnds(): number {
+    return this.#clocks.frontEnds;
   }
 
-  /**
-   * Charges a client for a write. A record does not name the client that wrote it, so each front end assumes that the
-   * client writes as much through every other front end.
-   */
-  override recordWrite(address: string, bytes: number): void {
-    const everywhere = bytes * this.#clocks.frontEnds;
-    this.#newer.add(identifyClient(address), everywhere);
-    this.#unmeasured += everywhere;
-    this.#recent += everywhere;
+  recordWrite(bytes: number): void {
+    this.#unmeasured += bytes;
+    this.#recent += bytes;
   }
 
   /** Accounts for a change that the watch has delivered. */
@@ -91,7 +83,9 @@ export class EtcdUsage extends Usage {
   #count({ record, bytes }: Pick<TokenVersion, "record" | "bytes">, sign: 1 | -1): void {
     const cluster = getRecordCluster(record);
     const stats = this.#stats;
-    this.count(record?.state, sign);
+    const footprint = record && computeFootprint(record.state);
+    if (footprint !== undefined) this.sums.add(footprint.network, footprint, sign);
+    this.health.add(predictHealth(cluster), sign);
     this.#stats = {
       clusters: stats.clusters + (cluster === undefined ? 0 : sign),
       complete: stats.complete + (cluster?.sealedIndex === undefined ? 0 : sign),
@@ -103,6 +97,7 @@ export class EtcdUsage extends Usage {
   /** Call this when the watch may have missed changes. */
   reset(): void {
     this.#countedAt = undefined;
+    this.isCounting = true;
   }
 
   /**
@@ -118,55 +113,56 @@ export class EtcdUsage extends Usage {
   }
 
   async #countAll(revision: number): Promise<void> {
-    const held = new ClientTally();
-    this.pinned = new ClientTally();
-    this.permanent = { tokens: new ClientTally(), bytes: 0 };
-    this.held = held;
+    const sums = new NetworkSums();
+    this.sums = sums;
     this.health = new HealthTally();
     this.#stats = NO_TOKENS;
     this.#countedAt = revision;
     try {
       for await (const { record, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {
-        if (this.held !== held) return;
+        if (this.sums !== sums) return;
         this.#count({ record, bytes: pair.value.length }, 1);
       }
+      if (this.sums === sums) this.isCounting = this.#countedAt === undefined;
     } catch {
-      if (this.held === held) this.reset();
+      if (this.sums === sums) this.reset();
     }
   }
 
   async #measure(revision: number): Promise<void> {
-    const { keyspace, layout } = this.#link;
+    const { keyspace } = this.#link;
     // etcd commits its file a moment after a write, so the writes of the last interval still count.
     this.#unmeasured = this.#recent;
     this.#recent = 0;
     if (keyspace.space === undefined) return;
     // Ignore errors, because the probe reports outages. If etcd denies the status request, our own tallies still apply.
     this.#measured = await keyspace.space(CALL_TIMEOUT_MS).catch(() => this.#measured);
-    try {
-      const at = Math.min(this.#olderUntil, revision);
-      await keyspace.range({ key: layout.meta, revision: at, countOnly: true }, CALL_TIMEOUT_MS);
-      if (at < this.#olderUntil) this.#olderUntil = at;
-      if (!this.#isCompacted) this.#warnAboutHistory(revision);
-    } catch (error) {
-      if (!(error instanceof EtcdError && error.is("compacted"))) return;
-      this.#older = this.#newer;
-      this.#newer = new ClientTally();
-      this.#olderUntil = revision;
-      this.#isCompacted = true;
-    }
+    await this.#checkCompaction(revision);
   }
 
-  /**
-   * Warns about missing compaction. etcd does not reveal its settings, so a new cluster only gets a hint at info level.
-   */
-  #warnAboutHistory(revision: number): void {
-    if (revision < this.#warnAt) return;
-    const isNew = revision < NEW_REVISIONS_MAX;
-    this.#warnAt = isNew ? NEW_REVISIONS_MAX : Number.POSITIVE_INFINITY;
-    this.#link.logger[isNew ? "info" : "warn"](
-      "the registry's etcd cluster has never been compacted; without --auto-compaction-retention, its history fills it",
-      { revision },
-    );
+  /** etcd does not reveal its settings, so this watches whether an old revision stays readable. */
+  async #checkCompaction(revision: number): Promise<void> {
+    const { keyspace, layout, logger, timers } = this.#link;
+    const old = this.#uncompacted ?? { revision: 1, since: timers.now() };
+    try {
+      const query = { key: layout.meta, revision: Math.min(old.revision, revision), countOnly: true };
+      await keyspace.range(query, CALL_TIMEOUT_MS);
+    } catch (error) {
+      if (!(error instanceof EtcdError && error.is("compacted"))) return;
+      this.#uncompacted = { revision, since: timers.now() };
+      this.problem = undefined;
+      return;
+    }
+    const when =
+      old.revision === 1 ? "never been compacted" : `not been compacted for ${UNCOMPACTED_HOURS_MAX} hours`;
+    const problem = `the registry's etcd cluster has ${when}; ${COMPACTION_ADVICE}`;
+    const isOverdue =
+      timers.now() - old.since > UNCOMPACTED_HOURS_MAX * 3_600_000 ||
+      (old.revision === 1 && revision > NEW_REVISIONS_MAX);
+    // A new cluster may just not have had its first compaction yet, so it only gets a hint.
+    if (isOverdue ? this.problem === undefined : this.#uncompacted === undefined)
+      logger[isOverdue ? "warn" : "info"](problem, { revision });
+    this.#uncompacted = old;
+    if (isOverdue) this.problem = problem;
   }
 }

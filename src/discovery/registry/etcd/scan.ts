@@ -1,9 +1,15 @@
 /** Reads all tokens of a registry a page at a time. */
 
 import type { Token } from "#discovery/rules/cluster.ts";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { rejectCursor } from "#discovery/rules/rejection.ts";
 import type { KeyspacePair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { ReadEvictable, StatePage } from "../registry.ts";
+import { forgetTombstones, type StoredTombstone } from "./forget-tombstones.ts";
 import type { Layout } from "./layout.ts";
+import type { StoreLink } from "./store-link.ts";
+import type { EtcdTokenReader } from "./token-reader.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
@@ -75,6 +81,47 @@ export async function readPage(
     }),
     next: last === undefined ? spanEnd && `/${spanEnd}` : getCursorAfterKey(layout, last.key),
   };
+}
+
+/** See `Registry.openEvictable`. etcd has no index by network, so this reads all tokens once, and keeps only names. */
+export async function openEvictable(
+  link: StoreLink,
+  reader: EtcdTokenReader,
+  networks: ReadonlySet<string>,
+  now: number,
+  stopping: AbortSignal,
+): Promise<ReadEvictable> {
+  const queues = new Map([...networks].map((network) => [network, [] as { token: Token; at: number }[]]));
+  for await (const { record } of scanTokens(link.range, link.layout)) {
+    if (stopping.aborted) break;
+    if (record === undefined) continue;
+    const { state } = record;
+    const { network, protectedUntil } = computeFootprint(state);
+    // A tombstone does not say when its token was created, so it goes first.
+    const at = isCluster(state) ? state.createdAt : 0;
+    if (protectedUntil <= now) queues.get(network)?.push({ token: state.token, at });
+  }
+  for (const queue of queues.values()) queue.sort((a, b) => a.at - b.at);
+  return async (network, count) => {
+    const oldest = queues.get(network)?.splice(0, count) ?? [];
+    const versions = oldest.map(async ({ token }) => ({ token, ...(await reader.read(token)) }));
+    return oldest.length === 0 ? undefined : toStatePage(link, await Promise.all(versions), undefined);
+  };
+}
+
+export function toStatePage(
+  link: StoreLink,
+  versions: readonly StoredTombstone[],
+  next: string | undefined,
+): StatePage {
+  const forget: StatePage["forget"] = async (tombstones) => {
+    const stored = tombstones.flatMap((tombstone) => {
+      const found = versions.find(({ record }) => record?.state === tombstone);
+      return found === undefined ? [] : [{ ...found, tombstone }];
+    });
+    return (await forgetTombstones(link, stored)).map(({ tombstone }) => tombstone);
+  };
+  return { states: versions.flatMap(({ record }) => record?.state ?? []), next, forget };
 }
 
 function readSome(

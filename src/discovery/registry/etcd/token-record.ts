@@ -74,9 +74,6 @@ const SIGNED = v.object({
   report: v.optional(defineEnvelope("report")),
   announcements: v.optional(v.array(defineEnvelope("announcement"))),
   reportedAt: v.optional(TIME),
-  reportedFrom: v.optional(TEXT),
-  announcingUntil: v.optional(TIME),
-  busyUntil: v.optional(TIME),
 });
 
 const CLUSTER = v.object({

@@ -35,6 +35,10 @@ export function prepareStatements(db: Database.Database) {
     clustersAfter: prepare<[number, number], ClusterRow>(
       "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT ?",
     ),
+    evictable: prepare<[string, number, number, number], ClusterRow>(
+      `SELECT c.* FROM footprints AS f CROSS JOIN clusters AS c ON c.created_index = f.cluster
+       WHERE f.network = ? AND f.cluster > ? AND f.protected_until <= ? ORDER BY f.cluster LIMIT ?`,
+    ),
     token: prepare<[number], { token: Token }>("SELECT token FROM clusters WHERE created_index = ?"),
     tokenByIdempotencyHash: prepare<[string], { token: Token }>(
       "SELECT token FROM clusters WHERE idempotency_hash = ?",

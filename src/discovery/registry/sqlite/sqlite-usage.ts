@@ -1,31 +1,59 @@
-/** The usage of a SQLite registry, and the free space on its disk. */
+/** The usage of a SQLite registry: the table `footprints`, its sums, and the free space on the disk. */
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
+import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
-import { type Space, Usage } from "../usage.ts";
-import type { ClusterRow } from "./sqlite-rows.ts";
+import { type Amounts, computeFootprint } from "#discovery/rules/footprint.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { type HealthCourse, HealthTally, predictHealth } from "../health-tally.ts";
+import { NetworkSums, type Space, type Usage } from "../usage.ts";
 
 const MEASURE_INTERVAL_MS = 1000;
-const STEP_ROWS = 16;
+/** The count after an upgrade commits this many rows at a time, so that a start that is cut short keeps its progress. */
+const COMMITTED_ROWS = 50_000;
 
-export class SqliteUsage extends Usage {
-  readonly keepsHistory = false;
+/** Returns the next few states with their creation indexes, or none at the end. */
+type ReadRows = (afterIndex: number) => ReadonlyMap<TokenCluster | Tombstone, number>;
+
+export class SqliteUsage implements Usage {
+  readonly sums = new NetworkSums();
+  readonly health = new HealthTally();
+  readonly isCounting = false;
   readonly #db: Database.Database;
-  /** The rows up to this creation index are counted. */
-  #counted = 0;
-  /** Later rows are counted as they are written, so that the limits apply to new tokens while the old ones are read. */
-  #lastOldRow = 0;
+  readonly #replace: Database.Statement;
+  readonly #delete: Database.Statement;
   #space: Space = { capacity: undefined, used: 0 };
   #measuredAt = Number.NEGATIVE_INFINITY;
 
-  constructor(db: Database.Database, toState: (row: ClusterRow) => StoredTokenState) {
-    super();
+  constructor(db: Database.Database, readRows: ReadRows, logger: Logger) {
     this.#db = db;
-    const steps = this.#countAll(toState);
-    // Run the first step at once, so that a small registry is fully counted without waiting for a turn.
-    if (steps.next().done !== true) void ownLane.runInSlices(steps);
+    this.#replace = db.prepare("INSERT OR REPLACE INTO footprints VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+    this.#delete = db.prepare("DELETE FROM footprints WHERE network = ? AND cluster = ?");
+    this.#addMissing(readRows, logger);
+    const networks = db.prepare<[], Amounts & { network: string }>(
+      `SELECT network, sum(base_bytes) AS baseBytes, sum(extra_bytes) AS extraBytes, sum(protected_bytes) AS protectedBytes,
+         sum(permanent_tokens) AS permanentTokens FROM footprints GROUP BY network`,
+    );
+    for (const row of networks.iterate()) this.sums.add(row.network, row, 1);
+    const courses = db.prepare<[], HealthCourse>(
+      "SELECT faults_until AS faultsUntil, verdict, verdict_until AS verdictUntil FROM footprints WHERE verdict IS NOT NULL",
+    );
+    for (const course of courses.iterate()) this.health.add(course, 1);
+  }
+
+  /** Writes the footprints of an older release's rows. Nothing else writes before that, so only the last can be missing. */
+  #addMissing(readRows: ReadRows, logger: Logger): void {
+    let rows = readRows(Number(this.#db.prepare("SELECT max(cluster) FROM footprints").pluck().get()));
+    if (rows.size > 0)
+      logger.info("counting the stored tokens once after the upgrade; a million take about a minute");
+    const saveSome = this.#db.transaction(() => {
+      for (let saved = 0; rows.size > 0 && saved < COMMITTED_ROWS; saved += rows.size) {
+        for (const [state, createdIndex] of rows) this.save(createdIndex, undefined, state);
+        rows = readRows(Math.max(...rows.values()));
+      }
+    });
+    while (rows.size > 0) saveSome();
   }
 
   get space(): Space {
@@ -44,29 +72,41 @@ export class SqliteUsage extends Usage {
     return this.#space;
   }
 
-  /** Accounts for a durable change to the row with this creation index. */
-  recordChange(createdIndex: number, before: StoredTokenState, after: StoredTokenState): void {
-    if (createdIndex > this.#counted && createdIndex <= this.#lastOldRow) return;
-    this.count(after, 1);
-    this.count(before, -1);
-  }
-
-  *#countAll(toState: (row: ClusterRow) => StoredTokenState): Generator<void, void> {
-    try {
-      this.#lastOldRow = Number(this.#db.prepare("SELECT max(created_index) FROM clusters").pluck().get());
-      const select = this.#db.prepare<[number, number], ClusterRow>(
-        "SELECT * FROM clusters WHERE created_index > ? AND created_index <= ? ORDER BY created_index LIMIT 1",
+  /**
+   * Writes a row's footprint. Call this inside the transaction that changes the row.
+   * @returns a function that updates the sums. Call it after the commit.
+   */
+  save(createdIndex: number, before: StoredTokenState, after: StoredTokenState): () => void {
+    const old = before && computeFootprint(before);
+    const current = after && computeFootprint(after);
+    const course = predictHealth(after);
+    // An open token's founders and their confirmations change nothing, so a bootstrap only writes here once.
+    const isUnchanged =
+      course === undefined &&
+      old?.baseBytes === current?.baseBytes &&
+      old?.extraBytes === current?.extraBytes &&
+      old?.protectedUntil === current?.protectedUntil;
+    const oldCourse = predictHealth(before);
+    if (isUnchanged && oldCourse === undefined) return () => {};
+    if (current === undefined) this.#delete.run(old?.network, createdIndex);
+    else
+      this.#replace.run(
+        current.network,
+        createdIndex,
+        current.baseBytes,
+        current.extraBytes,
+        current.protectedBytes,
+        current.permanentTokens,
+        current.protectedUntil,
+        course?.faultsUntil,
+        course?.verdict,
+        course?.verdictUntil,
       );
-      const readNext = (): ClusterRow | undefined => select.get(this.#counted, this.#lastOldRow);
-      let rows = 0;
-      for (let row = readNext(); row !== undefined; row = readNext()) {
-        this.count(toState(row), 1);
-        this.#counted = row.created_index;
-        if (++rows % STEP_ROWS === 0) yield;
-      }
-    } catch {
-      // The store is closed or damaged, and its requests will report that. New tokens must still be counted.
-    }
-    this.#counted = Number.POSITIVE_INFINITY;
+    return () => {
+      if (current !== undefined) this.sums.add(current.network, current, 1);
+      if (old !== undefined) this.sums.add(old.network, old, -1);
+      this.health.add(course, 1);
+      this.health.add(oldCourse, -1);
+    };
   }
 }

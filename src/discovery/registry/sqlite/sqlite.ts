@@ -54,7 +54,7 @@ export function openSqliteStore(
   return toPromise<SqliteStore>(path, () => {
     const db = openRegistryFile(path, logger);
     try {
-      const store = new SqliteStore(db, path, generationTokens);
+      const store = new SqliteStore(db, path, logger, generationTokens);
       store.probe();
       preallocateWal(`${path}-wal`);
       return store;
@@ -72,19 +72,19 @@ function toPromise<T>(path: string, work: () => T): Promise<T> {
 
 export class SqliteStore {
   journal: SqliteJournal | undefined;
+  readonly usage: SqliteUsage;
   readonly #db: Database.Database;
   readonly #path: string;
   readonly #sql: Statements;
   readonly #tokens: TokenIndex;
   readonly #files: FileGuard;
   #search: SqliteSearch | undefined;
-  #usage: SqliteUsage | undefined;
   #clusters: number;
   #complete: number;
   #members: number;
   #lastIndex: number;
 
-  constructor(db: Database.Database, path: string, generationTokens?: number) {
+  constructor(db: Database.Database, path: string, logger: Logger, generationTokens?: number) {
     this.#db = db;
     this.#path = path;
     this.#sql = prepareStatements(db);
@@ -94,6 +94,11 @@ export class SqliteStore {
         "SELECT count(*) AS clusters, count(sealed_index) AS complete, (SELECT count(*) FROM members) AS members, (SELECT last_index FROM registry) AS last_index FROM clusters WHERE gone_at IS NULL",
       )
       .get();
+    this.usage = new SqliteUsage(
+      db,
+      (after) => this.#loadStates(this.#sql.clustersAfter.all(after, SCAN_ROWS)),
+      logger,
+    );
     this.#files = new FileGuard(path);
     this.#clusters = counts?.clusters ?? 0;
     this.#complete = counts?.complete ?? 0;
@@ -112,12 +117,6 @@ export class SqliteStore {
         ));
       }),
     );
-  }
-
-  /** Returns the store's usage. The first call starts to count the stored tokens. */
-  getUsage(): SqliteUsage {
-    this.#usage ??= new SqliteUsage(this.#db, (row) => toTombstone(row) ?? this.#loadCluster(row));
-    return this.#usage;
   }
 
   /** The index of the last durable event. It is 1 in an empty registry, because a member's index must be at least 2. */
@@ -195,6 +194,7 @@ export class SqliteStore {
       let clusters = 0;
       let complete = 0;
       let members = 0;
+      const sumUpdates: (() => void)[] = [];
       this.#transact(() => {
         for (const change of changes) {
           if (change.before?.sealedIndex !== undefined) complete--;
@@ -208,6 +208,8 @@ export class SqliteStore {
               members -= change.before.members.length;
               clusters--;
             }
+            const { createdIndex } = change.after ?? change.before;
+            sumUpdates.push(this.usage.save(createdIndex, change.before, change.after ?? change.tombstone));
           } catch (error) {
             const failure = toEnvironmentError(error, this.#path);
             throw failure instanceof EnvironmentError ? failure : new RejectedChangeError(change, error);
@@ -217,8 +219,7 @@ export class SqliteStore {
         this.journal?.record(changes, this.#lastIndex, index);
         this.#sql.setLastIndex.run(index);
       });
-      for (const { before, after, tombstone } of changes)
-        this.#usage?.recordChange((after ?? before).createdIndex, before, after ?? tombstone);
+      for (const update of sumUpdates) update();
       this.#lastIndex = index;
       this.#clusters += clusters;
       this.#complete += complete;
@@ -243,13 +244,15 @@ export class SqliteStore {
 
   #dropRows(rows: readonly ClusterRow[]): readonly number[] {
     if (rows.length === 0) return [];
+    let sumUpdates: (() => void)[] = [];
     this.#transact(() => {
+      sumUpdates = rows.map((row) => this.usage.save(row.created_index, toTombstone(row), undefined));
       for (const { token, created_index } of rows) {
         this.#sql.deleteCluster.run(created_index);
         this.#tokens.drop(token, created_index);
       }
     });
-    for (const row of rows) this.#usage?.recordChange(row.created_index, toTombstone(row), undefined);
+    for (const update of sumUpdates) update();
     return rows.map((row) => row.created_index);
   }
 
@@ -260,12 +263,28 @@ export class SqliteStore {
   scan(after: number): Promise<{ rows: Map<TokenCluster | Tombstone, number>; until: number | undefined }> {
     return toPromise(this.#path, () => {
       const read = this.#sql.clustersAfter.all(after, SCAN_ROWS);
-      const page = this.#loadPage(read);
-      const tombstones = read.map(toTombstone);
-      const rows = new Map(page.map((cluster, at) => [tombstones[at] ?? cluster, cluster.createdIndex]));
-      const isLast = read.length < SCAN_ROWS && page.length === read.length;
-      return { rows, until: isLast ? undefined : page.at(-1)?.createdIndex };
+      const rows = this.#loadStates(read);
+      const isLast = read.length < SCAN_ROWS && rows.size === read.length;
+      return { rows, until: isLast ? undefined : read[rows.size - 1]?.created_index };
     });
+  }
+
+  /** Returns a network's next rows that are not protected at `now`, with their creation indexes. */
+  listEvictable(
+    network: string,
+    after: number,
+    now: number,
+    limit: number,
+  ): Promise<Map<TokenCluster | Tombstone, number>> {
+    return toPromise(this.#path, () => this.#loadStates(this.#sql.evictable.all(network, after, now, limit)));
+  }
+
+  /** Like `loadPage`, but it also converts tombstones, and maps each state to its creation index. */
+  #loadStates(rows: readonly ClusterRow[]): Map<TokenCluster | Tombstone, number> {
+    const tombstones = rows.map(toTombstone);
+    return new Map(
+      this.#loadPage(rows).map((cluster, at) => [tombstones[at] ?? cluster, cluster.createdIndex]),
+    );
   }
 
   /**

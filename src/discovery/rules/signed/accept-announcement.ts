@@ -4,10 +4,14 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import { isFault } from "#wire/signed/assess-health.ts";
-import { ANNOUNCEMENT_TTL_MS, type Announcement, type Envelope } from "#wire/signed/messages.ts";
+import {
+  ANNOUNCEMENT_TTL_MS,
+  ANNOUNCEMENTS_MAX,
+  type Announcement,
+  type Envelope,
+} from "#wire/signed/messages.ts";
 import type { SignedTokenCluster, TokenCluster } from "../cluster.ts";
 import type { RuleOutcome, Rules, SignedMoment } from "../cluster-rules.ts";
-import { countAnnouncementSlots } from "../storage/stored-size.ts";
 import { getWantedSize } from "./current-members.ts";
 import { readStoredMessage } from "./stored-messages.ts";
 
@@ -18,8 +22,6 @@ import { readStoredMessage } from "./stored-messages.ts";
 const AHEAD_MS_MAX = 60_000;
 /** A message with more characters is rejected. An ordinary one has about 400. */
 const MESSAGE_LENGTH_MAX = 2048;
-/** A token regains one free write per slot in this time. It can save up at most two free writes per slot. */
-const REFILL_MS = 60_000;
 
 /** @throws RefusedError wrong_clock, value_malformed, too_many_members. */
 export function acceptAnnouncement(
@@ -49,15 +51,14 @@ export function acceptAnnouncement(
         },
       );
   }
-  const busyUntil = Math.max(now, cluster.signed.announcingUntil ?? 0) + Math.floor(REFILL_MS / slots);
-  const usesSpareRoom = busyUntil - now <= 2 * REFILL_MS;
-  const signed = {
-    ...cluster.signed,
-    announcements: slot === -1 ? [...kept, envelope] : kept.with(slot, envelope),
-    ...(usesSpareRoom && { announcingUntil: busyUntil }),
-  };
+  const announcements = slot === -1 ? [...kept, envelope] : kept.with(slot, envelope);
   const expiresAt = isFault(message) ? postponeExpiry(rules, cluster, now) : cluster.expiresAt;
-  return { state: { ...cluster, expiresAt, signed }, usesSpareRoom };
+  return { state: { ...cluster, expiresAt, signed: { ...cluster.signed, announcements } } };
+}
+
+/** Returns the number of machines that can announce themselves: every member, its replacement, and two more of each. */
+function countAnnouncementSlots(size: number): number {
+  return Math.min(2 * (size + 2), ANNOUNCEMENTS_MAX);
 }
 
 /**

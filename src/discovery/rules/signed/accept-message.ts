@@ -39,16 +39,10 @@ import { computeDiscoveryMemberId } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
 import { rejectRequest } from "../rejection.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
-import { countPrepaidMembers, usePrepaidMessage } from "../storage/stored-size.ts";
 import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
 import { getWantedSize } from "./current-members.ts";
 import { getStoredDescriptor, getStoredReport, readStoredMessage } from "./stored-messages.ts";
 
-/**
- * A report that comes at least this long after the previous one is free of charge. In a crowded store that keeps old
- * versions, the sender is charged for more frequent reports.
- */
-const FREE_REPORT_MS = 3_600_000;
 /** A report may exceed `--max-size` by this many members, because a replacement can join before the old member leaves. */
 const SPARE_MEMBERS = 2;
 
@@ -60,22 +54,16 @@ export function isSignedCluster(state: StoredTokenState): state is SignedTokenCl
   return isCluster(state) && state.signed !== undefined;
 }
 
-/** Whether the cluster should report although nothing has changed. */
-export function isReportDue(cluster: TokenCluster, now: number): boolean {
-  return isReportOlderThan(cluster, now, REPORT_INTERVAL_MS);
-}
-
 /**
- * Whether the last report is at least `pauseMs` old, or half of the time from that report to the token's expiry has
- * passed.
+ * Whether the cluster should report although nothing has changed. That is the case after the usual interval, or after
+ * half of the time from the last report to the token's expiry.
  */
-function isReportOlderThan(
+export function isReportDue(
   { signed, expiresAt = Number.POSITIVE_INFINITY }: TokenCluster,
   now: number,
-  pauseMs: number,
 ): boolean {
   const at = signed?.reportedAt;
-  return at !== undefined && Math.abs(now - at) >= Math.min(pauseMs, (expiresAt - at) / 2);
+  return at !== undefined && Math.abs(now - at) >= Math.min(REPORT_INTERVAL_MS, (expiresAt - at) / 2);
 }
 
 /**
@@ -210,16 +198,14 @@ function acceptRegistration(
       `the registrations would be ${length} characters long, more than ${VALUES_LENGTH_MAX} for one token: give each member one short peer URL`,
     );
   const state = { ...plan.cluster, signed: { ...cluster.signed, registrations } };
-  const hasMoved = oldRank >= 0;
-  const isFounder = plan.created && !hasMoved && plan.rank < countPrepaidMembers(cluster);
-  return { ...prepay(state, isFounder, moment.now), events: plan.created || hasMoved ? 1 : 0, plan };
+  return { state, events: plan.created || oldRank >= 0 ? 1 : 0, plan };
 }
 
 function acceptReport(
   rules: Rules,
   cluster: SignedTokenCluster,
   report: Report,
-  { envelope, from }: SignedRequest,
+  { envelope }: SignedRequest,
   moment: SignedMoment,
 ): RuleOutcome {
   const { now, nextIndex } = moment;
@@ -254,32 +240,14 @@ function acceptReport(
       ...(announcements && { announcements }),
       report: envelope,
       reportedAt: now,
-      reportedFrom: from,
     },
   };
-  const isFree = isReportOlderThan(cluster, now, FREE_REPORT_MS);
-  const isRenewal = last?.size === report.size && hasSameMembers(report.members, last.members);
-  if (!isRenewal) return { ...prepay(state, isFree, now), events: 1 };
-  // The members are unchanged, so do not use up a prepaid message. Raise the DNS serial only if a change in health
-  // affects the DNS records.
+  // Raise the DNS serial only if the members have changed, or a change in health affects their DNS records.
   const hasSameRecords =
+    last?.size === report.size &&
+    hasSameMembers(report.members, last.members) &&
     listUnhealthyMembers(report.health).join() === listUnhealthyMembers(last.health).join();
-  return {
-    state,
-    isPrepaid: isFree,
-    usesSpareRoom: isReportDue(cluster, now),
-    events: hasSameRecords ? 0 : 1,
-  };
-}
-
-/**
- * Uses one of the token's prepaid messages for a change, if any is left.
- * @param isFree Whether the change counts as prepaid without using a message.
- */
-function prepay(state: SignedTokenCluster, isFree: boolean, now: number): RuleOutcome {
-  const busyUntil = isFree ? undefined : usePrepaidMessage(state.signed.busyUntil, now);
-  if (busyUntil === undefined) return { state, isPrepaid: isFree };
-  return { state: { ...state, signed: { ...state.signed, busyUntil } }, isPrepaid: true };
+  return { state, events: hasSameRecords ? 0 : 1 };
 }
 
 function acceptDeletion(

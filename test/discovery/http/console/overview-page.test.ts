@@ -7,6 +7,7 @@ import { readServeOptions, type ServeOptions } from "#discovery/config/serve-fla
 import { checkBackup, checkCertificate, checkStorage } from "#discovery/http/console/checks.ts";
 import type { HttpServices, ZoneReport } from "#discovery/http/services.ts";
 import { describeFrontEnd, FrontEnds } from "#discovery/registry/front-ends.ts";
+import type { StorageState } from "#discovery/service/storage-limit.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { fakeConnection, openHarness } from "../harness.ts";
@@ -112,7 +113,9 @@ test("a certificate is a warning when its renewal fails or its end is near, and 
 test("a missing or old backup and a nearly full registry are warnings", () => {
   const backups = [undefined, 0, 2 * DAY_MS].map((time) => checkBackup(time, true, 3 * DAY_MS).tone);
   expect(backups).toEqual(["warning", "warning", "good"]);
-  const getTone = (free: number, problem?: string) =>
-    checkStorage({ limit: 100, free, problem } as Parameters<typeof checkStorage>[0]).tone;
-  expect([getTone(50), getTone(10), getTone(0, "full")]).toEqual(["good", "warning", "bad"]);
+  const getTone = (state: Partial<StorageState>) =>
+    checkStorage({ limit: 100, free: 50, protected: 0, protectedLimit: 50, ...state } as StorageState).tone;
+  expect([{}, { free: 10 }, { free: 0, problem: "full" }].map(getTone)).toEqual(["good", "warning", "bad"]);
+  const others = [{ protected: 45 }, { historyProblem: "never compacted" }, { isCounting: true }];
+  expect(others.map(getTone)).toEqual(["warning", "warning", "pending"]);
 });

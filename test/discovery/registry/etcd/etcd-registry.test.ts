@@ -117,7 +117,9 @@ describe("batching for etcd", () => {
       const tokens = await times(8, () => create(a, 1));
       const fill = (token: Token) =>
         times(30, (n) =>
-          getOutcome(a.discovery.register(request(n + 1, { token, value: buildLongValue(n) }))),
+          getOutcome(
+            a.discovery.register(request(n + 1, { token, value: buildLongValue(n), from: `10.1.${n}.1` })),
+          ),
         );
       expect(new Set((await Promise.all(tokens.map(fill))).flat())).toEqual(new Set(["ok"]));
     }),

@@ -315,6 +315,30 @@ describe("migrations", () => {
     ]);
   });
 
+  test("count the tokens of an older release, and go on after a start that was cut short", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const change = (sql: string, migrations = readMigrations()): void => {
+      const db = new Database(path);
+      migrate(db, path, migrations);
+      db.exec(sql).close();
+    };
+    change(
+      `WITH RECURSIVE n (i) AS (VALUES (2) UNION SELECT i + 1 FROM n WHERE i < 251)
+       INSERT INTO clusters (created_index, token, kind, size, created_at, created_from)
+         SELECT i, printf('%032x', i), 'minted', 1, 50, iif(i % 5, '192.0.2.1', NULL) FROM n;
+       UPDATE registry SET last_index = 251`,
+      readMigrations().slice(0, 15),
+    );
+    const first = await openStore(path);
+    expect([...first.usage.sums.networks].map(([network, sum]) => [network, sum.permanentTokens])).toEqual([
+      ["", 0],
+      ["192.0.2.0/24", 200],
+    ]);
+    await first.close();
+    change("DELETE FROM footprints WHERE cluster > 120");
+    expect((await openStore(path)).usage.sums).toEqual(first.usage.sums);
+  });
+
   test("that were already applied are skipped", () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);

@@ -1,10 +1,19 @@
 /** Selects the tokens and tombstones that an operator deletes in bulk. Pure. */
 import { RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import type { TokenCluster, Tombstone } from "../cluster.ts";
-import { isCluster } from "../cluster-rules.ts";
-import { classifyForEviction } from "./eviction.ts";
-import { forEachCharge, getPayer } from "./stored-size.ts";
+import {
+  hasRegistered,
+  isSealed,
+  listRegisteredVoters,
+  type TokenCluster,
+  type Tombstone,
+} from "./cluster.ts";
+import { isCluster, isExpired } from "./cluster-rules.ts";
+import { computeFootprint } from "./footprint.ts";
+
+const MINUTE_MS = 60_000;
+/** How long a token counts as in use after its creation, after a registration, and after the last founder's. */
+const IN_USE_MS = { unused: 15 * MINUTE_MS, waiting: 24 * 60 * MINUTE_MS, complete: MINUTE_MS };
 
 /** A token must match every filter that is set. */
 export interface PurgeQuery {
@@ -41,31 +50,27 @@ export function evaluatePurge(
   now: number,
 ): "deleted" | "kept" | undefined {
   const ageMs = (previewedAt ?? now) - (isCluster(state) ? state.createdAt : state.at);
-  const isCreator = networks === undefined || networks.includes(identifyClient(getPayer(state)).network);
+  const { network, protectedUntil } = computeFootprint(state);
   const isMatch =
     (previewedAt === undefined || ageMs >= 0) &&
-    (isCreator || isFilledBy(state, networks)) &&
+    (networks === undefined || networks.includes(network)) &&
     (label === undefined || (isCluster(state) && state.label === label)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs);
   if (!isMatch) return undefined;
-  const standing = classifyForEviction(state, now);
-  const isProtected = !isCreator || standing === "protected" || standing === "justFounded";
+  const isProtected = state.createdBy !== undefined || now < protectedUntil || isBootstrapping(state, now);
   return isProtected && !includesProtected ? "kept" : "deleted";
 }
 
-/**
- * Whether these networks are charged for most of a token that was created without a key. Without this check, an
- * attacker could escape a purge by creating tokens from one network and filling them from others. Such a token may also
- * belong to a victim, so the caller treats it as protected.
- */
-function isFilledBy(state: TokenCluster | Tombstone, networks: readonly string[]): boolean {
-  if (state.createdBy !== undefined) return false;
-  let lead = 0;
-  forEachCharge(state, false, (payer, bytes) => {
-    lead += networks.includes(identifyClient(payer).network) ? bytes : -bytes;
-  });
-  return lead > 0;
+/** Eviction only hits the heaviest network, but an operator's filter can match anybody, so a purge spares more. */
+function isBootstrapping(state: TokenCluster | Tombstone, now: number): boolean {
+  if (!isCluster(state) || isExpired(state, now) || state.signed?.report !== undefined) return false;
+  const times = listRegisteredVoters(state)
+    .filter(hasRegistered)
+    .map(({ registeredAt }) => registeredAt);
+  if (times.length === 0) return now - state.createdAt < IN_USE_MS.unused;
+  const isComplete = isSealed(state) && state.signed === undefined;
+  return now - Math.max(...times) < (isComplete ? IN_USE_MS.complete : IN_USE_MS.waiting);
 }
 
 /**

@@ -1,0 +1,138 @@
+/** What a token counts for in the storage limit. See "The storage limit" in docs/internals/registry.md. Pure. */
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { identifyClient } from "#lib/limits/client.ts";
+import { CLOCK_SKEW_MAX_MS, type Envelope } from "#wire/signed/messages.ts";
+import { isPermanent, type TokenCluster, type TokenMember, type Tombstone } from "./cluster.ts";
+import { isCluster } from "./cluster-rules.ts";
+import { listAnnouncements } from "./signed/stored-messages.ts";
+
+/** The overhead of field names, numbers and keys in etcd's JSON, which is larger than an SQLite row. */
+const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, refusal: 64, envelope: 256 };
+/** The two hashes of an idempotency key, and the index entry that maps the key's hash to the token. */
+const IDEMPOTENCY_BYTES = 256;
+/** About twice what an ordinary founder takes. */
+const FOUNDER_BYTES = 1024;
+/** A signed token's founder also has a registration, an entry in the report, and two announcements. */
+const SIGNED_FOUNDER_BYTES = 4096;
+/** A running cluster reports every five minutes, so this outlasts a long outage. */
+const SIGNED_PROTECTED_MS = 90 * 60_000;
+const FOREVER = Number.MAX_SAFE_INTEGER;
+
+/** The amounts that are added up for each network. */
+export interface Amounts {
+  /** What a token needs with ordinary founders. It is fixed at the creation, so nobody else can raise it. */
+  baseBytes: number;
+  /** Everything beyond that: proxies, the records of rejected registrations, and unusually large founders. */
+  extraBytes: number;
+  /** Both kinds of bytes, if this is a stranger's token that can be protected from eviction. */
+  protectedBytes: number;
+  permanentTokens: number;
+}
+
+export interface Footprint extends Readonly<Amounts> {
+  /** The creator's network, or `key NAME`. It is empty for a token from a release that recorded no creator. */
+  readonly network: string;
+  /** Milliseconds since 1970, or 0 for a kind of token that is never protected. */
+  readonly protectedUntil: number;
+}
+
+/** Caches the size of each member. Members are immutable, and a token can have a thousand of them. */
+const memberSizes = new WeakMap<TokenMember, number>();
+
+/** Only strangers have limits per network, and only their tokens are evicted. */
+export function isStranger(network: string): boolean {
+  return network !== "" && !network.startsWith("key ");
+}
+
+/** Any change of the result needs a migration that empties SQLite's table `footprints`, which is then filled again. */
+export function computeFootprint(state: TokenCluster | Tombstone): Footprint {
+  const { createdBy, createdFrom = "" } = state;
+  const network = createdBy === undefined ? identifyClient(createdFrom).network : `key ${createdBy}`;
+  const { own, founders, others } = measureParts(state);
+  const room = isCluster(state) ? getFoundersRoom(state) : 0;
+  const baseBytes = own + room;
+  const extraBytes = Math.max(0, founders - room) + others;
+  const protectedUntil = getProtectedUntil(state);
+  const isLimited = protectedUntil > 0 && isStranger(network);
+  return {
+    network,
+    protectedUntil,
+    baseBytes,
+    extraBytes,
+    protectedBytes: isLimited ? baseBytes + extraBytes : 0,
+    permanentTokens: isLimited && protectedUntil === FOREVER ? 1 : 0,
+  };
+}
+
+/** Returns an upper estimate of the bytes of one version of a token. */
+export function estimateStoredBytes(state: TokenCluster | Tombstone): number {
+  const { own, founders, others } = measureParts(state);
+  return own + founders + others;
+}
+
+/** A signed token gets room for two more machines, because spares and replacements announce themselves too. */
+function getFoundersRoom({ size, signed }: TokenCluster): number {
+  return signed === undefined ? size * FOUNDER_BYTES : (size + 2) * SIGNED_FOUNDER_BYTES;
+}
+
+function getProtectedUntil(state: TokenCluster | Tombstone): number {
+  if (!isCluster(state)) {
+    // Keep a deleted signed token's tombstone for as long as anybody could replay its last report or registrations.
+    const blocksReplays = state.reason === "deleted" && /^[0-9a-f]{48}$/.test(state.token);
+    return blocksReplays ? Math.ceil(state.at + 2 * CLOCK_SKEW_MAX_MS) : 0;
+  }
+  if (isPermanent(state)) return FOREVER;
+  if (state.signed === undefined) return 0;
+  const activeAt = Math.max(
+    state.signed.reportedAt ?? state.createdAt,
+    ...state.members.map(({ registeredAt }) => registeredAt),
+    // A cluster without a quorum cannot report, and needs its token for the recovery.
+    ...listAnnouncements(state, 0).map(({ time }) => time),
+  );
+  return Math.ceil(activeAt + SIGNED_PROTECTED_MS);
+}
+
+/**
+ * Measures a token's settings, what its founders and its cluster have sent, and what others have added. The name counts
+ * four times, because it is also in the token's key, and in the key and value that schedule its expiry.
+ */
+function measureParts(state: TokenCluster | Tombstone): { own: number; founders: number; others: number } {
+  const name = 4 * getTextBytes(state.token) + (state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES);
+  if (!isCluster(state)) return { own: FIXED_BYTES.tombstone + name, founders: 0, others: 0 };
+  const { domain = "", label = "", createdBy = "", srvName = "", refusals = [], signed } = state;
+  const own = FIXED_BYTES.token + name + 2 * domain.length + label.length + createdBy.length + srvName.length;
+  let founders = state.removed.length * FIXED_BYTES.removal;
+  let others = 0;
+  for (const [rank, member] of state.members.entries()) {
+    if (rank < state.size) founders += getMemberBytes(member);
+    else others += getMemberBytes(member);
+  }
+  if (signed !== undefined) {
+    const { descriptor, report, registrations, announcements = [] } = signed;
+    for (const each of [descriptor, report, ...registrations, ...announcements])
+      founders += getEnvelopeBytes(each);
+  }
+  for (const refusal of refusals) others += FIXED_BYTES.refusal + getTextBytes(Object.values(refusal).join());
+  return { own, founders, others };
+}
+
+function getMemberBytes(member: TokenMember): number {
+  let bytes = memberSizes.get(member);
+  if (bytes === undefined) {
+    const { value, name, peerUrls, from, discoveryUrl = "", connection = "" } = member;
+    bytes = FIXED_BYTES.member + getTextBytes([value, name, from, discoveryUrl, connection, ...peerUrls]);
+    memberSizes.set(member, bytes);
+  }
+  return bytes;
+}
+
+function getEnvelopeBytes(envelope: Envelope | undefined): number {
+  return envelope === undefined ? 0 : FIXED_BYTES.envelope + getTextBytes(envelope.message);
+}
+
+function getTextBytes(text: string | readonly string[]): number {
+  if (typeof text === "string" && /^[\w/-]*$/.test(text)) return text.length + 2;
+  const json = JSON.stringify(text);
+  // Skip the encoding for ASCII, because it allocates a buffer, and every front end measures every new member.
+  return /^[ -~]*$/.test(json) ? json.length : utf8Encode(json).length;
+}
