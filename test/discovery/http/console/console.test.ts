@@ -364,7 +364,7 @@ test("the first page of a large registry reads only its own tokens, and gives no
   expect(await countRead()).toBe(26);
   // SQLite can also skip the ordinary tokens when it looks for problems.
   await expect.poll(() => text("list?filter=attention")).toContain("Needs attention <b>1</b>");
-  if (selectByStore({ sqlite: true, etcd: false })) expect(await countRead()).toBe(1);
+  expect(await countRead()).toEqual(selectByStore({ sqlite: 1, etcd: expect.any(Number) }));
 });
 
 test("stopping the service during the scan of a large registry logs no failure", async () => {

@@ -265,13 +265,13 @@ test("nghttp and h2load reach the service over HTTP/2 with prior knowledge", asy
   expect(output).toContain("400 succeeded, 0 failed, 0 errored, 0 timeout");
 });
 
-test("curl gets HTTP/2 with ALPN or prior knowledge, and HTTP/1.1 when it asks to upgrade", async (context) => {
+test("curl gets HTTP/2 with prior knowledge, and HTTP/1.1 when it offers both or asks to upgrade", async (context) => {
   const { lab, binary, ca, plain, secure } = await startWithHttps(context, findProgram("curl"));
   const version = async (...args: string[]): Promise<string> =>
     lab.ok(binary, ["-sS", "-o", "/dev/null", "-w", "%{response_code} %{http_version}", ...args]);
   const http = `http://127.0.0.1:${plain}/new`;
   const https = `https://127.0.0.1:${secure}/new`;
-  expect(await version("--cacert", ca, https)).toBe("200 2");
+  expect(await version("--cacert", ca, https)).toBe("200 1.1");
   expect(await version("--cacert", ca, "--http1.1", https)).toBe("200 1.1");
   expect(await version("--http2-prior-knowledge", http)).toBe("200 2");
   // The upgrade from HTTP/1.1 is obsolete (RFC 9113 §3.1), so the server ignores it.
