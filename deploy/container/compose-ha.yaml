@@ -33,6 +33,8 @@ x-front-end: &front-end
     - --trust-proxy=10.0.2.2
     - --store=etcd
     - --store-endpoints=http://store0:2379,http://store1:2379,http://store2:2379
+  # Each front end derives its memory budget from this limit. Without it, each would plan with the whole host's memory.
+  mem_limit: 512m
   depends_on: [store0, store1, store2]
   restart: unless-stopped
 

@@ -28,6 +28,8 @@ services:
     build:
       context: ../..
       dockerfile: deploy/container/Dockerfile
+    # The service derives its memory budget from this limit.
+    mem_limit: 512m
     volumes: [discovery:/var/lib/quorate]
     ports: ["127.0.0.1:8087:8087", "127.0.0.1:8053:8053/udp"]
     restart: unless-stopped

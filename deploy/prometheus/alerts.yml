@@ -160,6 +160,13 @@ groups:
         annotations:
           summary: "the registry of {{ $labels.instance }} is nearly full and will reject new tokens: delete tokens, or add space"
 
+      - alert: DiscoveryMemoryFull
+        expr: rate(quorate_memory_evictions_total[5m]) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} keeps closing connections to free memory: see which networks its log names, or add memory"
+
       - alert: DiscoveryCannotRenew
         expr: quorate_certificate_failures > 0
         for: 1h

@@ -1,12 +1,11 @@
 /** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
 
 import { hash } from "node:crypto";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { type ClientLevel, identifyClient } from "#lib/limits/client.ts";
-import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { VERSION } from "#lib/version.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
@@ -50,7 +49,7 @@ export interface RunningService {
 interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery" | "metrics" | "logger"> {
   readonly tls: ServerTls | undefined;
   readonly certificate: ManagedCertificate | undefined;
-  readonly budget: SlowClientBudget;
+  readonly budget: MemoryBudget;
 }
 
 /**
@@ -90,7 +89,12 @@ export async function startServing(
     // Open the certificate after the registry, whose lock on the data directory also protects the certificate's files.
     const certificate = await openCertificate(options, logger);
     if (certificate !== undefined) metrics.include(certificate.metrics);
-    const budget = new SlowClientBudget(DISCOVERY_LIMITS, logger);
+    const budget = new MemoryBudget(options.memory.clients, logger);
+    const evictions = metrics.trackMemory(options.memory, budget);
+    budget.onEvicted = (ip) => {
+      evictions.inc();
+      discovery.countRejection(ip, "memory-limit");
+    };
     const tls = fileTls ?? certificate;
     const core: Core = { options, tls, certificate, access, discovery, metrics, budget, logger };
 
@@ -106,6 +110,8 @@ export async function startServing(
       "listen-dns": dnsAddresses,
       "dns-zones": dns === undefined ? [] : options.dnsZones,
       registry: store.location,
+      "memory-limit": formatBinarySize(options.memory.limitBytes),
+      "memory-budget": formatBinarySize(options.memory.budgetBytes),
       try: buildFirstCommand(options, http.addresses[0] ?? "").command,
     });
     for (const name of options.ignoredFlags) {
@@ -163,6 +169,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     allowTransfer: options.dnsAllowTransfer,
     discovery,
     budget,
+    cacheBytes: options.memory.dnsCacheBytes,
     logger: logger.named("discovery/dns"),
   });
   metrics.include(createDnsMetrics(dns));
@@ -181,18 +188,15 @@ function startHttpAndGrpc(
   const logger = core.logger.named("discovery/http");
   const clients = new ClientAddresses(options.trustProxy);
   const rateLimit = new RateLimit(options.rateLimit);
-  rateLimit.onRejected = (ip) => discovery.countRejection(ip);
-  const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+  rateLimit.onRejected = (ip) => discovery.countRejection(ip, "rate-limit");
   let overClientLimit = 0;
-  const onClientLimit = (of: "connections" | "polls", ip: string, level: ClientLevel): void => {
+  const onClientLimit = (of: "connections" | "polls", ip: string): void => {
     overClientLimit++;
-    discovery.countRejection(ip);
+    discovery.countRejection(ip, "client-limit");
     metrics.clientLimitRejections.inc({ of });
-    const fields = { "remote-addr": ip, of, [level]: identifyClient(ip)[level], "client-limit": clientLimit };
-    warn("a client reached --client-limit; rejecting its new connections or requests", fields);
   };
   discovery.activity.include(() => ({ refused: rateLimit.rejectedCount + overClientLimit }));
-  const polls = new OpenPolls(clientLimit, (ip, level) => onClientLimit("polls", ip, level));
+  const polls = new OpenPolls(clientLimit, (ip) => onClientLimit("polls", ip));
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
   const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit };

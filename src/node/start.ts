@@ -5,7 +5,7 @@
 
 import { Registry } from "@prometheus-io/client";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
@@ -109,7 +109,7 @@ class MemberLifecycle {
     this.#logger.info(MSG.configuringPeerListeners, {
       "listen-peer-urls": toUrlTexts(config.listenPeerUrls),
     });
-    const budget = new SlowClientBudget(KEYSPACE_LIMITS, this.#logger);
+    const budget = new MemoryBudget(KEYSPACE_LIMITS, this.#logger);
     const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, onRequest: clients.onRequest };
     this.#peerListeners.push(
       ...(await openPeerListeners(

@@ -84,6 +84,8 @@ spec:
               exec: { command: [node, -e, "setTimeout(() => {}, 5000)"] }
           resources:
             requests: { cpu: 100m, memory: 256Mi }
+            # The service derives its memory budget from this limit.
+            limits: { memory: 512Mi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

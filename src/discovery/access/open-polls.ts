@@ -1,15 +1,14 @@
 /** Applies `--client-limit` to long polls, watches and live pages, and ends all of them at shutdown. */
-import type { ClientLevel } from "#lib/limits/client.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 
 export class OpenPolls {
   readonly #open = new Set<() => void>();
   readonly #clients: PerClientLimit;
-  readonly #onLimit: (client: string, level: ClientLevel) => void;
+  readonly #onLimit: (client: string) => void;
   #isStopping = false;
 
   /** @param clientMax The limit for each address. 0 disables it. */
-  constructor(clientMax: number, onLimit: (client: string, level: ClientLevel) => void) {
+  constructor(clientMax: number, onLimit: (client: string) => void) {
     this.#clients = new PerClientLimit(clientMax);
     this.#onLimit = onLimit;
   }
@@ -24,7 +23,7 @@ export class OpenPolls {
    * @returns a function to call when the poll has ended, or undefined if the client has reached its limit.
    */
   add(client: string, end: () => void): (() => void) | undefined {
-    const slots = this.#clients.getSlots(client, (level) => this.#onLimit(client, level));
+    const slots = this.#clients.getSlots(client, () => this.#onLimit(client));
     if (!slots.take()) return undefined;
     if (this.#isStopping) queueMicrotask(end);
     this.#open.add(end);

@@ -30,6 +30,7 @@ import { normalizeDnsName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/lifetime.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { BINDING_FLAGS, parseAccountBinding } from "./account-binding.ts";
+import { planMemory } from "./memory-plan.ts";
 import { ADMIN_KEY_FILE, buildPublicDefaults } from "./public-defaults.ts";
 import { readStoreOptions, STORE_FLAGS } from "./store-flags.ts";
 
@@ -106,6 +107,12 @@ export const SERVE_FLAGS = {
       5000,
       0,
       1_000_000,
+    ),
+    "memory-limit": integer(
+      "memory in MiB that the service plans with; 0 means the limit of its cgroup, or else the machine's memory",
+      0,
+      0,
+      1_000_000_000,
     ),
     "wait-timeout": duration(
       "how long an idle long poll stays open; keep it below your load balancer's timeout",
@@ -272,6 +279,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     trustProxy: values.trustProxy,
     rateLimit: values.rateLimit,
     clientLimit: values.clientLimit,
+    memory: planMemory(values.memoryLimit === 0 ? undefined : values.memoryLimit * 1024 * 1024),
     storageBytesMax: values.storageLimit === 0 ? undefined : values.storageLimit * 1024 * 1024,
     permanentTokensMax: values.maxPermanentTokens,
     trustsClients: values.rateLimit === 0,

@@ -6,9 +6,9 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { assert } from "#lib/assert.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
+import type { MemoryBudget, Meter } from "#lib/limits/memory-budget.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import { getLane, type Lane } from "#lib/limits/scheduler.ts";
-import type { Meter, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { normalizeAddress } from "#lib/networks.ts";
 import { DNS_HEADER_BYTES, MESSAGE_BYTES_MAX } from "./protocol.ts";
 import type { DnsReply } from "./reply.ts";
@@ -35,12 +35,11 @@ export interface TcpLimits {
   readonly idleMs: number;
   /** The maximum number of pending queries per connection. Reading pauses at this limit. */
   readonly inFlightMax: number;
-  /** Unsent replies and partly received queries count against this budget. */
-  readonly budget?: SlowClientBudget | undefined;
+  /** Connections, their unsent replies and their partly received queries count against this budget. */
+  readonly budget?: MemoryBudget | undefined;
 }
 
-export const TCP_LIMITS: TcpLimits = {
-  connectionsMax: 2_000,
+export const TCP_LIMITS: Omit<TcpLimits, "connectionsMax"> = {
   connectionsPerClientMax: 200,
   idleMs: 10_000,
   inFlightMax: 64,
@@ -112,6 +111,7 @@ export class TcpServer {
     const connection = new TcpConnection(socket, client, this.#shared);
     socket.once("close", () => {
       slots.release();
+      getLane(socket).dropWork();
       connections.delete(connection);
       byClient.delete(connection);
     });

@@ -6,7 +6,7 @@ import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage, hasCode } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { FairPool } from "#lib/limits/fair-pool.ts";
-import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -39,7 +39,7 @@ export interface DnsOptions extends ResponderOptions {
   /** UDP replies per second for each client network (IPv4 /24, IPv6 /48). 0 disables the limit. */
   readonly rateLimit: number;
   /** Bytes that are buffered for TCP clients count against this budget. */
-  readonly budget?: SlowClientBudget;
+  readonly budget?: MemoryBudget;
   /** IP addresses and ports. They get a NOTIFY for every change, and may transfer the zones. */
   readonly secondaries: readonly HostPort[];
   /** Networks (`10.0.0.0/8`, `2001:db8::/32`, or single addresses) that may transfer the zones as well. */
@@ -137,8 +137,7 @@ export class DnsServer {
   async #listen(): Promise<void> {
     const { budget, rateLimit, zones } = this.#options;
     const onError = this.#onError;
-    const connectionsMax = Math.min(TCP_LIMITS.connectionsMax, divideConnectionLimit().side);
-    const limits = { ...TCP_LIMITS, connectionsMax, budget };
+    const limits = { ...TCP_LIMITS, connectionsMax: divideConnectionLimit().side, budget };
     const byClient: TcpConnections = new FairPool();
     await this.#bindAll((host) => ({
       udp: new UdpServer(host, this.#answerUdp),

@@ -2,6 +2,7 @@
 
 import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
+import { type Charge, getCharge } from "#lib/limits/memory-budget.ts";
 import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { Caller } from "../rules/requests.ts";
 
@@ -41,4 +42,10 @@ export function getNodeBindings(c: HttpContext): HttpBindings | undefined {
 export function getRequestLane(c: HttpContext): Lane {
   const incoming = getNodeBindings(c)?.incoming;
   return incoming === undefined ? ownLane : getLane(incoming);
+}
+
+/** Returns the charge of the request's connection or HTTP/2 stream in the memory budget. */
+export function getRequestCharge(c: HttpContext): Charge | undefined {
+  const socket = getNodeBindings(c)?.incoming.socket;
+  return socket && getCharge(socket);
 }

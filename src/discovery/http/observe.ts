@@ -1,8 +1,9 @@
 /** Counts and times the requests of an endpoint, and logs them at debug level. Only the hashes of tokens are logged. */
 import { forgetRequest, measureLargeHead } from "#wire/server/held-request.ts";
+import { SIZES } from "../config/memory-plan.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
-import { getNodeBindings, type HttpContext, type HttpHandler } from "./context.ts";
+import { getNodeBindings, getRequestCharge, type HttpContext, type HttpHandler } from "./context.ts";
 import { toPlainErrorResponse } from "./error-response.ts";
 import { parseKeyNames } from "./key-path.ts";
 import type { HttpServices } from "./services.ts";
@@ -44,14 +45,19 @@ export function observeRequests(
         "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
         "remote-addr": clients.getAddress(c),
       });
-    if (c.get("isLongLived") === true) releaseRequest(c);
+    if (c.get("isLongLived") === true) holdResponse(c);
     return response;
   };
 }
 
-function releaseRequest(c: HttpContext): void {
-  const incoming = getNodeBindings(c)?.incoming;
-  if (incoming === undefined) return;
+/** Charges a long poll or live page to the memory budget, and drops its request. */
+function holdResponse(c: HttpContext): void {
+  const connection = getNodeBindings(c);
+  if (connection === undefined) return;
+  const { incoming, outgoing } = connection;
+  const charge = getRequestCharge(c);
+  charge?.add(SIZES.openResponse);
+  outgoing.once("close", () => charge?.add(-SIZES.openResponse));
   // hono may have its own list of the headers. Emptying that list is not worth the time for an ordinary request.
   if (measureLargeHead(incoming) > 0) {
     const { headers } = c.req.raw;

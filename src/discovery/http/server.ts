@@ -8,9 +8,9 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { must } from "#lib/assert.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import type { ClientLevel } from "#lib/limits/client.ts";
+import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
-import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { getLane } from "#lib/limits/scheduler.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { Methods } from "#wire/grpc/service.ts";
@@ -43,11 +43,6 @@ const TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkM
 const KEEP_ALIVE_MS = 75_000;
 /** A connection is closed if its response makes no progress for `--wait-timeout` plus this time. */
 const STALLED_MS = 60_000;
-/**
- * The limit for all listen addresses together. An idle connection costs about 30 KB (measured). An HTTP/2 request that is
- * not gRPC counts as a connection too.
- */
-const CONNECTIONS_MAX = 20_000;
 
 /** The largest incoming gRPC message. A registration has a few hundred bytes. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
@@ -66,7 +61,7 @@ export interface HttpServerOptions {
   /** Needed when an address is https. */
   readonly tls: ServerTls | undefined;
   readonly polls: OpenPolls;
-  readonly budget?: SlowClientBudget;
+  readonly budget?: MemoryBudget;
   readonly clients: Pick<
     ClientAddresses,
     "getDirectAddress" | "getForwardedAddress" | "getForwardedCallAddress"
@@ -76,7 +71,7 @@ export interface HttpServerOptions {
    */
   readonly clientLimit: number;
   /** Called for each connection or HTTP/2 request that exceeds `clientLimit`. */
-  readonly onClientLimit: (of: "connections" | "polls", ip: string, level: ClientLevel) => void;
+  readonly onClientLimit: (of: "connections" | "polls", ip: string) => void;
   readonly grpcMethods: Methods;
   /** The longest time that a long poll stays open. The limit for stalled connections is extended by this time. */
   readonly waitTimeoutMs: number;
@@ -118,15 +113,15 @@ export class HttpServer {
         receiveBytesMax: MESSAGE_BYTES_MAX,
         concurrentStreamsMax: STREAMS_MAX,
         rejectsGzip: true,
-        // The listener limits the requests that have started, and as many again may wait for their turn.
-        bridgedRequestsMax: 2 * CONNECTIONS_MAX,
+        // The memory budget limits them.
+        bridgedRequestsMax: Number.POSITIVE_INFINITY,
       },
       keepalive: GRPC_KEEPALIVE,
       idle: { beforeFirstMs: timeouts.headersMs, betweenMs: KEEP_ALIVE_MS },
       getSlots(socket) {
         const client = clients.getDirectAddress(socket);
         if (client === undefined) return undefined;
-        return requests.getSlots(client, (level) => options.onClientLimit("polls", client, level));
+        return requests.getSlots(client, () => options.onClientLimit("polls", client));
       },
       forwardedFor: (call) => clients.getForwardedCallAddress(call),
       fallback: (socket, client) =>
@@ -154,7 +149,7 @@ export class HttpServer {
     const limits: ListenerLimits = {
       headerBytesMax: HEADER_BYTES_MAX,
       headerCountMax: HEADER_COUNT_MAX,
-      connectionsMax: Math.min(CONNECTIONS_MAX, divideConnectionLimit().main),
+      connectionsMax: divideConnectionLimit().main,
       ...timeouts,
       keepAliveMs: KEEP_ALIVE_MS,
       stalledMs: waitTimeoutMs + STALLED_MS,
@@ -198,10 +193,11 @@ export class HttpServer {
   }
 
   #admit(socket: Socket): boolean {
+    socket.once("close", () => getLane(socket).dropWork());
     const client = this.#options.clients.getDirectAddress(socket);
     if (client === undefined) return true;
-    const slots = this.#connections.getSlots(client, (level) =>
-      this.#options.onClientLimit("connections", client, level),
+    const slots = this.#connections.getSlots(client, () =>
+      this.#options.onClientLimit("connections", client),
     );
     if (!slots.take()) return false;
     socket.once("close", () => slots.release());

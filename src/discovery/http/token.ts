@@ -37,11 +37,6 @@ import { configNode, directoryNode, formatEventBody, memberNode, sizeNode, type 
 import { buildWarningHeader } from "./warning-header.ts";
 
 /**
- * The maximum number of concurrent reads. Further reads from busy networks get a 503, which etcd retries. After a 429,
- * etcd would exit.
- */
-const READS_IN_FLIGHT_MAX = 10_000;
-/**
  * A longer list of members waits for its turn in the client's lane before it is rendered. For a short list, waiting
  * would cost more than rendering.
  */
@@ -58,10 +53,10 @@ interface LocatedKey {
 
 // ---- GET
 
-/** Rejects excess reads with 503, which etcd retries. Long polls are not counted. */
+/** Rejects excess reads with 503, which etcd retries. After a 429, etcd would exit. Long polls are not counted. */
 export function limitReads(services: HttpServices, read: HttpHandler): HttpHandler {
   const { clients, discovery, metrics } = services;
-  const inFlight = new InFlightLimit(READS_IN_FLIGHT_MAX);
+  const inFlight = new InFlightLimit(services.options.memory.readsMax);
   const readWithinLimit = async (c: HttpContext): Promise<Response> => {
     const { network } = identifyClient(clients.getAddress(c));
     if (!inFlight.take(network)) {

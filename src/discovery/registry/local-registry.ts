@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { must } from "#lib/assert.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { planMemory } from "../config/memory-plan.ts";
 import { getLastCreationIndex, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import {
   isCluster,
@@ -44,13 +45,13 @@ export class LocalRegistry implements Registry {
   readonly #claims = new Map<string, Promise<void>>();
 
   /** The registry takes ownership of the store and closes it. */
-  constructor(store: SqliteStore, parent: Logger) {
+  constructor(store: SqliteStore, parent: Logger, cacheBytes = planMemory().tokenCacheBytes) {
     const logger = parent.named("discovery/registry");
     const logFailedBatch = createThrottledLog((msg, fields) => logger.error(msg, fields));
     this.listeners = new ChangeListeners(logger);
     this.usage = store.usage;
     this.#store = store;
-    this.#tokens = new TokenCache((token) => store.load(token));
+    this.#tokens = new TokenCache((token) => store.load(token), cacheBytes);
     this.#commits = new GroupCommit(store, {
       committed: (changes) => {
         // The whole batch must be visible before any listener runs, because a listener may read any token.

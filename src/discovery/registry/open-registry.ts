@@ -42,7 +42,7 @@ export async function openRegistry(
       throw error;
     });
     return {
-      registry: new LocalRegistry(store, logger),
+      registry: new LocalRegistry(store, logger, options.memory.tokenCacheBytes),
       location,
       serveBackups: () =>
         openBackupSocket(store, location, logger.named("discovery/registry/sqlite/backup-socket")),
@@ -54,6 +54,7 @@ export async function openRegistry(
   const registry = await EtcdRegistry.open({
     keyspace: await connectStore(etcd, logger),
     prefix: etcd.prefix,
+    cacheBytes: options.memory.tokenCacheBytes,
     frontEnds,
     zoneSettings,
     logger,

@@ -4,10 +4,6 @@ import { assert } from "#lib/assert.ts";
 import type { Token } from "../rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 
-/** Beyond either limit, the least recently used cluster is evicted. A single cluster can take megabytes. */
-const CACHED_CLUSTERS_MAX = 100_000;
-const CACHED_BYTES_MAX = 128 * 1024 * 1024;
-
 /** A cached token. `newest` differs from `durable` while a change is staged. */
 export interface TokenEntry {
   readonly token: Token;
@@ -23,14 +19,16 @@ interface MutableEntry extends TokenEntry {
 
 export class TokenCache {
   readonly #load: (token: Token) => StoredTokenState;
-  readonly #cache = new LRUCache<Token, MutableEntry>({
-    maxSize: CACHED_BYTES_MAX,
-    sizeCalculation: ({ durable }) => estimateBytes(durable),
-  });
+  readonly #cache: LRUCache<Token, MutableEntry>;
   /** Entries with staged changes. */
   readonly #staged = new Map<Token, MutableEntry>();
 
-  constructor(load: (token: Token) => StoredTokenState) {
+  /** @param bytesMax Beyond this estimated size, the least recently used token is evicted. */
+  constructor(load: (token: Token) => StoredTokenState, bytesMax: number) {
+    this.#cache = new LRUCache({
+      maxSize: bytesMax,
+      sizeCalculation: ({ durable }) => estimateBytes(durable),
+    });
     this.#load = load;
   }
 
@@ -45,7 +43,7 @@ export class TokenCache {
     const state = this.#load(token);
     const entry = { token, durable: state, newest: state };
     // Unknown tokens are not cached, or random requests could evict real clusters.
-    if (state !== undefined) this.#insert(entry);
+    if (state !== undefined) this.#cache.set(token, entry);
     return entry;
   }
 
@@ -74,15 +72,7 @@ export class TokenCache {
     this.#staged.delete(token);
     // lru-cache recomputes the size of the same object only if it is deleted first.
     this.#cache.delete(token);
-    this.#insert(entry);
-  }
-
-  /**
-   * Caches an entry. The count limit is enforced here, because lru-cache's `max` would allocate every slot at startup.
-   */
-  #insert(entry: MutableEntry): void {
-    this.#cache.set(entry.token, entry);
-    if (this.#cache.size > CACHED_CLUSTERS_MAX) this.#cache.pop();
+    this.#cache.set(token, entry);
   }
 
   /** Forgets a token whose staged changes were lost. The next request reads it from the store. */

@@ -7,6 +7,7 @@ import { Registry as MetricRegistry } from "@prometheus-io/client";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
+import type { MemoryPlan } from "../config/memory-plan.ts";
 import type { MemberRole } from "../rules/cluster.ts";
 import type { Discovery } from "./service.ts";
 
@@ -104,6 +105,20 @@ export class ServiceMetrics {
       "Tokens and tombstones that were evicted from the networks that use the most storage",
       () => Object.entries(discovery.evictor.evicted),
       ["of"],
+    );
+  }
+
+  /** Publishes the use of the memory budget. @returns the counter for its evictions. */
+  trackMemory({ budgetBytes, clients }: MemoryPlan, budget: { readonly bytes: number }): { inc(): void } {
+    this.#metrics.computedGauge(
+      "quorate_memory_bytes",
+      "The memory budget, the part of it that is for clients, and how much of that part they use",
+      () => Object.entries({ budget: budgetBytes, clients: clients.hardBytes, used: budget.bytes }),
+      ["of"],
+    );
+    return this.#metrics.counter(
+      "quorate_memory_evictions_total",
+      "Connections and HTTP/2 streams that were closed to stay within the memory budget",
     );
   }
 

@@ -53,6 +53,7 @@ import type { DiscoveryOptions } from "./discovery-options.ts";
 import { EventLog, REFUSAL_EVENTS, type TokenChange } from "./event-log.ts";
 import { Evictor } from "./evictor.ts";
 import { ExpiryCollector } from "./expiry.ts";
+import type { LimitFlag } from "./limit-log.ts";
 import { LiveTokens } from "./live-tokens.ts";
 import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
@@ -145,8 +146,8 @@ export class Discovery extends LiveTokens {
   }
 
   /** See `StorageLimit.countRejection`. */
-  countRejection(from: string): void {
-    this.#storage.countRejection(from);
+  countRejection(from: string, limit: LimitFlag): void {
+    this.#storage.countRejection(from, limit);
   }
 
   /** The number of clusters in each state of health. It includes expired tokens until they are swept. */

@@ -7,11 +7,13 @@ import { LRUCache } from "lru-cache";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
+import type { Logger } from "#lib/log/logger.ts";
 import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
 import { NetworkSums, type Usage } from "../registry/usage.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { type Amounts, computeFootprint, estimateStoredBytes, isStranger } from "../rules/footprint.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
+import { createLimitLog, type LimitFlag, type LimitLog } from "./limit-log.ts";
 
 const MIB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
@@ -44,6 +46,7 @@ const TOO_MANY_PROTECTED: Problem = {
 };
 
 export interface StorageOptions {
+  readonly logger?: Logger;
   /** `--storage-limit`, in bytes. Default: derived from the store. */
   readonly storageBytesMax?: number | undefined;
   /** `--max-permanent-tokens`: how many permanent tokens one network may hold without a key. Default: no limit. */
@@ -103,12 +106,14 @@ export class StorageLimit {
   readonly #written = new LRUCache<string, { bytes: number; at: number }>({
     max: COUNTED_NETWORKS_MAX.writes,
   });
+  readonly #logLimit: LimitLog;
   readonly #rejectedCounts = { network: 0, total: 0 };
   readonly #rejections = new LRUCache<string, number>({ max: COUNTED_NETWORKS_MAX.rejections });
 
   constructor(usage: Usage, options: StorageOptions, monotonicNow: () => number) {
     this.#usage = usage;
     this.#options = options;
+    this.#logLimit = createLimitLog(options.logger);
     this.#monotonicNow = monotonicNow;
   }
 
@@ -170,7 +175,8 @@ export class StorageLimit {
   }
 
   /** Counts a request or connection that any limit has rejected, for `describe`. */
-  countRejection(from: string): void {
+  countRejection(from: string, limit: LimitFlag = "storage-limit"): void {
+    this.#logLimit(from, limit);
     const { network } = identifyClient(from);
     this.#rejections.set(network, (this.#rejections.get(network) ?? 0) + 1);
   }
@@ -251,7 +257,7 @@ export class StorageLimit {
     const { permanentTokensMax = Number.POSITIVE_INFINITY } = this.#options;
     if (count < permanentTokensMax) return;
     this.#rejectedCounts.network++;
-    this.countRejection(from);
+    this.countRejection(from, "max-permanent-tokens");
     rejectRequest(
       "permanent_limit",
       `a token with declared members or a domain is permanent, and the network ${network} already holds ${count} of the ${permanentTokensMax} that it may have`,

@@ -1,25 +1,23 @@
-/** A bounded set of long polls or v3 watches, indexed by the token that they wait on. */
+/** The long polls or the v3 watches, indexed by the token that they wait on. */
 
-import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Token } from "../rules/cluster.ts";
 
 /** Enough for the largest cluster, 1,000 members, and all its proxies. Waking a poll takes about 85 µs (measured). */
 const PER_TOKEN_MAX = 2000;
-const TOTAL_MAX = 100_000;
 
 const NONE: readonly never[] = [];
 
 export class TokenWaiters<Waiter extends { readonly token: Token }> {
-  readonly #all = new FairPool<Waiter>();
+  readonly #all = new Set<Waiter>();
   readonly #byToken = new Map<Token, Set<Waiter>>();
   readonly #evict: (waiter: Waiter) => void;
   readonly #warn: ReturnType<typeof createThrottledLog>;
 
   /**
-   * @param evict Called with the oldest waiter of a token that has too many, or with the oldest waiter of the heaviest
-   * client if the total is exceeded. It must `delete` the waiter and make its client retry.
+   * @param evict Called with the oldest waiter of a token that has too many. It must `delete` the waiter and make its
+   * client retry.
    */
   constructor(evict: (waiter: Waiter) => void, logger: Logger) {
     this.#evict = evict;
@@ -33,9 +31,14 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
   add(waiter: Waiter, from = ""): void {
     const onToken = this.#byToken.get(waiter.token) ?? new Set();
     this.#byToken.set(waiter.token, onToken.add(waiter));
-    this.#all.add(waiter, from);
-    if (onToken.size > PER_TOKEN_MAX) this.#evictOldest(onToken, from, PER_TOKEN_MAX);
-    if (this.#all.size > TOTAL_MAX) this.#evictOldest(this.#all.heaviest, from, TOTAL_MAX);
+    this.#all.add(waiter);
+    if (onToken.size <= PER_TOKEN_MAX) return;
+    this.#warn("too many long polls or watches; ending an old one for each new one", {
+      "remote-addr": from,
+      limit: PER_TOKEN_MAX,
+    });
+    const [oldest = waiter] = onToken;
+    this.#evict(oldest);
   }
 
   delete(waiter: Waiter): void {
@@ -52,13 +55,5 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
 
   all(): Iterable<Waiter> {
     return this.#all.values();
-  }
-
-  #evictOldest([oldest]: ReadonlySet<Waiter>, newcomer: string, limit: number): void {
-    this.#warn("too many long polls or watches; ending an old one for each new one", {
-      "remote-addr": newcomer,
-      limit,
-    });
-    if (oldest !== undefined) this.#evict(oldest);
   }
 }

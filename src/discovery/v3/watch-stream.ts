@@ -16,6 +16,7 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { SIZES } from "../config/memory-plan.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
@@ -68,6 +69,8 @@ interface WatchOptions
   extends Pick<WatchCreateRequest, "watchId" | "startRevision" | "progressNotify" | "prevKv"> {
   /** Undefined unless the range is within one token. */
   readonly range: TokenRange | undefined;
+  /** The length of the range's two ends. */
+  readonly keyBytes: number;
   readonly wantsPuts: boolean;
   readonly wantsDeletes: boolean;
 }
@@ -77,7 +80,8 @@ function toWatchOptions(request: WatchCreateRequest): WatchOptions {
   const range = parseTokenRange(request.key, request.rangeEnd);
   const wantsPuts = !filters.includes(FilterType.noput);
   const wantsDeletes = !filters.includes(FilterType.nodelete);
-  return { watchId, startRevision, progressNotify, prevKv, range, wantsPuts, wantsDeletes };
+  const keyBytes = request.key.length + request.rangeEnd.length;
+  return { watchId, startRevision, progressNotify, prevKv, range, keyBytes, wantsPuts, wantsDeletes };
 }
 
 export class TokenWatchStream {
@@ -182,6 +186,7 @@ export class TokenWatchStream {
     // The rest of this method must be synchronous, or the watch could miss a change.
     const watch = new OpenWatch(this, this.#assignId(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
+    this.#stream.call.charge?.add(watch.bytes);
     this.send({ watchId: watch.id, created: true });
     this.#allWatches.add(watch, this.#services.clients.getCallAddress(this.#stream.call));
     if (found.type === "live") watch.sendPuts(found.cluster);
@@ -247,7 +252,7 @@ export class TokenWatchStream {
   }
 
   #forget(watch: OpenWatch): void {
-    this.#watches.delete(watch.id);
+    if (this.#watches.delete(watch.id)) this.#stream.call.charge?.add(-watch.bytes);
     this.#allWatches.delete(watch);
   }
 
@@ -263,6 +268,8 @@ class OpenWatch {
   readonly id: number;
   readonly token: Token;
   readonly wantsProgress: boolean;
+  /** Its size in the memory budget. */
+  readonly bytes: number;
   /** The newest index of the token that this watch has seen. */
   index: number;
   readonly #stream: TokenWatchStream;
@@ -286,6 +293,7 @@ class OpenWatch {
     this.#range = range;
     this.token = range.token;
     this.#options = request;
+    this.bytes = SIZES.watch + request.keyBytes;
     this.wantsProgress = request.progressNotify;
     this.#next = request.startRevision > 0 ? request.startRevision : revision + 1;
   }

@@ -1,7 +1,7 @@
 /**
- * Tracks which client holds the most of a shared resource, such as connections. When the resource runs out, that client
- * has to give one up. Rejecting the new client instead would let a few networks lock everyone else out, even though
- * each stays within its own limit. Pure.
+ * Tracks which client holds the most of a shared resource, such as connections or memory. When the resource runs out,
+ * that client has to give something up. Rejecting the new client instead would let a few networks lock everyone else out,
+ * even though each stays within its own limit. Pure.
  */
 import { Heap } from "../heap.ts";
 import { identifyClient } from "./client.ts";
@@ -9,11 +9,11 @@ import { identifyClient } from "./client.ts";
 interface Holder {
   readonly name: string;
   /**
-   * Breaks ties: if two holders have the same count, the earlier one loses an item, so that a new network always gets
+   * Breaks ties: if two holders have the same weight, the earlier one loses an item, so that a new network always gets
    * room.
    */
   readonly arrival: number;
-  count: number;
+  weight: number;
   heapIndex: number;
 }
 
@@ -26,48 +26,61 @@ interface Address<T> extends Holder {
   readonly items: Set<T>;
 }
 
-const isHeavier = (a: Holder, b: Holder): boolean => (b.count - a.count || a.arrival - b.arrival) < 0;
+const isHeavier = (a: Holder, b: Holder): boolean => (b.weight - a.weight || a.arrival - b.arrival) < 0;
 
 export class FairPool<T> {
-  readonly #owners = new Map<T, Address<T>>();
+  readonly #owners = new Map<T, { readonly address: Address<T>; weight: number }>();
   readonly #addresses = new Map<string, Address<T>>();
   readonly #networks = new Map<string, Network<T>>();
-  readonly #byCount = new Heap<Network<T>>(isHeavier);
+  readonly #byWeight = new Heap<Network<T>>(isHeavier);
   #arrivals = 0;
+  #weight = 0;
 
   get size(): number {
     return this.#owners.size;
   }
 
+  /** The weight of all items. */
+  get weight(): number {
+    return this.#weight;
+  }
+
   /** The items of the heaviest network's heaviest address, oldest first. */
   get heaviest(): ReadonlySet<T> {
-    return this.#byCount.top?.addresses.top?.items ?? new Set();
+    return this.#byWeight.top?.addresses.top?.items ?? new Set();
   }
 
   has(item: T): boolean {
     return this.#owners.has(item);
   }
 
-  /** Returns all items, oldest first. They may be deleted during iteration. */
-  values(): Iterable<T> {
-    return this.#owners.keys();
+  /**
+   * Adds an item as its client's newest. An item that is already in the pool moves there.
+   * @param weight A whole number above 0.
+   */
+  add(item: T, ip: string, weight = 1): void {
+    const address = this.#findAddress(ip);
+    // Count first, so that an address is not forgotten and created again when its only item is renewed.
+    this.#count(address, weight);
+    this.delete(item);
+    this.#owners.set(item, { address, weight });
+    address.items.add(item);
   }
 
-  /** Adds an item, or moves it to another client. */
-  add(item: T, ip: string): void {
-    this.delete(item);
-    const address = this.#findAddress(ip);
-    this.#owners.set(item, address);
-    address.items.add(item);
-    this.#count(address, 1);
+  /** Changes the weight of an item, which keeps its age. */
+  resize(item: T, weight: number): void {
+    const owner = this.#owners.get(item);
+    if (owner === undefined) return;
+    this.#count(owner.address, weight - owner.weight);
+    owner.weight = weight;
   }
 
   delete(item: T): void {
-    const address = this.#owners.get(item);
-    if (address === undefined) return;
+    const owner = this.#owners.get(item);
+    if (owner === undefined) return;
     this.#owners.delete(item);
-    address.items.delete(item);
-    this.#count(address, -1);
+    owner.address.items.delete(item);
+    this.#count(owner.address, -owner.weight);
   }
 
   #findAddress(ip: string): Address<T> {
@@ -78,26 +91,27 @@ export class FairPool<T> {
     const network = this.#networks.get(client.network) ?? {
       name: client.network,
       arrival,
-      count: 0,
+      weight: 0,
       heapIndex: -1,
       addresses: new Heap<Address<T>>(isHeavier),
     };
-    const address = { name: client.address, arrival, count: 0, heapIndex: -1, network, items: new Set<T>() };
+    const address = { name: client.address, arrival, weight: 0, heapIndex: -1, network, items: new Set<T>() };
     this.#networks.set(network.name, network);
     this.#addresses.set(address.name, address);
     return address;
   }
 
   #count(address: Address<T>, change: number): void {
+    this.#weight += change;
     recount(address, change, address.network.addresses, this.#addresses);
-    recount(address.network, change, this.#byCount, this.#networks);
+    recount(address.network, change, this.#byWeight, this.#networks);
   }
 }
 
-/** Updates a holder's count and its position in the heap. A holder that has no items left is removed. */
+/** Updates a holder's weight and its position in the heap. A holder that has no items left is removed. */
 function recount<H extends Holder>(holder: H, change: number, order: Heap<H>, byName: Map<string, H>): void {
-  holder.count += change;
-  if (holder.count > 0) {
+  holder.weight += change;
+  if (holder.weight > 0) {
     order.set(holder);
     return;
   }

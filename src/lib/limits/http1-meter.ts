@@ -1,10 +1,10 @@
 /**
- * Charges an HTTP/1.1 connection to the slow-client budget. Its debt is its unsent output plus everything it has received
+ * Charges an HTTP/1.1 connection to the memory budget. Its debt is its unsent output plus everything it has received
  * since its last response ended. That covers partial headers, partial bodies and the requests of long polls.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { http } from "../node-http.ts";
-import type { BudgetAccount, Meter } from "./slow-client-budget.ts";
+import type { BudgetAccount, Meter } from "./memory-budget.ts";
 
 /** Unsent output of this size or more is measured at once. Anything smaller is left to the budget's periodic sweep. */
 const URGENT_BYTES_MIN = 16_384;

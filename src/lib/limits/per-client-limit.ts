@@ -11,7 +11,7 @@ export interface ClientSlots {
   release(): void;
 }
 
-type OnFull = (level: ClientLevel) => void;
+type OnFull = () => void;
 
 export class PerClientLimit {
   readonly #max: Readonly<Record<ClientLevel, number>>;
@@ -59,7 +59,7 @@ class Slots implements ClientSlots {
   take(): boolean {
     const level = this.fullLevel;
     if (level === undefined) this.#taken.add(this.#client, 1);
-    else this.#onFull?.(level);
+    else this.#onFull?.();
     return level === undefined;
   }
 

@@ -2,8 +2,9 @@
  * Accounts for the memory of one call's response, from before the response is built until it is handed to the
  * transport. All protocols use this.
  */
+
+import type { BudgetAccount, Meter } from "./memory-budget.ts";
 import { type RoomWaiter, SMALL_BYTES } from "./response-room.ts";
-import type { BudgetAccount, Meter } from "./slow-client-budget.ts";
 
 /** A shorter response is part of a call's fixed cost, so it is neither reserved nor delayed. */
 export const TINY_BYTES = 1024;

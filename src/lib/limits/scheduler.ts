@@ -94,6 +94,14 @@ class Scheduler {
     this.#scheduleTurn();
   }
 
+  /** Records that the lane has dropped some of its waiting work. */
+  dequeue(lane: Lane, pieces: number): void {
+    const { client } = lane;
+    this.stats.waiting -= pieces;
+    client.pieces -= pieces;
+    if (lane.pieces === 0) this.#order.remove(client, lane);
+  }
+
   charge(lane: Lane, ms: number): void {
     this.#recordCharge(lane, this.#clock.now(), ms);
     this.#overhead.deduct(ms);
@@ -259,6 +267,9 @@ const scheduler = new Scheduler();
 /** Totals for `/metrics`. */
 export const schedulerStats: Readonly<Record<"waiting" | "refused" | "usedMs", number>> = scheduler.stats;
 
+/** The work that settles a promise. It is never dropped, because its caller may have something to release. */
+const awaited = new WeakSet<Work>();
+
 /** One connection's queue of work. Work must catch its own exceptions, because it may run later. */
 export class Lane extends FairUser {
   readonly #client: Client;
@@ -266,7 +277,7 @@ export class Lane extends FairUser {
    * New work and the later slices of long work have separate queues, which alternate so that neither has to wait until
    * the other is empty.
    */
-  readonly #fresh: Work[] = [];
+  #fresh: Work[] = [];
   readonly #slices: Work[] = [];
   #isSliceNext = false;
 
@@ -293,7 +304,10 @@ export class Lane extends FairUser {
 
   /** Waits for the lane's next turn. The caller's work from then until its next I/O is charged to this lane. */
   nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.runLater(resolve));
+    return new Promise((resolve) => {
+      awaited.add(resolve);
+      this.runLater(resolve);
+    });
   }
 
   /**
@@ -323,8 +337,20 @@ export class Lane extends FairUser {
           reject(error);
         }
       };
+      awaited.add(resume);
       this.#enqueue(hasStarted ? this.#slices : this.#fresh, resume);
     });
+  }
+
+  /**
+   * Drops the waiting work of `run` and `runLater`, once the connection has closed. Under overload, new lanes keep
+   * overtaking an old one, so its work would keep the dead connection in memory for as long as the overload lasts.
+   */
+  dropWork(): void {
+    const before = this.#fresh.length;
+    if (before === 0) return;
+    this.#fresh = this.#fresh.filter((work) => awaited.has(work));
+    scheduler.dequeue(this, before - this.#fresh.length);
   }
 
   /** Charges the lane for time that was spent on its client's behalf outside the lane. */

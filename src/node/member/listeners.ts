@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
@@ -47,7 +47,7 @@ export interface Serving {
   readonly onHttp2: ((socket: Socket) => void) | undefined;
   /** See `ListenerOptions`. */
   readonly endsEmptyBodies?: boolean;
-  readonly budget?: SlowClientBudget;
+  readonly budget?: MemoryBudget;
   readonly preferHttp1?: boolean;
   readonly buildRejection?: (reason: HttpRejectionReason) => HttpRejection;
 }

@@ -117,7 +117,7 @@ function proxyError(status: number, message: string): ApiResponse {
 }
 
 /**
- * Reads the whole body, because it may have to be sent again to another member. The slow-client budget limits the total
+ * Reads the whole body, because it may have to be sent again to another member. The memory budget limits the total
  * size of all bodies.
  * @returns The body, or an error response if it is too long or cannot be read.
  */

@@ -5,7 +5,7 @@
 
 import { join } from "node:path";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
@@ -92,7 +92,7 @@ export async function startProxy(
     buildRejection: toProxyRejection,
   };
   try {
-    const budget = new SlowClientBudget(KEYSPACE_LIMITS, logger);
+    const budget = new MemoryBudget(KEYSPACE_LIMITS, logger);
     const listeners = await openClientListeners(config, front, { ...serving, budget }, logger);
     const clientUrls = listeners.flatMap(({ urls }) => urls);
     for (const host of clientUrls) logger.info(MSG.proxyListening, { host });

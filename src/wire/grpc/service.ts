@@ -11,6 +11,7 @@
  */
 
 import { RefusedError } from "#lib/errors.ts";
+import type { Charge } from "#lib/limits/memory-budget.ts";
 import { type Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { type EncodedMessage, joinPieces } from "../proto/pieces.ts";
@@ -40,8 +41,10 @@ export interface ServerCall {
   metadataAll(name: MetadataName): readonly string[];
   /** Calls the listener once with the reason, immediately if the call is already cancelled. */
   onCancel(listener: (reason: RpcError) => void): void;
-  /** Absent for a call outside the slow-client budget, such as one from inside the process. */
+  /** Absent for a call outside the memory budget, such as one from inside the process. */
   readonly reservation?: Reservation | undefined;
+  /** Takes the size of whatever lives as long as the call. Absent unless the memory budget charges streams. */
+  readonly charge?: Charge | undefined;
   /** Starts a unary response of `length` bytes that is sent in parts. The handler returns the last part. */
   readonly startParts?: ((length: number) => PartWriter) | undefined;
 }

@@ -1,6 +1,6 @@
 /** Node keeps an HTTP request in memory for as long as its response lasts, which is indefinitely for a watch. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { getBudgetAccount } from "#lib/limits/slow-client-budget.ts";
+import { getBudgetAccount } from "#lib/limits/memory-budget.ts";
 import { getHeaderListBytes, ORDINARY_HEAD_BYTES } from "../grpc/request-head.ts";
 
 /** Drops the URL and the headers. Call it once a handler has read all that it needs for a long-lived response. */
@@ -32,6 +32,12 @@ export function measureLargeHead({ url = "", rawHeaders }: IncomingMessage): num
 export function chargeRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
   const headBytes = measureLargeHead(incoming);
   if (headBytes === 0 && outgoing.socket !== null) return;
-  const meter = getBudgetAccount(incoming.socket)?.addMeter(() => headBytes + incoming.readableLength, false);
-  outgoing.once("close", () => meter?.close());
+  const account = getBudgetAccount(incoming.socket);
+  if (account === undefined) return;
+  const meter = account.addMeter(() => headBytes + incoming.readableLength, false);
+  const queuedBytes = outgoing.socket === null ? account.charge.addPart("pipelinedRequest") : 0;
+  outgoing.once("close", () => {
+    meter.close();
+    account.charge.add(-queuedBytes);
+  });
 }

@@ -8,8 +8,8 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
+import { getBudgetAccount, getCharge, type MemoryBudget, type Meter } from "#lib/limits/memory-budget.ts";
 import { assignLane, getAddressLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
-import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { http } from "#lib/node-http.ts";
@@ -75,10 +75,8 @@ export interface ListenerOptions extends ListenOptions {
   /** Makes the scheduler account for these connections separately from API clients in the same network. */
   readonly isForPeers?: boolean;
   readonly limits: ListenerLimits;
-  /**
-   * Charged with the bytes that are waiting on these connections. Connections between members have their own limits.
-   */
-  readonly budget?: SlowClientBudget | undefined;
+  /** Charged with the memory of these connections. Connections between members have their own limits. */
+  readonly budget?: MemoryBudget | undefined;
   /** The HTTP/1.1 handler. Without it, HTTP/1.1 connections are closed. */
   readonly onRequest: ((incoming: IncomingMessage, outgoing: ServerResponse) => void) | undefined;
   /**
@@ -123,6 +121,8 @@ export class Listener {
   readonly #undetected = new Set<Socket>();
   /** Maps the TCP socket of an HTTP/1.1 connection to the socket that carries its requests, which differs with TLS. */
   readonly #http1Sockets = new WeakMap<Socket, Socket>();
+  /** Charges the bytes that a TCP socket receives until a protocol takes over, such as an unfinished TLS handshake. */
+  readonly #handshakeMeters = new Map<Socket, Meter>();
   readonly #connections: OpenConnections;
   readonly #warn: ReturnType<typeof createThrottledLog>;
   readonly #latestRequests = new WeakMap<Socket, IncomingMessage>();
@@ -233,10 +233,14 @@ export class Listener {
     socket.once("close", () => {
       this.#sockets.delete(socket);
       this.#undetected.delete(socket);
+      this.#handshakeMeters.delete(socket);
     });
     this.#connections.add(socket, this.#isIdle);
     this.#makeRoom(socket);
-    if (!socket.destroyed) this.#detect(socket);
+    if (socket.destroyed) return;
+    const meter = this.#options.budget?.open(socket).addMeter(() => socket.bytesRead, false);
+    if (meter !== undefined) this.#handshakeMeters.set(socket, meter);
+    this.#detect(socket);
   }
 
   #makeRoom(newcomer: Socket): void {
@@ -272,7 +276,10 @@ export class Listener {
           if (socket.destroyed) return;
           // The HTTP parser rejects TLS inside TLS as a malformed request.
           const tls = socket === raw && (protocol === "tls" || !this.#options.plain) ? this.#tls : undefined;
-          if (tls !== undefined) return tls.accept(socket);
+          if (tls !== undefined) {
+            getBudgetAccount(raw)?.charge.addPart("tls");
+            return tls.accept(socket);
+          }
           this.#undetected.delete(raw);
           return protocol === "http2" ? this.#serveHttp2(socket) : this.#serveHttp1(socket, firstBytes);
         }),
@@ -285,20 +292,28 @@ export class Listener {
   #serveSecure(socket: TLSSocket): void {
     socket.on("error", ignore);
     assignLane(socket, getLane(getTcpSocket(socket)));
+    getBudgetAccount(getTcpSocket(socket))?.attach(socket);
     this.#undetected.delete(getTcpSocket(socket));
     if (socket.alpnProtocol === "h2") this.#serveHttp2(socket);
     else this.#detect(socket);
   }
 
+  #endHandshake(socket: Socket): void {
+    const raw = getTcpSocket(socket);
+    this.#handshakeMeters.get(raw)?.close();
+    this.#handshakeMeters.delete(raw);
+  }
+
   #serveHttp2(socket: Socket): void {
-    const { budget, onHttp2 } = this.#options;
-    budget?.open(socket);
+    const { onHttp2 } = this.#options;
+    this.#endHandshake(socket);
     if (onHttp2 === undefined) socket.destroy();
     else onHttp2(socket);
   }
 
   #serveHttp1(socket: Socket, firstBytes: Buffer): void {
-    const { budget, limits, onRequest, checkFirstBytes } = this.#options;
+    const { limits, onRequest, checkFirstBytes } = this.#options;
+    this.#endHandshake(socket);
     if (onRequest === undefined) {
       socket.destroy();
       return;
@@ -310,7 +325,8 @@ export class Listener {
       return;
     }
     enforceDeadlines(socket, { ...limits, reading: () => isAwaitingBody(this.#latestRequests.get(socket)) });
-    if (budget !== undefined) Http1Meter.attach(socket, budget.open(socket));
+    const account = getBudgetAccount(socket);
+    if (account !== undefined) Http1Meter.attach(socket, account);
     this.#parseHttp1(socket);
     // Protocol detection paused the socket. Unlike TLS and HTTP/2, the HTTP/1.1 server does not drain it by itself.
     socket.resume();
@@ -334,6 +350,7 @@ export class Listener {
   #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const { hostOptional, onRequest, forwardedFor, logger } = this.#options;
     const client = forwardedFor?.(incoming);
+    getCharge(incoming.socket)?.renew(client);
     if (client !== undefined) {
       this.#connections.assign(getTcpSocket(incoming.socket), client);
       assignLane(incoming, getAddressLane(client));

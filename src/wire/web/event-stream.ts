@@ -4,7 +4,6 @@
  * share its encoded bytes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { FairPool } from "#lib/limits/fair-pool.ts";
 
 export interface LiveView {
   /** The HTML inside the page's `main` element. */
@@ -14,9 +13,7 @@ export interface LiveView {
 }
 
 export interface EventStreamOptions {
-  /** Beyond this total, the heaviest client's oldest stream ends, and its page reconnects. */
-  readonly streamsMax: number;
-  /** Beyond this number, the topic's oldest stream ends. */
+  /** Beyond this number, the topic's oldest stream ends, and its page reconnects. */
   readonly topicStreamsMax: number;
   /** How often views are rendered without a change. If the content is the same, a keep-alive is sent. */
   readonly refreshMs: number;
@@ -33,8 +30,6 @@ const KEEP_ALIVE = Buffer.from(": still here\n\n");
  * Beyond it, the oldest view's pages reconnect.
  */
 const TOPIC_VIEWS_MAX = 4;
-/** The most memory for all views. Beyond it, the pages of the largest view reconnect. */
-const VIEW_BYTES_MAX = 16 * 1024 * 1024;
 const HEADERS = {
   "Content-Type": "text/event-stream",
   "Cache-Control": "no-store",
@@ -46,8 +41,7 @@ const HEADERS = {
 export class EventStreams {
   readonly #options: EventStreamOptions;
   readonly #topics = new Map<string, Map<string, SharedView>>();
-  readonly #open = new FairPool<Stream>();
-  #viewBytes = 0;
+  #size = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: EventStreamOptions) {
@@ -55,7 +49,7 @@ export class EventStreams {
   }
 
   get size(): number {
-    return this.#open.size;
+    return this.#size;
   }
 
   /**
@@ -63,38 +57,33 @@ export class EventStreams {
    * @param topic The key that is passed to `notifyChange`.
    * @param variant Distinguishes pages that render the same topic differently.
    * @param onOpen Receives a function that ends the stream, and returns a cleanup function.
-   * @param from The client's address.
+   * @param onResize Receives each change in the bytes that the stream keeps of its view. They are 0 again at its end.
    */
   open(
     topic: string,
     variant: string,
     render: () => Promise<LiveView>,
     onOpen: (end: () => void) => () => void,
-    from = "",
+    onResize?: (change: number) => void,
   ): Response {
     const views = this.#topics.get(topic) ?? new Map<string, SharedView>();
     this.#topics.set(topic, views);
-    const view =
-      views.get(variant) ??
-      new SharedView(render, this.#options.onError, (change) => this.#countBytes(change));
+    const view = views.get(variant) ?? new SharedView(render, this.#options.onError);
     views.set(variant, view);
 
-    const stream = new Stream(view, () => {
+    const stream = new Stream(view, onResize, () => {
       forget();
-      this.#open.delete(stream);
+      this.#size--;
       view.streams.delete(stream);
-      if (view.streams.size === 0) {
-        views.delete(variant);
-        this.#viewBytes -= view.event.length;
-      }
+      if (view.streams.size === 0) views.delete(variant);
       if (views.size === 0) this.#topics.delete(topic);
-      if (this.#open.size === 0) clearInterval(this.#timer);
+      if (this.#size === 0) clearInterval(this.#timer);
     });
-    if (this.#open.size === 0) {
+    if (this.#size === 0) {
       this.#timer = setInterval(() => this.#refreshAll(), this.#options.refreshMs);
       this.#timer.unref();
     }
-    this.#open.add(stream, from);
+    this.#size++;
     view.streams.add(stream);
     const forget = onOpen(() => stream.end());
     this.#enforceLimits(views);
@@ -111,15 +100,6 @@ export class EventStreams {
     if (views.size > TOPIC_VIEWS_MAX) views.values().next().value?.end();
     const onTopic = [...views.values()].flatMap(({ streams }) => [...streams]);
     if (onTopic.length > this.#options.topicStreamsMax) onTopic[0]?.end();
-    if (this.#open.size > this.#options.streamsMax) this.#open.heaviest.values().next().value?.end();
-  }
-
-  #countBytes(change: number): void {
-    this.#viewBytes += change;
-    while (this.#viewBytes > VIEW_BYTES_MAX) {
-      const views = [...this.#topics.values()].flatMap((variants) => [...variants.values()]);
-      views.reduce((largest, view) => (view.event.length > largest.event.length ? view : largest)).end();
-    }
   }
 
   #refreshAll(): void {
@@ -133,18 +113,12 @@ class SharedView {
   event: Buffer = Buffer.alloc(0);
   readonly #render: () => Promise<LiveView>;
   readonly #onError: (error: unknown) => void;
-  readonly #onResize: (change: number) => void;
   #isStale = false;
   #isRendering = false;
 
-  constructor(
-    render: () => Promise<LiveView>,
-    onError: (error: unknown) => void,
-    onResize: (change: number) => void,
-  ) {
+  constructor(render: () => Promise<LiveView>, onError: (error: unknown) => void) {
     this.#render = render;
     this.#onError = onError;
-    this.#onResize = onResize;
   }
 
   end(): void {
@@ -181,11 +155,7 @@ class SharedView {
       `${RETRY_LINE}event: ${over ? "over" : "view"}\ndata: ${JSON.stringify(content)}\n\n`,
     );
     const hasChanged = !event.equals(this.event);
-    if (hasChanged) {
-      const change = event.length - this.event.length;
-      this.event = event;
-      this.#onResize(change);
-    }
+    if (hasChanged) this.event = event;
     for (const stream of this.streams) {
       if (hasChanged || !stream.hasBegun) stream.send();
       else if (sendKeepAlive) stream.keepAlive();
@@ -199,12 +169,15 @@ class Stream {
   readonly body: ReadableStream<Uint8Array>;
   hasBegun = false;
   readonly #view: SharedView;
+  readonly #onResize: ((change: number) => void) | undefined;
   readonly #onEnd: () => void;
   #controller: ReadableStreamDefaultController<Uint8Array> | undefined;
   #isBehind = false;
+  #viewBytes = 0;
 
-  constructor(view: SharedView, onEnd: () => void) {
+  constructor(view: SharedView, onResize: ((change: number) => void) | undefined, onEnd: () => void) {
     this.#view = view;
+    this.#onResize = onResize;
     this.#onEnd = onEnd;
     this.body = new ReadableStream<Uint8Array>({
       start: (controller) => {
@@ -218,6 +191,8 @@ class Stream {
   }
 
   send(): void {
+    if (this.#controller === undefined) return;
+    this.#resize(this.#view.event.length);
     this.#isBehind = !this.#write(this.#view.event.subarray(this.hasBegun ? RETRY_LINE.length : 0));
     if (!this.#isBehind) this.hasBegun = true;
   }
@@ -238,9 +213,16 @@ class Stream {
     return true;
   }
 
+  /** Each stream counts the whole view although they share it, because any of them may be the last to keep it. */
+  #resize(viewBytes: number): void {
+    this.#onResize?.(viewBytes - this.#viewBytes);
+    this.#viewBytes = viewBytes;
+  }
+
   #detach(): void {
     if (this.#controller === undefined) return;
     this.#controller = undefined;
+    this.#resize(0);
     this.#onEnd();
   }
 }

@@ -10,7 +10,7 @@ test("a poll that ends twice frees only its own slot", () => {
   release?.();
   release?.();
   expect([add(), add(), polls.size]).toEqual([expect.any(Function), undefined, 2]);
-  expect(onLimit.mock.calls).toEqual([["10.0.0.1", "address"]]);
+  expect(onLimit.mock.calls).toEqual([["10.0.0.1"]]);
 });
 
 test("the error says whether the address or its network has too many polls", () => {

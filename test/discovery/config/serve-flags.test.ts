@@ -1,5 +1,6 @@
 /** The flags of `quorate serve`: defaults, spellings and usage errors. */
 import { expect, test } from "vitest";
+import { planMemory } from "#discovery/config/memory-plan.ts";
 import { readServeOptions, SERVE_FLAGS, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
@@ -12,6 +13,7 @@ test("without flags, every option has its default", () => {
   expect(read([])).toEqual({
     listenHttp: [{ scheme: "http", host: "127.0.0.1", port: 8087 }],
     publicUrl: undefined,
+    memory: planMemory(),
     redirectsHttp: false,
     privateMetrics: false,
     access: { generatesAdminKey: false, requireOwnerKey: false },

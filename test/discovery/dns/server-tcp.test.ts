@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TCP_LIMITS, type TcpHandler, TcpServer } from "#discovery/dns/server-tcp.ts";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { TCP_LIMITS, type TcpHandler, type TcpLimits, TcpServer } from "#discovery/dns/server-tcp.ts";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { TcpClient, withLength } from "./support/ask.ts";
@@ -14,9 +14,13 @@ interface Running {
   readonly open: () => Promise<TcpClient>;
 }
 
-async function serve(answer: TcpHandler, limits: Partial<typeof TCP_LIMITS> = {}): Promise<Running> {
+async function serve(answer: TcpHandler, limits: Partial<TcpLimits> = {}): Promise<Running> {
   const errors: unknown[] = [];
-  const tcp = new TcpServer(answer, (error) => errors.push(error), { ...TCP_LIMITS, ...limits });
+  const tcp = new TcpServer(answer, (error) => errors.push(error), {
+    ...TCP_LIMITS,
+    connectionsMax: 2000,
+    ...limits,
+  });
   tcp.server.listen(0, "127.0.0.1");
   await once(tcp.server, "listening");
   onTestFinished(() => tcp.close(0));
@@ -277,8 +281,8 @@ test("closing the server answers the queries in flight, and closes idle connecti
   expect(tcp.connections).toBe(0);
 });
 
-test("unread replies count against the slow-client budget", async () => {
-  const budget = new SlowClientBudget({ softBytes: 1000, hardBytes: 1000 }, silentLogger);
+test("unread replies count against the memory budget", async () => {
+  const budget = new MemoryBudget({ softBytes: 1000, hardBytes: 1000 }, silentLogger);
   const { tcp } = await serve(() => Buffer.alloc(60_000), { budget, idleMs: 3_600_000 });
   const socket = connect((tcp.server.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
   onTestFinished(() => void socket.destroy());

@@ -114,11 +114,11 @@ test("HTTP/2 requests count against the client limit across all of a client's co
 });
 
 test("a gRPC stream beyond the client limit is reported with its sender", async () => {
-  const onClientLimit = vi.fn<(of: string, ip: string, level: string) => void>();
+  const onClientLimit = vi.fn<(of: string, ip: string) => void>();
   const client = new V3TestClient((await openServer({ clientLimit: 1 }, { onClientLimit })).url);
   client.watch();
   await client.watch().ended;
-  expect(onClientLimit).toHaveBeenCalledWith("polls", "127.0.0.1", "address");
+  expect(onClientLimit).toHaveBeenCalledWith("polls", "127.0.0.1");
 });
 
 test("a watch beyond the client limit ends with UNAVAILABLE", async () => {

@@ -1,5 +1,6 @@
 /** `/health`, `/metrics`, `/version` and `/robots.txt`, and how the service reports errors. */
 import { expect, test, vi } from "vitest";
+import { planMemory } from "#discovery/config/memory-plan.ts";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
@@ -166,7 +167,9 @@ test("reads beyond the concurrency limit get 503, but long polls and registratio
     release = resolve;
   });
   let held = 0;
+  const memory = planMemory(512 * 1024 * 1024);
   const harness = await openHarness({
+    memory,
     wrap: (discovery) =>
       withMethods({
         async find(token) {
@@ -177,8 +180,8 @@ test("reads beyond the concurrency limit get 503, but long polls and registratio
       })(discovery),
   });
   const path = await harness.createToken();
-  const reads = Array.from({ length: 10_001 }, async () => harness.app.request(path));
-  await expect.poll(() => held, { interval: 5 }).toBe(10_000);
+  const reads = Array.from({ length: memory.readsMax + 1 }, async () => harness.app.request(path));
+  await expect.poll(() => held, { interval: 5 }).toBe(memory.readsMax);
   const shed = (await Promise.all(reads.slice(-1)))[0];
   expect([shed?.status, shed?.headers.get("retry-after")]).toEqual([503, "1"]);
   expect((await harness.put(`${path}/abc`, "m1=http://10.0.0.1:2380")).status).toBe(201);

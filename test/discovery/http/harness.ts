@@ -10,6 +10,7 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls } from "#discovery/access/open-polls.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { RateLimit } from "#discovery/access/rate-limit.ts";
+import type { MemoryPlan } from "#discovery/config/memory-plan.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
@@ -33,6 +34,7 @@ export interface HarnessOptions {
   readonly rateLimit?: number;
   readonly clientLimit?: number;
   readonly storageBytesMax?: number;
+  readonly memory?: MemoryPlan;
   readonly waitTimeoutMs?: number;
   readonly allowCustomTokens?: boolean;
   readonly allowedDomains?: readonly string[];

@@ -1,8 +1,8 @@
-/** Every protocol of a listener charges the same slow-client budget. */
+/** Every protocol of a listener charges the same memory budget. */
 
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createEchoMethods, ECHO } from "#test/wire/grpc/support/echo.ts";
@@ -32,10 +32,10 @@ const get = (id: number, path: string): Buffer => headers(id, httpHeaders("GET",
 
 /** Starts a server with a budget of 10 KB. `dropped` resolves when the budget closes a connection. */
 async function serve(): Promise<
-  ServerHarness & { budget: SlowClientBudget; dropped: Promise<unknown>; paths: string[] }
+  ServerHarness & { budget: MemoryBudget; dropped: Promise<unknown>; paths: string[] }
 > {
   const { promise: dropped, resolve: warn } = Promise.withResolvers<unknown>();
-  const budget = new SlowClientBudget({ softBytes: 10_000, hardBytes: 10_000 }, { ...silentLogger, warn });
+  const budget = new MemoryBudget({ softBytes: 10_000, hardBytes: 10_000 }, { ...silentLogger, warn });
   const paths: string[] = [];
   const fetch = async (request: Request): Promise<Response> => {
     const path = new URL(request.url).pathname;
@@ -76,7 +76,7 @@ test.each<[string, string | Buffer]>([
   expect(await (await fetch(url)).text()).toBe("small");
 });
 
-test("answered requests no longer count against the slow-client budget", async () => {
+test("answered requests no longer count against the memory budget", async () => {
   const { connect, budget } = await serve();
   const wire = await connect();
   for (let count = 1; count <= 5; count++) {

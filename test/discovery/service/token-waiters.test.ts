@@ -12,20 +12,11 @@ function open() {
   return { waiters, evicted };
 }
 
-test.for([
-  [2000, 1],
-  [100_000, 100],
-] as const)("beyond %i waiters on %i tokens, the oldest is evicted", ([limit, tokens]) => {
+test("beyond 2000 waiters on one token, its oldest is evicted", () => {
   const { waiters, evicted } = open();
-  for (let n = 0; n <= limit; n++) waiters.add({ token: String(n % tokens) as Token, n });
-  expect([evicted, waiters.size]).toEqual([[0], limit]);
-});
-
-test("a network that fills the total evicts its own waiters, not an older one of a member", () => {
-  const { waiters, evicted } = open();
-  waiters.add({ token: "member" as Token, n: 0 }, "192.0.2.1");
-  for (let n = 1; n <= 100_000; n++) waiters.add({ token: String(n % 100) as Token, n }, "198.51.100.1");
-  expect(evicted).toEqual([1]);
+  waiters.add({ token: "other" as Token, n: -1 });
+  for (let n = 0; n <= 2000; n++) waiters.add({ token: "a" as Token, n });
+  expect([evicted, waiters.size]).toEqual([[0], 2001]);
 });
 
 test("the log names the client whose waiter causes an eviction", () => {

@@ -430,12 +430,12 @@ describe("a v3 watch", () => {
     expect(await watching.ended).toMatch(/^14 etcdserver: server stopped/);
   });
 
-  test('ends with "server stopped" if it is the oldest when the limit is exceeded', () => {
+  test('ends with "server stopped" if it is the oldest when its token has too many', () => {
     const watches = trackWatches({ onChange: () => () => {} }, silentLogger);
     const ended: string[] = [];
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
       const self: Parameters<Watches["add"]>[0] = {
-        token: name as Token,
+        token: "token" as Token,
         notify() {},
         reread() {},
         fail({ message }) {
@@ -445,9 +445,9 @@ describe("a v3 watch", () => {
       };
       return self;
     };
-    for (let n = 0; n <= 100_000; n++) watches.add(watch(`t${n}`));
+    for (let n = 0; n <= 2000; n++) watches.add(watch(`t${n}`));
     expect(ended).toEqual(["t0 etcdserver: server stopped"]);
-    expect(watches.size).toBe(100_000);
+    expect(watches.size).toBe(2000);
   });
 });
 

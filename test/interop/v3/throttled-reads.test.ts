@@ -1,4 +1,4 @@
-/** A client that asks for more than the slow-client budget at once is delayed, but gets every response. */
+/** A client that asks for more than the memory budget at once is delayed, but gets every response. */
 import { connect } from "node:http2";
 import { expect, test } from "vitest";
 import { quorateNode } from "#test/support/lab/binaries.ts";

@@ -31,3 +31,11 @@ test("an item that moves to another client counts only there", () => {
   pool.add(0, "10.0.1.1");
   expect([[...pool.heaviest], pool.size]).toEqual([[2, 0], 3]);
 });
+
+test("weights decide which client is the heaviest, and a resized item keeps its age", () => {
+  const pool = fill("10.0.0.1", "10.0.0.1", "10.0.1.1", "10.0.1.1", "10.0.1.1");
+  pool.resize(0, 10);
+  expect([[...pool.heaviest], pool.weight]).toEqual([[0, 1], 14]);
+  pool.add(2, "10.0.1.1", 20);
+  expect([[...pool.heaviest], pool.weight]).toEqual([[3, 4, 2], 33]);
+});

@@ -1,16 +1,16 @@
 import { EventEmitter } from "node:events";
 import { beforeEach, expect, test, vi } from "vitest";
+import { type BudgetAccount, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
-import { type BudgetAccount, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 const MB = 1_000_000;
-let budget: SlowClientBudget;
+let budget: MemoryBudget;
 
 beforeEach(() => {
   vi.useFakeTimers();
   // The room is 60 MB.
-  budget = new SlowClientBudget({ softBytes: 100 * MB, hardBytes: 120 * MB }, silentLogger);
+  budget = new MemoryBudget({ softBytes: 100 * MB, hardBytes: 120 * MB }, silentLogger);
   return () => vi.useRealTimers();
 });
 

@@ -373,3 +373,16 @@ test("behind a proxy, a client with seconds of waiting work gets 429 and its nei
   expect(Number(rejected.headers.get("retry-after"))).toBeGreaterThan(2);
   expect((await fetch(`${url}/${newAddress()}`)).status).toBe(200);
 });
+
+test("a closed connection's lane drops its waiting work, but still settles its promises", async () => {
+  const [abandoned, awaited] = [new Lane(newAddress()), new Lane(newAddress())];
+  const work = vi.fn<() => void>();
+  abandoned.runLater(work);
+  awaited.runLater(work);
+  const turn = awaited.nextTurn();
+  abandoned.dropWork();
+  awaited.dropWork();
+  expect([schedulerStats.waiting, abandoned.client.lanes.size]).toEqual([1, 0]);
+  await turn;
+  expect(work).not.toHaveBeenCalled();
+});

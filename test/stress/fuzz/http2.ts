@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
   data,
@@ -113,7 +113,7 @@ export async function fuzzHttp2(seed: number): Promise<number> {
     mutations,
     cuts,
     async (valid, list, changes, places) => {
-      const budget = new SlowClientBudget({ softBytes: 100_000, hardBytes: 500_000 }, silentLogger);
+      const budget = new MemoryBudget({ softBytes: 100_000, hardBytes: 500_000 }, silentLogger);
       const open = { streams: 0, streamsMax: 1000 };
       const pipe = new Pipe({
         budget,

@@ -70,17 +70,24 @@ function padMessage(bytes: Uint8Array, length: number): Uint8Array {
   return concatBytes([bytes, writer.finish()]);
 }
 
-function encodeWatch(key: string, fields: Partial<WatchCreateRequest> = {}): Uint8Array {
+export function encodeWatch(key: string, fields: Partial<WatchCreateRequest> = {}): Uint8Array {
   const createRequest = newWatchCreateRequest({ key: Buffer.from(key), ...fields });
   return Watch.Watch.encodeRequest(newWatchRequest({ createRequest }));
 }
 
-async function createWatch(client: HoldingClient, request: Uint8Array, headers?: Headers): Promise<void> {
+export async function createWatch(
+  client: HoldingClient,
+  request: Uint8Array,
+  headers?: Headers,
+): Promise<void> {
   const [response] = await once(client.startCall(Watch.Watch.path, request, headers), "data");
   expect(Watch.Watch.decodeResponse(response.subarray(5))).toMatchObject({ created: true, canceled: false });
 }
 
-async function createToken(client: HoldingClient, request: Partial<HttpRequest> = {}): Promise<string> {
+export async function createToken(
+  client: HoldingClient,
+  request: Partial<HttpRequest> = {},
+): Promise<string> {
   const response = await client.fetch({ method: "POST", path: "/new", ...request });
   return response.slice(response.lastIndexOf("/"));
 }
@@ -123,7 +130,7 @@ function varyIdleConnection(
 }
 
 /** Opens a gRPC connection whose calls fill the header table again and again, and refer to its entries. */
-async function fillHeaderTables(client: HoldingClient, refills: number): Promise<void> {
+export async function fillHeaderTables(client: HoldingClient, refills: number): Promise<void> {
   // A POST to /a/b with gRPC's content type, encoded so that it does not change the table.
   const start = Buffer.from("\x83\x86\x04\x04/a/b\x0f\x10\x10application/grpc", "latin1");
   const frames: Buffer[] = [HELLO];

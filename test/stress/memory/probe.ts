@@ -1,4 +1,5 @@
 /** Loaded into a server with `--import`. It answers each message from the test with the bytes that are still in use. */
+import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { getHeapSpaceStatistics } from "node:v8";
 
@@ -23,4 +24,18 @@ async function measureLiveBytes(): Promise<number> {
   }
 }
 
-process.on("message", () => void measureLiveBytes().then((bytes) => process.send?.(bytes)));
+/**
+ * Returns the resident memory of malloc's main arena, which holds the buffers, and also what no API reports: sockets,
+ * parsers and OpenSSL's state. Linux only.
+ */
+function countNativeBytes(): number {
+  const arenas = readFileSync("/proc/self/smaps", "utf8").matchAll(/\[heap\]\n[^]*?^Rss: +(\d+) kB/gm);
+  return 1024 * [...arenas].reduce((sum, [, kib]) => sum + Number(kib), 0);
+}
+
+async function measure(scope: unknown): Promise<number> {
+  const bytes = await measureLiveBytes();
+  return scope === "with native memory" ? bytes - process.memoryUsage().external + countNativeBytes() : bytes;
+}
+
+process.on("message", (scope) => void measure(scope).then((bytes) => process.send?.(bytes)));

@@ -6,6 +6,7 @@ import type { ConnectionOptions } from "node:tls";
 import { openOperatorTls } from "#agent/api/port-tls.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import type { Issued } from "#test/support/certificates.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -19,8 +20,8 @@ export interface Server {
   /** The port for DNS, or an agent's status port. */
   readonly otherPort: number;
   readonly tls?: ConnectionOptions;
-  /** Returns the heap and the buffers that are in use after a garbage collection. */
-  readonly measureBytes: () => Promise<number>;
+  /** Returns the memory that is in use after a garbage collection. Default: the heap and the buffers. */
+  readonly measureBytes: (scope?: "with native memory") => Promise<number>;
 }
 
 const stoppers: (() => Promise<void>)[] = [];
@@ -46,8 +47,8 @@ function run(args: readonly string[]) {
     readOutput,
     waitForOutput: (text: string) =>
       eventually(text, () => Promise.resolve(observe(output).includes(text) || undefined)),
-    async measureBytes(): Promise<number> {
-      child.send("measure");
+    async measureBytes(scope = "with buffers"): Promise<number> {
+      child.send(scope);
       const [bytes] = await once(child, "message");
       return bytes as number;
     },
@@ -55,18 +56,23 @@ function run(args: readonly string[]) {
 }
 
 /** The test's own address is a trusted proxy, so that X-Forwarded-For counts. */
-export async function startService(): Promise<Server> {
+export async function startService(certificate?: Issued): Promise<Server> {
   const [port, otherPort] = [await getFreePort(), await getFreePort()];
   const program = run([
     "serve",
     ...getStoreFlags(createTemporaryFolder()),
-    `--listen-http=http://127.0.0.1:${port}`,
+    `--listen-http=${certificate === undefined ? "http" : "https"}://127.0.0.1:${port}`,
+    ...(certificate === undefined
+      ? []
+      : [`--cert-file=${certificate.certFile}`, `--key-file=${certificate.keyFile}`]),
     `--listen-dns=127.0.0.1:${otherPort}`,
     "--trust-proxy=127.0.0.1",
     "--rate-limit=0",
+    "--client-limit=0",
+    "--memory-limit=2048",
   ]);
   await program.waitForOutput("ready to serve discovery requests");
-  return { ...program, port, otherPort };
+  return { ...program, port, otherPort, ...(certificate && { tls: { rejectUnauthorized: false } }) };
 }
 
 async function buildNodeFlags(port: number, scheme = "http"): Promise<string[]> {

@@ -5,7 +5,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createEchoMethods, ECHO } from "#test/wire/grpc/support/echo.ts";
@@ -216,7 +216,7 @@ async function serveLargeResponses(): Promise<Serving & { readonly begun: () => 
     ],
     [`${ECHO}/Echo`, unary(same, same, (bytes) => bytes)],
   ]);
-  const budget = new SlowClientBudget({ softBytes: 96 * MEBIBYTE, hardBytes: 96 * MEBIBYTE }, silentLogger);
+  const budget = new MemoryBudget({ softBytes: 96 * MEBIBYTE, hardBytes: 96 * MEBIBYTE }, silentLogger);
   return { ...(await serve({ methods }, budget)), begun: () => begun };
 }
 

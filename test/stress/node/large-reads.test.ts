@@ -1,7 +1,7 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { waitTurns } from "#test/node/api/v3/support/calls.ts";
 import { RANGE } from "#test/node/api/v3/support/methods.ts";
@@ -31,7 +31,7 @@ async function serveKeys(count: number): Promise<Serving & { builtBytes: () => n
     node.machine.kv.put(rpc.newPutRequest({ key: bytes(`k${at}`), value: new Uint8Array(MB) }));
   let built = 0;
   const metrics = { started() {}, received() {}, handled() {}, sent: (size: number) => void (built += size) };
-  const budget = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger);
+  const budget = new MemoryBudget(KEYSPACE_LIMITS, silentLogger);
   return {
     ...(await serve({ methods: api.methods, metrics: () => metrics }, budget)),
     builtBytes: () => built,

@@ -151,6 +151,21 @@ tests:
             exp_annotations:
               summary: "the registry of a is nearly full and will reject new tokens: delete tokens, or add space"
 
+  - name: one service keeps closing connections to free memory, and another did so once
+    interval: 1m
+    input_series:
+      - series: quorate_memory_evictions_total{instance="a"}
+        values: 0+64x25
+      - series: quorate_memory_evictions_total{instance="b"}
+        values: 0 64x24
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: DiscoveryMemoryFull
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a }
+            exp_annotations:
+              summary: "a keeps closing connections to free memory: see which networks its log names, or add memory"
+
   - name: one service keeps failing to renew its certificate, and another recovers
     interval: 1m
     input_series:

@@ -8,7 +8,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { DISCOVERY_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -481,7 +481,7 @@ test("a connection that was reset before it was accepted counts against no limit
 });
 
 test("pipelined requests stay charged to their connection after the response before them has ended", async () => {
-  const budget = new SlowClientBudget(DISCOVERY_LIMITS, silentLogger);
+  const budget = new MemoryBudget(KEYSPACE_LIMITS, silentLogger);
   const responses: ServerResponse[] = [];
   const { port } = await openListener({
     budget,

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { type EventStreamOptions, EventStreams, type LiveView } from "#wire/web/event-stream.ts";
 
 const options: EventStreamOptions = {
-  streamsMax: 100,
   topicStreamsMax: 100,
   refreshMs: 3_600_000,
   onError: (error) => {
@@ -110,7 +109,7 @@ test("the oldest event stream ends when a limit is reached, and all end when the
     ends.add(end);
     return () => ends.delete(end);
   };
-  const streams = new EventStreams({ ...options, streamsMax: 3, topicStreamsMax: 2 });
+  const streams = new EventStreams({ ...options, topicStreamsMax: 2 });
   const open = (topic: string): ReturnType<typeof createReader> =>
     createReader(streams.open(topic, "", fakeView(topic).look, opened));
   const a1 = open("a");
@@ -119,24 +118,22 @@ test("the oldest event stream ends when a limit is reached, and all end when the
   open("a");
   expect(await a1()).toBeUndefined();
   open("b");
-  expect(streams.size).toBe(3);
-  await a2();
-  open("c");
-  expect(await a2()).toBeUndefined();
+  expect(await a2()).toContain(event("a"));
   expect([streams.size, ends.size]).toEqual([3, 3]);
   for (const end of ends) end();
   expect([streams.size, ends.size]).toEqual([0, 0]);
 });
 
-test("beyond the total, the heaviest network loses a page", () => {
-  const streams = new EventStreams({ ...options, streamsMax: 2 });
-  const ended: string[] = [];
-  const open = (topic: string, from: string): Response =>
-    streams.open(topic, "", fakeView(topic).look, () => () => ended.push(topic), from);
-  open("modest", "192.0.2.1");
-  open("first", "198.51.100.1");
-  open("second", "198.51.100.2");
-  expect(ended).toEqual(["first"]);
+test("a page reports the size of its view until it ends", async () => {
+  const streams = new EventStreams(options);
+  const view = fakeView("x".repeat(5000));
+  let bytes = 0;
+  const next = createReader(streams.open("t", "", view.look, ignoreOpening, (change) => (bytes += change)));
+  expect((await next())?.length).toBe(bytes);
+  view.now = { content: "", over: true };
+  streams.notifyChange("t");
+  await next();
+  expect(bytes).toBe(0);
 });
 
 test("an event stream stays open when rendering fails, and resumes after the next change", async () => {
@@ -172,16 +169,4 @@ test("a topic has four views at most, and the others are never rendered", async 
   );
   const events = await Promise.all(pages.map((next) => next()));
   expect([events.filter(Boolean).length, view.looks, streams.size]).toEqual([4, 4, 4]);
-});
-
-test("when all views together are too large, the pages of the largest one end", async () => {
-  const streams = new EventStreams(options);
-  const pages = [10, 0, 7].map((megabytes) =>
-    createReader(
-      streams.open(String(megabytes), "", fakeView("x".repeat(megabytes * 2 ** 20)).look, ignoreOpening),
-    ),
-  );
-  await Promise.all(pages.map((next) => next()));
-  expect(await pages[0]?.()).toBeUndefined();
-  expect(streams.size).toBe(2);
 });

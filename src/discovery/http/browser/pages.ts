@@ -17,7 +17,7 @@ import {
   renderPageResponse,
 } from "#wire/web/page.ts";
 import { banner, formatMessageHtml } from "#wire/web/status.ts";
-import { getRequestLane, type HttpContext, type HttpHandler } from "../context.ts";
+import { getRequestCharge, getRequestLane, type HttpContext, type HttpHandler } from "../context.ts";
 import { OWNER_KEY_HEADER } from "../credentials.ts";
 import { getDiscoveryUrl, type KeyName } from "../key-path.ts";
 import { getAllParameters } from "../parameters.ts";
@@ -28,8 +28,7 @@ import { type RejectedForm, renderHomePage, renderMissingTokenPage } from "./hom
 import { renderOwnerKeyPage } from "./owner-key-page.ts";
 import { createStatusPage } from "./status-page.ts";
 
-/** The maximum number of live pages, in total and per cluster. Beyond either limit, a page has to reconnect. */
-const STREAMS_MAX = 2000;
+/** The maximum number of live pages per cluster, which bounds the work for one change. Beyond it, a page reconnects. */
 const CLUSTER_STREAMS_MAX = 200;
 /**
  * How often an idle page is refreshed. This updates relative times and the health banner, and keeps load
@@ -65,7 +64,6 @@ export class BrowserPages {
     this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;
     this.#streams = new EventStreams({
-      streamsMax: STREAMS_MAX,
       topicStreamsMax: CLUSTER_STREAMS_MAX,
       refreshMs: REFRESH_MS,
       onError: (error) => logFailure(services.logger, "update of an open page", error),
@@ -153,7 +151,8 @@ export class BrowserPages {
       };
     };
     c.set("isLongLived", true);
-    return this.#streams.open(token ?? "", `${base} ${root}`, render, onOpen, address);
+    const charge = getRequestCharge(c);
+    return this.#streams.open(token ?? "", `${base} ${root}`, render, onOpen, (bytes) => charge?.add(bytes));
   }
 
   serveError(c: HttpContext, { reason, message, headers }: V2Rejection): Promise<Response> {

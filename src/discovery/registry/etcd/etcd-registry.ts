@@ -3,6 +3,7 @@
 import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
+import { planMemory } from "#discovery/config/memory-plan.ts";
 import {
   getLastCreationIndex,
   isPermanent,
@@ -65,6 +66,8 @@ export interface EtcdRegistryOptions {
   readonly keyspace: Keyspace;
   /** Ends with a slash. */
   readonly prefix: string;
+  /** The size of the token cache. */
+  readonly cacheBytes?: number;
   readonly logger?: Logger;
   readonly timers?: Timers;
   readonly frontEnds?: FrontEnds;
@@ -127,6 +130,7 @@ export class EtcdRegistry implements Registry {
   private constructor({
     keyspace,
     prefix,
+    cacheBytes = planMemory().tokenCacheBytes,
     logger = silentLogger,
     timers = SYSTEM_TIMERS,
     frontEnds,
@@ -142,7 +146,7 @@ export class EtcdRegistry implements Registry {
     });
     this.listeners = new ChangeListeners(link.logger);
     this.#link = link;
-    this.#reader = new EtcdTokenReader(link);
+    this.#reader = new EtcdTokenReader(link, cacheBytes);
     this.#feed = new ChangeFeed(link, (events) => this.#deliver(events));
     this.#clocks = new PeerClocks(id, link, frontEnds);
     this.#journal =

@@ -8,8 +8,6 @@ import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";
 
-/** Beyond this estimated size, the least recently used token is evicted. */
-const CACHED_BYTES_MAX = 64 * 1024 * 1024;
 const ENTRY_BYTES = 600;
 
 /** A token's key as it was at `revision`. */
@@ -38,13 +36,7 @@ export class EtcdTokenReader {
   readonly #lanes: Readonly<Record<ReadLane, Batcher<RangeQuery, RangeResult>>>;
   /** Reads that have not been sent. A request must not share a read that was sent before the request arrived. */
   readonly #unsent = new Map<string, Promise<RangeResult>>();
-  readonly #cache = new LRUCache<Token, TokenVersion>({
-    maxSize: CACHED_BYTES_MAX,
-    sizeCalculation: ({ bytes }) => ENTRY_BYTES + 2 * bytes,
-    onInsert: (_version, token, reason) =>
-      reason === "add" && this.#labels.set(computeHashedLabel(token), token),
-    dispose: (_version, token, reason) => reason !== "set" && this.#labels.delete(computeHashedLabel(token)),
-  });
+  readonly #cache: LRUCache<Token, TokenVersion>;
   /** The cached tokens by hashed label, so that DNS finds them without a read, also during an outage. */
   readonly #labels = new Map<string | undefined, Token>();
   /**
@@ -58,8 +50,17 @@ export class EtcdTokenReader {
    */
   readonly #pinned = new Map<Token, Pin>();
 
-  constructor(link: StoreLink) {
+  /** @param cacheBytes Beyond this estimated size, the least recently used token is evicted. */
+  constructor(link: StoreLink, cacheBytes: number) {
     this.#link = link;
+    this.#cache = new LRUCache<Token, TokenVersion>({
+      maxSize: cacheBytes,
+      sizeCalculation: ({ bytes }) => ENTRY_BYTES + 2 * bytes,
+      onInsert: (_version, token, reason) =>
+        reason === "add" && this.#labels.set(computeHashedLabel(token), token),
+      dispose: (_version, token, reason) =>
+        reason !== "set" && this.#labels.delete(computeHashedLabel(token)),
+    });
     const lane = (name: ReadLane, inFlightMax: number): Batcher<RangeQuery, RangeResult> =>
       new Batcher(link, {
         inFlightMax,

@@ -3,9 +3,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
-import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { renderMetrics } from "#lib/metrics.ts";
 import { forgetRequest } from "#wire/server/held-request.ts";
 import { cleanMuxPath, type RequestTarget } from "./go-path.ts";
@@ -95,7 +95,7 @@ export function runWhenClientHasRoom(
 }
 
 /**
- * Returns the client's account in the slow-client budget, or undefined if the budget does not cover this connection.
+ * Returns the client's account in the memory budget, or undefined if the budget does not cover this connection.
  */
 export function findRequestAccount({ socket }: IncomingMessage): BudgetAccount | undefined {
   return Http1Meter.find(socket)?.account;

@@ -76,7 +76,6 @@ export class Ui {
   /** Each function ends the event stream of one open status page. */
   readonly #ends = new Set<() => void>();
   readonly #streams = new EventStreams({
-    streamsMax: STREAMS_MAX,
     topicStreamsMax: STREAMS_MAX,
     refreshMs: SAMPLE_INTERVAL_MS,
     onError: (error) => logBug(this.#options.logger, `GET ${UI_PREFIX}`, error),

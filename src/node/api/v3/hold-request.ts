@@ -29,7 +29,7 @@ export function holdRequest<Request extends object, Result>(
 }
 
 /**
- * Charges the call's connection in the slow-client budget for keys or values that the call keeps while it waits.
+ * Charges the call's connection in the memory budget for keys or values that the call keeps while it waits.
  * @returns a function that ends the charge.
  */
 export function chargeHeldBytes({ reservation }: ServerCall, bytes: number): () => void {

@@ -5,9 +5,9 @@
 
 import type { Socket } from "node:net";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { type BudgetAccount, getBudgetAccount, type Meter } from "#lib/limits/memory-budget.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { getLane, type Lane } from "#lib/limits/scheduler.ts";
-import { type BudgetAccount, getBudgetAccount, type Meter } from "#lib/limits/slow-client-budget.ts";
 import { ORDINARY_HEAD_BYTES, type RequestHead } from "../request-head.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { FloodGuard } from "./flood-guard.ts";
@@ -104,6 +104,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.keepalive = new Keepalive(host.keepalive, now);
     this.budget = new ReceiveBudget();
     this.account = getBudgetAccount(socket);
+    this.account?.charge.addPart("http2");
     this.#meter = this.account?.addMeter(
       () =>
         this.sender.queuedBytes +
@@ -155,6 +156,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     stream.isClosed = true;
     this.streams.delete(stream);
     this.#headBytes -= stream.headBytes;
+    stream.charge?.release();
     this.sender.forget(stream);
     if (stream.heldBytes > 0) stream.release(stream.heldBytes);
     if (mayStillReceive) this.streams.remember(stream.id);

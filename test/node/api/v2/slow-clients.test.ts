@@ -1,9 +1,9 @@
-/** The part of a v2 response that is not written yet counts against the slow-client budget. */
+/** The part of a v2 response that is not written yet counts against the memory budget. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import { KEYSPACE_LIMITS, SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
@@ -16,7 +16,7 @@ async function leaveUnread({ server, port }: Served, path: string): Promise<() =
   onTestFinished(() => void client.destroy());
   const [socket] = (await once(server, "connection")) as [Socket];
   socket.cork();
-  const account = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger).open(socket);
+  const account = new MemoryBudget(KEYSPACE_LIMITS, silentLogger).open(socket);
   Http1Meter.attach(socket, account);
   client.write(`GET ${path} HTTP/1.1\r\nHost: q\r\n\r\n`);
   await expect.poll(() => socket.writableLength).toBeGreaterThan(0);
@@ -31,14 +31,14 @@ async function putTenKeys({ url }: Served): Promise<void> {
   for (let at = 0; at < 10; at++) await (await fetch(`${url}/v2/keys/${at}`, { method: "PUT", body })).text();
 }
 
-test("unsent events of a v2 watch count against the slow-client budget", async () => {
+test("unsent events of a v2 watch count against the memory budget", async () => {
   const served = await serveApi();
   const debt = await leaveUnread(served, "/v2/keys/?wait=true&stream=true&recursive=true");
   await putTenKeys(served);
   expect(debt()).toBeGreaterThan(900_000);
 });
 
-test("unsent nodes of a v2 listing count against the slow-client budget", async () => {
+test("unsent nodes of a v2 listing count against the memory budget", async () => {
   const served = await serveApi();
   await putTenKeys(served);
   const debt = await leaveUnread(served, "/v2/keys/");
@@ -51,13 +51,13 @@ test("a v2 write waits for room for its previous value before it is proposed", a
   await (
     await fetch(url, { method: "PUT", body: new URLSearchParams({ value: "v".repeat(100_000) }) })
   ).text();
-  const { room } = new SlowClientBudget(KEYSPACE_LIMITS, silentLogger);
+  const { room } = new MemoryBudget(KEYSPACE_LIMITS, silentLogger);
   const hog = { client: { network: "192.0.2.1", address: "192.0.2.1" }, heldBytes: 0 };
   room.record(hog, KEYSPACE_LIMITS.hardBytes);
   served.server.on("connection", (socket: Socket) => {
     Http1Meter.attach(
       socket,
-      Object.assign(new SlowClientBudget(KEYSPACE_LIMITS, silentLogger), { room }).open(socket),
+      Object.assign(new MemoryBudget(KEYSPACE_LIMITS, silentLogger), { room }).open(socket),
     );
   });
   const { index } = served.node.store;

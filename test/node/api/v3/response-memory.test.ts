@@ -1,12 +1,12 @@
-/** Responses are charged to the slow-client budget before they are built. */
+/** Responses are charged to the memory budget before they are built. */
 
 import { EventEmitter, once } from "node:events";
 import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { message } from "#test/wire/grpc/support/frames.ts";
 import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
@@ -34,7 +34,7 @@ function store(node: TestNode, key: Uint8Array, length: number): void {
 /** One connection that may hold four responses of a megabyte. A response stays unread until `read`. */
 function openConnection() {
   const { api, node } = openApi();
-  const budget = new SlowClientBudget({ softBytes: 200 * MB, hardBytes: 24 * MB }, silentLogger);
+  const budget = new MemoryBudget({ softBytes: 200 * MB, hardBytes: 24 * MB }, silentLogger);
   const socket = Object.assign(new EventEmitter(), { remoteAddress: "192.0.2.1" });
   const account = budget.open(socket as never);
   onTestFinished(() => void socket.emit("close"));
@@ -220,7 +220,7 @@ test.for([
 
 test("a waiting candidate is charged for its large value until its call ends", async () => {
   const { api, node } = openApi();
-  const budget = new SlowClientBudget({ softBytes: 200 * MB, hardBytes: 200 * MB }, silentLogger);
+  const budget = new MemoryBudget({ softBytes: 200 * MB, hardBytes: 200 * MB }, silentLogger);
   const socket = Object.assign(new EventEmitter(), { remoteAddress: "192.0.2.1" });
   const reservation = new Reservation(budget.open(socket as never));
   onTestFinished(() => void socket.emit("close"));

@@ -1,7 +1,7 @@
 /** A connection on its own: how it writes, waits, drains and ends. */
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, test, vi } from "vitest";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
@@ -22,8 +22,8 @@ import { getFrameErrorCode } from "../support/raw-client.ts";
 // On a busy machine a connection would yield in the middle of its input.
 beforeEach(() => stopClock());
 
-const createBudget = (softBytes: number): SlowClientBudget =>
-  new SlowClientBudget({ softBytes, hardBytes: 10_000_000 }, silentLogger);
+const createBudget = (softBytes: number): MemoryBudget =>
+  new MemoryBudget({ softBytes, hardBytes: 10_000_000 }, silentLogger);
 const kinds = (pipe: Pipe): string[] => pipe.seen.map(({ type, streamId }) => `${type} ${streamId}`);
 
 test("the responses of one event loop turn are sent in one write", async () => {
@@ -212,7 +212,7 @@ test("a lost connection releases its budget bytes and its streams", async () => 
 });
 
 test("when the shared budget is exhausted, clients with much unsent output must wait", async () => {
-  const budget = new SlowClientBudget({ softBytes: 1_000_000, hardBytes: 1_000_000 }, silentLogger);
+  const budget = new MemoryBudget({ softBytes: 1_000_000, hardBytes: 1_000_000 }, silentLogger);
   const slow = [0, 1, 2].map(() => new Pipe({ accept, budget }));
   const closed = settings([Setting.initialWindowSize, 0]);
   const large = [

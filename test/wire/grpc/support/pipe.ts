@@ -1,7 +1,7 @@
 /** A connection without a network, whose input and output the test controls. */
 
 import { Duplex } from "node:stream";
-import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { GrpcCall } from "#wire/grpc/call.ts";
 import type { CallHost } from "#wire/grpc/call-host.ts";
@@ -26,7 +26,7 @@ export class Pipe {
 
   /** @param now The assumed value of `performance.now()`. */
   constructor(
-    options: Partial<ConnectionHost> & { readonly budget?: SlowClientBudget } = {},
+    options: Partial<ConnectionHost> & { readonly budget?: MemoryBudget } = {},
     now = performance.now(),
   ) {
     const take = (bytes: Uint8Array, done: () => void): void => {

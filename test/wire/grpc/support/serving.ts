@@ -3,7 +3,7 @@
 import type { RequestListener } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { onTestFinished } from "vitest";
-import type { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
+import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createFallback } from "#wire/grpc/bridge.ts";
 import { GrpcServer, type GrpcServerOptions } from "#wire/grpc/server.ts";
@@ -20,7 +20,7 @@ export interface Serving {
 
 export async function serve(
   options: Partial<Omit<GrpcServerOptions, "fallback">> & { readonly fallback?: RequestListener } = {},
-  budget?: SlowClientBudget,
+  budget?: MemoryBudget,
 ): Promise<Serving> {
   const server = new GrpcServer({
     methods: createEchoMethods(),

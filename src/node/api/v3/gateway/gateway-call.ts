@@ -1,8 +1,8 @@
 /** The `ServerCall` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
+import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { BudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import type { MetadataName } from "#wire/grpc/request-head.ts";

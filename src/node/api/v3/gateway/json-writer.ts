@@ -4,8 +4,8 @@
  */
 
 import type { Writable } from "node:stream";
+import type { BudgetAccount, Meter } from "#lib/limits/memory-budget.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { BudgetAccount, Meter } from "#lib/limits/slow-client-budget.ts";
 import { StepMeter } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";

@@ -7,8 +7,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
+import { getBudgetAccount } from "#lib/limits/memory-budget.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
-import { getBudgetAccount } from "#lib/limits/slow-client-budget.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Upgrade } from "#wire/server/upgrade.ts";
 

@@ -1,15 +1,15 @@
 import { EventEmitter } from "node:events";
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { getBudgetAccount, getCharge, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
-import { SlowClientBudget } from "#lib/limits/slow-client-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 const MB = 1_000_000;
-let budget: SlowClientBudget;
+let budget: MemoryBudget;
 
 beforeEach(() => {
   vi.useFakeTimers();
-  budget = new SlowClientBudget({ softBytes: 10 * MB, hardBytes: 100 * MB }, silentLogger);
+  budget = new MemoryBudget({ softBytes: 10 * MB, hardBytes: 100 * MB }, silentLogger);
   return () => vi.useRealTimers();
 });
 
@@ -122,4 +122,49 @@ test("while a client that holds less is waiting, a trickling download loses its 
   new Reservation(budget.open(new SlowConnection("192.0.2.3", 0) as never)).wait(20 * MB, 0, onRoom);
   vi.advanceTimersByTime(11_000);
   expect([closed(all), onRoom.mock.calls.length]).toEqual([[20], 1]);
+});
+
+describe("with sizes for connections", () => {
+  const sizes = { connection: MB, tls: 0, http2: 0, call: 0, bridgedRequest: 0, pipelinedRequest: 0 };
+  beforeEach(() => {
+    budget = new MemoryBudget({ softBytes: 10 * MB, hardBytes: 100 * MB, sizes }, silentLogger);
+  });
+  const openMany = (count: number, getAddress: (at: number) => string): SlowConnection[] =>
+    Array.from({ length: count }, (_, at) => new SlowConnection(getAddress(at), 0));
+  const listClosed = (connections: readonly SlowConnection[]): number[] =>
+    connections.flatMap(({ destroyed }, at) => (destroyed ? [at] : []));
+
+  test("an address loses the connections that have gone longest without a request", () => {
+    const all = openMany(100, () => "192.0.2.1");
+    vi.advanceTimersByTime(6000);
+    getCharge(all[0] ?? {})?.renew();
+    all.push(new SlowConnection("192.0.2.1", 0));
+    expect(listClosed(all)).toEqual(Array.from({ length: 26 }, (_, at) => at + 1));
+  });
+
+  test("a bootstrap in progress is spared, even if its network is the heaviest of many", () => {
+    const attackers = openMany(98, (at) => `10.0.${at}.1`);
+    vi.advanceTimersByTime(6000);
+    const founders = openMany(3, () => "192.0.2.1");
+    expect([listClosed(founders).length, listClosed(attackers).length]).toEqual([0, 26]);
+  });
+
+  test("a network that keeps all its connections young still gives way", () => {
+    const waiting = openMany(3, () => "192.0.2.1");
+    vi.advanceTimersByTime(6000);
+    openMany(500, (at) => `198.51.100.${at % 250}`);
+    expect(listClosed(waiting)).toEqual([]);
+    expect(budget.bytes).toBeLessThanOrEqual(100 * MB);
+  });
+
+  test("a TLS connection stays charged for its largest write", () => {
+    const socket = Object.assign(new SlowConnection("192.0.2.1", 0), {
+      encrypted: true,
+      writableLength: 3 * MB,
+    });
+    getBudgetAccount(socket)?.measure();
+    socket.writableLength = 0;
+    getBudgetAccount(socket)?.measure();
+    expect(budget.bytes).toBe(4 * MB);
+  });
 });
