@@ -11,7 +11,14 @@ import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { createSeededRandom } from "#test/stress/torture/random.ts";
-import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
+import {
+  type EtcdBinaries,
+  etcd34,
+  etcd35,
+  type Found,
+  QUORATE,
+  quorateNode,
+} from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { Faults } from "#test/system/node-faults/faults.ts";
@@ -77,6 +84,13 @@ const FLAGS = {
   "The public service": {
     store: choice("Where it keeps its registry", ["sqlite", "etcd"], "sqlite"),
     "storage-limit": integer("Its storage in MiB, which the attack must be able to fill", 16, 16, 4096),
+    "memory-limit": integer(
+      "The memory in MiB above which the kernel kills it; 0 is no limit",
+      512,
+      0,
+      1_000_000,
+    ),
+    quorate: text("Its bin/quorate, to attack another version", QUORATE, "FILE"),
     control: boolean("Also time the same work at a second service that is not attacked"),
   },
 } as const;

@@ -10,6 +10,7 @@ import { openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import type { StorageUse } from "#wire/discovery/admin-api.ts";
 import { ATTACKER_RANGES, HOST, SERVICE_FILES_MAX, SERVICE_IPV6 } from "./addresses.ts";
+import { openMemoryGroup } from "./memory-group.ts";
 
 const LOCAL_URL = "http://127.0.0.1:8087";
 const ATTACKER_GATEWAY = { ipv4: "10.0.255.1", ipv6: "fd00::2" };
@@ -18,6 +19,10 @@ export interface SiteOptions {
   readonly store: "sqlite" | "etcd";
   /** In MiB. */
   readonly storageLimit: number;
+  /** In MiB. 0 is no limit. */
+  readonly memoryLimit: number;
+  /** The program that runs the service. */
+  readonly quorate: string;
 }
 
 export interface Site extends SiteOptions {
@@ -28,7 +33,10 @@ export interface Site extends SiteOptions {
   /** Runs `quorate` as the operator. */
   operate(...args: readonly string[]): Promise<string>;
   readStorage(): Promise<StorageUse>;
-  countEvictions(): Promise<number>;
+  /** Returns the sum of a metric's samples. */
+  readMetric(name: string): Promise<number>;
+  /** Whether the kernel has killed the service for exceeding `memoryLimit`. */
+  wasKilled(): boolean;
 }
 
 export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOptions): Promise<Site> {
@@ -70,8 +78,10 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     flags.push("--store=etcd", "--store-endpoints=http://127.0.0.1:2379");
   }
   const data = join(lab.dir, "service");
-  const serve = [`--nofile=${SERVICE_FILES_MAX}`, QUORATE, "serve", `--data-dir=${data}`, ...flags];
-  const service = lab.start("service", "prlimit", serve, { place });
+  const serve = [`--nofile=${SERVICE_FILES_MAX}`, options.quorate, "serve", `--data-dir=${data}`, ...flags];
+  const group = options.memoryLimit === 0 ? undefined : openMemoryGroup(lab, options.memoryLimit);
+  const [command, limited] = group?.wrap("prlimit", serve) ?? ["prlimit", serve];
+  const service = lab.start("service", command, limited, { place });
   await service.waitForOutput(/ready to serve discovery requests/);
 
   const keyFile = join(data, "admin.key");
@@ -86,8 +96,9 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     operate: (...args) =>
       lab.ok(QUORATE, [...args, `--server=${LOCAL_URL}`, `--access-key-file=${keyFile}`], { place: hub }),
     readStorage: async () => JSON.parse(await get("/admin/storage?limit=1000")) as StorageUse,
-    async countEvictions() {
-      const counters = (await get("/metrics")).matchAll(/^quorate_storage_evictions_total\S* (\d+)/gm);
+    wasKilled: () => (group?.countKills() ?? 0) > 0,
+    async readMetric(name) {
+      const counters = (await get("/metrics")).matchAll(new RegExp(`^${name}\\S* (\\d+)`, "gm"));
       return [...counters].reduce((sum, [, count]) => sum + Number(count), 0);
     },
   };

@@ -23,6 +23,8 @@ const BOOT_INTERVAL_MS = 10_000;
 const REPLACEMENT_INTERVAL_MS = 30_000;
 /** The control's users start this much later, so that their work falls between that of the other users. */
 const CONTROL_OFFSET_MS = 15_000;
+/** The peak is read this often, because it vanishes with a process that is killed. */
+const MEMORY_SAMPLE_MS = 250;
 const QUIET_MS_MAX = 60_000;
 /** How much longer than its median in the quiet phase a boot or a replacement may take. */
 const DELAY_MS_MAX = 2000;
@@ -82,6 +84,7 @@ class PublicSoak {
   /** Records a failure. The run continues, so that it shows all of them. */
   readonly #fail: Print;
   #peakStorageBytes = 0;
+  #peakMemoryBytes = 0;
 
   constructor(lab: Lab, site: Site, etcd: EtcdBinaries, print: Print, fail: Print) {
     this.#lab = lab;
@@ -93,9 +96,13 @@ class PublicSoak {
     this.#fail = fail;
   }
 
-  async run({ minutes, store, storageLimit }: SoakOptions, control: Users | undefined): Promise<void> {
+  async run(
+    { minutes, store, storageLimit, memoryLimit }: SoakOptions,
+    control: Users | undefined,
+  ): Promise<void> {
+    const memory = memoryLimit === 0 ? "no memory limit" : `a memory limit of ${memoryLimit} MiB`;
     this.#print(
-      `The service has --store ${store}, --storage-limit ${storageLimit} and ${SERVICE_FILES_MAX} open files.`,
+      `The service has --store ${store}, --storage-limit ${storageLimit}, ${memory} and ${SERVICE_FILES_MAX} open files.`,
     );
     if (etcd36.type === "missing") this.#print(`No member uses v3 discovery, because ${etcd36.reason}.`);
     for (const users of [this.#users, control]) {
@@ -112,15 +119,19 @@ class PublicSoak {
     });
     this.#print((await attacker.waitForOutput(/The attack has begun\./))[0]);
     const mark = attacker.mark();
+    const sampler = setInterval(() => this.#sampleMemory(), MEMORY_SAMPLE_MS).unref();
     const [attacked, controlled] = await Promise.all([
       this.#useService(this.#users, minutes * 60_000),
       control && sleep(CONTROL_OFFSET_MS).then(() => this.#useService(control, minutes * 60_000)),
     ]);
     const { code } = await attacker.stop();
+    clearInterval(sampler);
     this.#print(attacker.output.slice(mark).trimEnd());
     if (code !== 0) this.#fail("the attacker did not last until the end");
 
     this.#compare(quiet, attacked, controlled);
+    await this.#describeMemory();
+    if (!this.#site.service.running) return;
     await this.#describeService();
     await this.#cleanUp();
   }
@@ -154,6 +165,7 @@ class PublicSoak {
       const bootstrap = this.#bootstraps[round % this.#bootstraps.length] ?? this.#bootstraps[0];
       tasks.push(measure(`${bootstrap.protocol} boot`, () => users.boot(bootstrap)));
       await sleep(BOOT_INTERVAL_MS);
+      if (!this.#site.service.running) break;
       if (!isControl) tasks.push(this.#sampleStorage());
     }
     await Promise.all(tasks);
@@ -186,12 +198,39 @@ class PublicSoak {
     }
   }
 
-  async #describeService(): Promise<void> {
-    const { pid, output } = this.#site.service;
-    const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]);
-    const evictions = await this.#site.countEvictions();
+  #sampleMemory(): void {
+    const status = `/proc/${this.#site.service.pid}/status`;
+    try {
+      const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(status, "utf8"))?.[1] ?? 0);
+      this.#peakMemoryBytes = Math.max(this.#peakMemoryBytes, peakKib * 1024);
+    } catch {
+      // The service has ended, which `#describeMemory` reports.
+    }
+  }
+
+  /** The cgroup's own peak would say nothing, because it includes the page cache, which the kernel can reclaim. */
+  async #describeMemory(): Promise<void> {
+    const { service, memoryLimit } = this.#site;
+    this.#sampleMemory();
+    const isKilled = this.#site.wasKilled();
     this.#print(
-      `The service used up to ${formatBinarySize(peakKib * 1024)} of memory and ${formatBinarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${formatBinarySize(output.length)}.`,
+      `The service's resident memory peaked at ${formatBinarySize(this.#peakMemoryBytes)}, and the kernel ${isKilled ? "killed" : "did not kill"} it.`,
+    );
+    if (!service.running) {
+      this.#fail(isKilled ? "the service ran out of memory" : `the service has ended\n${service.tail()}`);
+      return;
+    }
+    const evictions = await this.#site.readMetric("quorate_memory_evictions_total");
+    this.#print(`It closed ${evictions} connections and streams to stay within its memory budget.`);
+    if (evictions === 0 && memoryLimit > 0)
+      this.#fail("the attack did not fill the memory budget; lower --memory-limit");
+  }
+
+  async #describeService(): Promise<void> {
+    const { output } = this.#site.service;
+    const evictions = await this.#site.readMetric("quorate_storage_evictions_total");
+    this.#print(
+      `The service used up to ${formatBinarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${formatBinarySize(output.length)}.`,
     );
     if (evictions === 0) this.#fail("the attack did not fill the registry; lower --storage-limit");
   }
