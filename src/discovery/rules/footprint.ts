@@ -1,7 +1,7 @@
 /** What a token counts for in the storage limit. See "The storage limit" in docs/internals/registry.md. Pure. */
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import { CLOCK_SKEW_MAX_MS, type Envelope } from "#wire/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { isPermanent, type TokenCluster, type TokenMember, type Tombstone } from "./cluster.ts";
 import { isCluster } from "./cluster-rules.ts";
 import { listAnnouncements } from "./signed/stored-messages.ts";
@@ -78,7 +78,7 @@ function getFoundersRoom({ size, signed }: TokenCluster): number {
 function getProtectedUntil(state: TokenCluster | Tombstone): number {
   if (!isCluster(state)) {
     // Keep a deleted signed token's tombstone for as long as anybody could replay its last report or registrations.
-    const blocksReplays = state.reason === "deleted" && /^[0-9a-f]{48}$/.test(state.token);
+    const blocksReplays = state.reason === "deleted" && SIGNED_TOKEN.test(state.token);
     return blocksReplays ? Math.ceil(state.at + 2 * CLOCK_SKEW_MAX_MS) : 0;
   }
   if (isPermanent(state)) return FOREVER;
