@@ -7,7 +7,7 @@ import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
-import { Lane, noteUnreadDatagrams } from "#lib/limits/scheduler.ts";
+import { Lane } from "#lib/limits/scheduler.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
 import { DNS_HEADER_BYTES, FLAG, RCODE } from "./protocol.ts";
@@ -23,8 +23,6 @@ const WAITING_MAX = 2048;
  * replying to a whole flood would delay other networks.
  */
 const TRUNCATIONS = { burst: 500, perSecond: 5000 };
-/** The number of datagrams that Node (libuv) reads from a socket in one turn of the event loop. */
-const DATAGRAMS_PER_TURN = 32;
 /** Absorbs bursts while the event loop is busy. The kernel may apply a lower limit. */
 const SOCKET_BUFFER_BYTES = 4 * 1024 * 1024;
 
@@ -102,7 +100,6 @@ export class UdpServer {
   readonly socket: Socket;
   readonly #answer: UdpHandler;
   readonly #inFlight = new Set<Promise<void>>();
-  #received = 0;
   #isClosed = false;
 
   /** @param address Determines the address family. An IPv6 socket is IPv6-only, so `::` and `0.0.0.0` can share a port. */
@@ -132,8 +129,6 @@ export class UdpServer {
   }
 
   #receive(query: Buffer, from: RemoteInfo): void {
-    // While the socket has a backlog, this is true once in every turn. Otherwise it is rare, and does no harm.
-    if (++this.#received % DATAGRAMS_PER_TURN === 0) noteUnreadDatagrams();
     // Only a forged datagram has port 0, and `send` would throw on it.
     if (from.port === 0) return;
     const reply = this.#answer(query, from.address);

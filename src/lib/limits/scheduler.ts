@@ -15,8 +15,8 @@ import { type AddressState, TurnOrder } from "./turn-order.ts";
 /** The time for all lanes in one turn of the event loop. */
 const TURN_MS = 5;
 /**
- * The shorter budget that applies while a light client, new connections or datagrams would have to wait for the turn to
- * end. It is not used all the time, because short turns make batches smaller.
+ * The shorter budget that applies while a light client or new connections would have to wait for the turn to end. It is
+ * not used all the time, because short turns make batches smaller.
  */
 const SHORT_TURN_MS = 0.25;
 /** A heavy client skips at most this many turns in a row for new connections. */
@@ -53,7 +53,6 @@ class Scheduler {
   #turn: "none" | "scheduled" | "serving" = "none";
   #turnMs = TURN_MS;
   #turnUsedMs = 0;
-  #hasUnreadDatagrams = false;
   #hasAccepted = false;
   /** The number of turns in a row that have given way to new connections. */
   #acceptTurns = 0;
@@ -113,10 +112,6 @@ class Scheduler {
     this.#scheduleTurn();
   }
 
-  noteUnreadDatagrams(): void {
-    this.#hasUnreadDatagrams = true;
-  }
-
   #scheduleTurn(): void {
     if (this.#turn !== "none") return;
     this.#turn = "scheduled";
@@ -152,7 +147,6 @@ class Scheduler {
 
   #endTurn(next: Address | undefined, now: number): void {
     this.#turn = "none";
-    this.#hasUnreadDatagrams = false;
     if (next === undefined) this.#turnUsedMs = 0;
     const restMs = next === undefined ? 0 : this.#priority.getRestMs(next.usage, now);
     if (restMs > 0) this.#restTimer = setTimeout(() => this.#endRest(now + restMs), restMs);
@@ -188,7 +182,7 @@ class Scheduler {
     this.#startedAt = now;
     const { usage } = lane.client;
     if (lane !== ownLane) this.#priority.recordStart(usage, now);
-    const isShort = this.#acceptTurns > 0 || this.#hasUnreadDatagrams || this.#priority.mustYield(usage, now);
+    const isShort = this.#acceptTurns > 0 || this.#priority.mustYield(usage, now);
     this.#turnMs = isShort ? SHORT_TURN_MS : TURN_MS;
   }
 
@@ -440,12 +434,4 @@ export function getAddressLane(ip: string): Lane {
  */
 export function noteNewConnection(): void {
   scheduler.noteConnection();
-}
-
-/**
- * Keeps the next turn short. Call this when a UDP socket may hold more datagrams than Node reads in one turn of the event
- * loop. With long turns, a flood would overflow the socket's buffer, and the kernel would drop everybody's datagrams.
- */
-export function noteUnreadDatagrams(): void {
-  scheduler.noteUnreadDatagrams();
 }

@@ -1,13 +1,9 @@
 /** Which UDP queries are answered in a flood, and in which order. */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { bindUdp } from "#discovery/dns/bind.ts";
 import type { DnsReply } from "#discovery/dns/reply.ts";
 import { Responder } from "#discovery/dns/responder.ts";
-import { UdpQueries, UdpServer } from "#discovery/dns/server-udp.ts";
-import { Lane } from "#lib/limits/scheduler.ts";
+import { UdpQueries } from "#discovery/dns/server-udp.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
-import { UdpClient } from "./support/ask.ts";
 import { buildDnsQuery, formatReply } from "./zone-text.ts";
 
 type Ask = (from: string, name: string) => DnsReply | Promise<DnsReply>;
@@ -75,22 +71,4 @@ test("a huge datagram is rejected at once, so that it takes no memory in a queue
   const message = Buffer.concat([buildDnsQuery({ name: "a.z", type: "A" })], 60_000);
   const reply = setUp().queries.answer(message, "192.0.2.1");
   expect(reply instanceof Buffer && formatReply(reply)).toMatch(/^FORMERR/);
-});
-
-test("while a socket has a backlog, other work gets short turns, so that the socket's buffer does not overflow", async () => {
-  stopClocks();
-  const received = vi.fn<() => undefined>();
-  const server = new UdpServer("127.0.0.1", received);
-  const client = new UdpClient({ host: "127.0.0.1", port: await bindUdp(server.socket, "127.0.0.1", 0) });
-  onTestFinished(() => server.close(0));
-  onTestFinished(() => client.close());
-  // The server runs on this thread, so it reads nothing until all datagrams are sent.
-  await Promise.all(Array.from({ length: 192 }, () => client.send(Buffer.of(0))));
-  const lane = new Lane("203.0.113.1");
-  for (let n = 0; n < 100; n++) lane.runLater(() => vi.advanceTimersByTime(1));
-  while (received.mock.calls.length < 192) await nextTurn();
-  const done = 100 - lane.pieces;
-  await lane.nextTurn();
-  // The socket needs six turns. An ordinary turn would run five of the pieces.
-  expect(done).toBeLessThan(15);
 });
