@@ -32,7 +32,7 @@ type Hold = (n: number) => Promise<unknown>;
 
 export interface Shape {
   readonly hold: Hold;
-  /** What the server may keep beyond the kind's `keptBytesMax`, because a limit counts it. */
+  /** The bytes that a limit counts, which the server may keep in addition to `keptBytesMax`. */
   readonly chargedBytes?: number;
 }
 

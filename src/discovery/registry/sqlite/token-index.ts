@@ -2,6 +2,8 @@
  * Maps tokens to cluster rows. Tokens are random, so each insert into a large index dirties a different page, and costs
  * four times as much as inserting the cluster's row. New minted tokens therefore stay in memory, and later commits
  * flush them in sorted buckets. A restart recovers unflushed tokens from the cluster rows.
+ *
+ * Writing each token's entry at once instead costs a third of the rate of `/new` (docs/internals/benchmarks.md).
  */
 import type Database from "better-sqlite3";
 import { labelToKey, tokenToKey } from "../token-key.ts";
