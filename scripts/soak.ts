@@ -91,7 +91,7 @@ const FLAGS = {
       1_000_000,
     ),
     quorate: text("Its bin/quorate, to attack another version", QUORATE, "FILE"),
-    control: boolean("Also time the same work at a second service that is not attacked"),
+    control: boolean("Judge delays against the same work at a second service that is not attacked"),
   },
 } as const;
 
