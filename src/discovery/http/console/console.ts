@@ -5,11 +5,13 @@ import { Hono } from "hono";
 import { csrf } from "hono/csrf";
 import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
+import type { StoreStats } from "#discovery/registry/store.ts";
 import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { extendCluster } from "#discovery/rules/lifetime.ts";
+import type { Discovery } from "#discovery/service/service.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { seeOther } from "#wire/web/forms.ts";
@@ -96,7 +98,8 @@ export function createConsole(services: HttpServices): App {
   app.get("/admin/list", async (c) => {
     const query = readListQuery(getQueryParameters(c));
     // The other lists use the scan only for the number on its tab, which is not worth reading a large registry.
-    const isSmall = (await discovery.stats()).clusters < SCAN_LIMITS.stepTokens;
+    const stats = await readStats(discovery);
+    const isSmall = stats !== undefined && stats.clusters < SCAN_LIMITS.stepTokens;
     const attention = isSmall || usesScan(query) ? await scan.read() : undefined;
     const view = await loadListView(services, c, getLinks(c), attention, query, PAGE_TOKENS);
     return serveConsolePage(c, renderListPage(view));
@@ -146,6 +149,11 @@ export function createConsole(services: HttpServices): App {
   return app;
 }
 
+/** Returns undefined while a front end over etcd is still counting, which can take a minute after its start. */
+async function readStats(discovery: Discovery): Promise<StoreStats | undefined> {
+  return discovery.storage.isCounting ? undefined : discovery.stats();
+}
+
 function usesScan({ filter, search }: ListQuery): boolean {
   return filter === "attention" && search === "";
 }
@@ -166,9 +174,13 @@ async function loadListView(
     listed === undefined
       ? await searchStore(discovery, { ...query, after }, size, lane)
       : await selectAttention(discovery, listed, after, size, lane);
-  const { clusters: all, complete } = await discovery.stats();
-  const attentionCount = attention?.isReading === false ? attention.count : undefined;
-  const counts = { all, attention: attentionCount, waiting: all - complete, complete };
+  const stats = await readStats(discovery);
+  const counts = {
+    all: stats?.clusters,
+    attention: attention?.isReading === false ? attention.count : undefined,
+    waiting: stats && stats.clusters - stats.complete,
+    complete: stats?.complete,
+  };
   const now = discovery.systemNow();
   const deleted = getQueryParameters(c).has("deleted") ? banner("good", "Token deleted", html``) : "";
   const notice = html`${deleted}${listed === undefined ? "" : renderScanNotice(listed, now)}`;

@@ -367,6 +367,15 @@ test("the first page of a large registry reads only its own tokens, and gives no
   expect(await countRead()).toEqual(selectByStore({ sqlite: 1, etcd: expect.any(Number) }));
 });
 
+test("the list does not wait for a front end that is still counting, and says why it has no numbers", async () => {
+  const { create, discovery, text } = await open();
+  await create("payments");
+  vi.spyOn(discovery, "storage", "get").mockReturnValue({ ...discovery.storage, isCounting: true });
+  const stats = vi.spyOn(discovery, "stats");
+  expect(await text("list")).toMatch(/>All<\/a>.*still counting.*>payments</s);
+  expect(stats).not.toHaveBeenCalled();
+});
+
 test("stopping the service during the scan of a large registry logs no failure", async () => {
   const { create, discovery } = await open();
   for (const label of ["a", "b", "c"]) await create(label, 2, "a");
