@@ -229,12 +229,14 @@ export class Responder {
     const key = `${zone.name} ${name} ${method}`;
     const cached = this.#cache.findRecords(key);
     if (cached !== undefined) return () => cached;
-    const cluster = await this.#source[method](name);
+    // Keep only what is published, because each waiting query may have read its own copy of a token with many proxies.
+    const cluster = await this.#source[method](name).then(
+      (found) => found && { published: toPublishedCluster(found), expiresAt: found.expiresAt },
+    );
     return () => {
       const builtMeanwhile = this.#cache.findRecords(key);
       if (builtMeanwhile !== undefined) return builtMeanwhile;
-      const parts =
-        cluster === undefined ? [] : this.buildParts(zone, toPublishedCluster(cluster), cluster.expiresAt);
+      const parts = cluster === undefined ? [] : this.buildParts(zone, cluster.published, cluster.expiresAt);
       if (parts.length > 0) this.#cache.putRecords(key, parts, version);
       return parts;
     };

@@ -63,10 +63,9 @@ interface SignedResult {
 }
 
 async function handleRead({ discovery }: HttpServices, c: HttpContext, token: Token): Promise<SignedResult> {
-  const found = await discovery.find(token);
+  const found = await discovery.findInTurn(token, getRequestLane(c));
   if (found.type !== "live") return rejectMissingToken(found.tombstone);
   if (!isSignedCluster(found.cluster)) return rejectMissingToken(undefined);
-  await getRequestLane(c).nextTurn();
   return found;
 }
 

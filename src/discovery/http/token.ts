@@ -111,11 +111,12 @@ async function getKeyAsPage(
   c: HttpContext,
 ): Promise<Response> {
   try {
-    const lookup = await lookUp(services, c);
+    const wantsEvents = negotiateResponseKind(c.req.header("accept")) === "events" && c.req.method === "GET";
+    // Check this first, so that nothing waits between the read and the rendering.
+    const failure = wantsEvents ? undefined : await browser.checkHealth();
+    const lookup = await lookUp(services, c, undefined, () => !wantsEvents);
     if (lookup.found.type !== "live" || lookup.key?.node.type === "directory")
-      return negotiateResponseKind(c.req.header("accept")) === "events" && c.req.method === "GET"
-        ? browser.serveEvents(c, lookup)
-        : await browser.serveCluster(c, lookup);
+      return wantsEvents ? browser.serveEvents(c, lookup) : await browser.serveCluster(c, lookup, failure);
   } catch (error) {
     return browser.serveError(c, toV2Rejection(services, c, error));
   }
@@ -147,17 +148,18 @@ async function getKey(
   const names = parseRequestKeys(services, c);
   const isStatus = wantsStatus(c, parameters);
   if (!isStatus || parameters.has("wait")) checkNotSigned(names[0]?.token ?? "");
+  const isPoll = isLongPoll(c);
   // A founder watches the path of its PUT, so interpret that path as `handlePutKey` does.
-  const own = isLongPoll(c) ? await serveOwnKeyPoll(services, names.at(-1), parameters) : undefined;
+  const own = isPoll ? await serveOwnKeyPoll(services, names.at(-1), parameters) : undefined;
   if (own !== undefined) return own;
-  const { key, cluster, index } = requireLive(await lookUp(services, c, names));
+  const needsTurn = (read: TokenCluster): boolean =>
+    (isStatus || read.members.length > SHORT_LIST_MEMBERS) && !isPoll;
+  const { key, cluster, index } = requireLive(await lookUp(services, c, names, needsTurn));
   if (parseBooleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Rejection("keyNotFound", formatFullKey(key));
     return servePoll(services, c, key, parameters, { cluster, index });
   }
   const isDirectory = key.node.type === "directory";
-  if (isDirectory && (isStatus || cluster.members.length > SHORT_LIST_MEMBERS))
-    await getRequestLane(c).nextTurn();
   if (isDirectory && isStatus) return respondWithStatus(services, cluster, index);
   checkNotSigned(key.token);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
@@ -331,15 +333,22 @@ function parseRequestKeys(services: HttpServices, c: HttpContext): readonly KeyN
   return names;
 }
 
-/** Tries each interpretation of the path. Prefers a live token, then a tombstone. */
+/**
+ * Tries each interpretation of the path. Prefers a live token, then a tombstone.
+ * @param needsTurn Whether a request for the whole token waits for its turn (see `findInTurn`).
+ */
 async function lookUp(
   services: HttpServices,
   c: HttpContext,
   names?: readonly KeyName[],
+  needsTurn?: (cluster: TokenCluster) => boolean,
 ): Promise<KeyLookup> {
   let best: KeyLookup = { key: undefined, found: { type: "unknown", index: services.discovery.baseIndex } };
   for (const key of names ?? parseRequestKeys(services, c)) {
-    const found = await services.discovery.find(key.token);
+    const found =
+      needsTurn !== undefined && key.node.type === "directory"
+        ? await services.discovery.findInTurn(key.token, getRequestLane(c), needsTurn)
+        : await services.discovery.find(key.token);
     if (found.type === "live" || best.found.type === "unknown") best = { key, found };
     if (found.type === "live") break;
   }

@@ -2,7 +2,7 @@
 
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ExpiryClock } from "#lib/expiry-clock.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
+import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
@@ -26,6 +26,8 @@ export type TokenLookup =
 /** One step of a search ends after this many reads or bytes, even without a match. */
 const READS_MAX = 50;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
+/** A request that waits for its turn may keep a cluster of up to this size, which its charge in the memory budget covers. */
+const KEPT_BYTES_MAX = 8 * 1024;
 
 export class LiveTokens {
   protected readonly registry: Registry;
@@ -64,6 +66,28 @@ export class LiveTokens {
     return isCluster(state)
       ? { type: "live", cluster: state, index }
       : { type: "gone", tombstone: state, index };
+  }
+
+  /**
+   * Like `find`, but a live cluster is returned in a turn of the lane, so that rendering it delays no other client.
+   * @param needsTurn Whether the cluster is worth waiting for a turn.
+   */
+  async findInTurn(
+    token: Token,
+    lane: Lane,
+    needsTurn: (cluster: TokenCluster) => boolean = () => true,
+  ): Promise<TokenLookup> {
+    const found = await this.find(token);
+    if (found.type !== "live" || !needsTurn(found.cluster)) return found;
+    // Thousands of waiting requests could each keep their own copy of a large cluster, so it is read again instead.
+    if (estimateBytes(found.cluster) > KEPT_BYTES_MAX) return this.#findAgainInTurn(token, lane);
+    await lane.nextTurn();
+    return found;
+  }
+
+  async #findAgainInTurn(token: Token, lane: Lane): Promise<TokenLookup> {
+    await lane.nextTurn();
+    return this.find(token, "watched");
   }
 
   /** Finds the cluster for a DNS label (see `getDnsLabel`). */

@@ -5,7 +5,6 @@ import type { Logger } from "#lib/log/logger.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
-import { isExpired } from "../rules/cluster-rules.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import type { LiveTokens } from "./live-tokens.ts";
 import { TokenWaiters } from "./token-waiters.ts";
@@ -67,7 +66,7 @@ export class LongPolls {
     const answer = findOutcome(found.cluster, pinned, index);
     if (answer !== undefined) return answer;
     if (this.#isClosed || request.signal.aborted) return { type: "quiet" };
-    return this.#open(found.cluster, pinned, index);
+    return this.#open(pinned, index, found.cluster.expiresAt);
   }
 
   /** Ends all polls with the outcome `quiet`. Later polls end at once. */
@@ -76,7 +75,8 @@ export class LongPolls {
     for (const poll of this.#polls.all()) poll.end();
   }
 
-  #open(cluster: TokenCluster, request: WaitRequest, index: number): Promise<WaitOutcome> {
+  /** This must not keep the cluster, because each poll may have read its own copy of a large one. */
+  #open(request: WaitRequest, index: number, expiresAt = Number.POSITIVE_INFINITY): Promise<WaitOutcome> {
     const { promise, resolve } = Promise.withResolvers<WaitOutcome>();
     const end = (outcome: WaitOutcome = { type: "quiet" }): void => {
       clearTimeout(timer);
@@ -88,10 +88,10 @@ export class LongPolls {
     const endQuietly = (): void => end();
     const onTimeout = (): void => {
       // The token may have been extended since it was read.
-      if (isExpired(cluster, this.#tokens.now())) this.#reread(poll).then(endQuietly, endQuietly);
+      if (this.#tokens.now() >= expiresAt) this.#reread(poll).then(endQuietly, endQuietly);
       else end();
     };
-    const remainingMs = (cluster.expiresAt ?? Number.POSITIVE_INFINITY) - this.#tokens.now();
+    const remainingMs = expiresAt - this.#tokens.now();
     const timer = setTimeout(onTimeout, clampTimerMs(Math.min(request.timeoutMs, remainingMs))).unref();
     request.signal.addEventListener("abort", endQuietly);
     this.#polls.add(poll, request.from);

@@ -49,11 +49,10 @@ export class RegistryKv {
       const { discovery } = this.#services;
       const found: TokenLookup = isSignedToken(range.token)
         ? { type: "unknown", index: discovery.baseIndex }
-        : await discovery.find(range.token);
+        : await discovery.findInTurn(range.token, call.lane, () => !range.isSingle);
       const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
       if (found.type !== "live" && isForSize && this.#missing.isFirst(call.remoteAddress))
         rejectMissing(range.token, found);
-      if (!range.isSingle) await call.lane.nextTurn();
       const pairs = found.type === "live" ? listPairs(found.cluster, range) : [];
       return buildRangeResponse(pairs, request, buildV3Header(found.index));
     } catch (error) {

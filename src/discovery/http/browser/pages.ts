@@ -56,11 +56,11 @@ export class BrowserPages {
   readonly #services: HttpServices;
   readonly #streams: EventStreams;
   readonly #documentation = new Documentation(LINKS, "/");
-  readonly #health: HealthCheck;
+  readonly checkHealth: HealthCheck;
   readonly #statusPage: ReturnType<typeof createStatusPage>;
 
   constructor(services: HttpServices, health: HealthCheck) {
-    this.#health = health;
+    this.checkHealth = health;
     this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;
     this.#streams = new EventStreams({
@@ -74,11 +74,11 @@ export class BrowserPages {
   async serveHome(c: HttpContext, status = 200, rejected?: RejectedForm): Promise<Response> {
     const { options, urls } = this.#services;
     const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), rejected);
-    return respondWithPage(c, withHealth(content, await this.#health()), { status });
+    return respondWithPage(c, withHealth(content, await this.checkHealth()), { status });
   }
 
   async serveStatus(c: HttpContext): Promise<Response> {
-    return respondWithPage(c, await this.#statusPage(await this.#health()), { here: "status" });
+    return respondWithPage(c, await this.#statusPage(await this.checkHealth()), { here: "status" });
   }
 
   serveDocumentation(c: HttpContext): Promise<Response> {
@@ -110,14 +110,15 @@ export class BrowserPages {
       : respondWithPage(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
   }
 
-  /** Serves a cluster's page, or the reason why its token is missing. */
-  async serveCluster(c: HttpContext, lookup: KeyLookup): Promise<Response> {
+  /**
+   * Serves a cluster's page, or the reason why its token is missing.
+   * @param failure The result of `checkHealth`.
+   */
+  serveCluster(c: HttpContext, lookup: KeyLookup, failure: string | undefined): Promise<Response> {
     const root = getRelativeRoot(c.req.url);
     if (lookup.key === undefined && !LIKE_A_TOKEN.test(c.req.path))
       return respondWithPage(c, notFoundPage(root), { status: 404 });
-    const failure = await this.#health();
     const isLive = lookup.found.type === "live";
-    if (isLive) await getRequestLane(c).nextTurn();
     const content = withHealth(this.#render(this.#services.urls.getBaseUrl(c), root, lookup), failure);
     return respondWithPage(c, content, isLive ? { isLive } : { status: 404 });
   }
@@ -134,7 +135,7 @@ export class BrowserPages {
     const address = clients.getAddress(c);
     const lane = getRequestLane(c);
     const render = async (): Promise<LiveView> => {
-      const failure = await this.#health();
+      const failure = await this.checkHealth();
       await lane.nextTurn();
       const found = token === undefined ? unknown : await discovery.find(token);
       const { main } = withHealth(this.#render(base, root, { key, found }), failure);
