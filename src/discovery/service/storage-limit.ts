@@ -28,6 +28,11 @@ const ASSUMED_CAPACITY = 2048 * MIB;
 const FEW_TOKENS_BYTES = 32 * 1024;
 /** Parts of the limit. */
 const PARTS = { reserve: 1 / 16, protected: 1 / 2, network: 1 / 16, extras: 1 / 256, smallNetwork: 1 / 4096 };
+/**
+ * Once all extra bytes together take this part of the strangers' room, only small networks can add more. Eviction cannot
+ * tell who sent them, so together with the protected half, they must not be enough to start it.
+ */
+const ALL_EXTRAS_PART = 1 / 8;
 /** Beyond this part of the strangers' room, or of their half for protected tokens, only small networks can add to it. */
 const CROWDED_PART = 7 / 8;
 /** The part of the store's capacity up to which it takes each kind of change. Deletions use the rest. */
@@ -236,7 +241,8 @@ export class StorageLimit {
         problem: `the network ${network} already holds ${formatBinarySize(base)} of tokens, which is its limit`,
         advice: "delete tokens that you no longer need, or try again when some have expired",
       });
-    if (extra >= Math.max(TOKEN_BYTES_MAX, strangersLimit * PARTS.extras))
+    const hasExtrasRoom = this.#usage.sums.total.extraBytes < strangersLimit * ALL_EXTRAS_PART;
+    if (extra >= (hasExtrasRoom ? Math.max(TOKEN_BYTES_MAX, strangersLimit * PARTS.extras) : smallNetwork))
       this.#reject(from, "network", {
         problem: `the tokens of the network ${network} already hold ${formatBinarySize(extra)} of proxies and unusually large members, which is their limit`,
         advice: "delete such tokens if you no longer need them, or ask the operator for a key",
@@ -304,7 +310,10 @@ export class StorageLimit {
 
   #getFree(limit: number, capacityPart: number): number {
     const { space, sums } = this.#usage;
-    const used = this.#options.trustsClients === true ? space.used : sumBytes(sums.total);
+    // Trusted clients need no room set aside for their founders. But the measured size includes the DNS journal or etcd's
+    // history, which deleting tokens does not free.
+    const measured = this.#options.trustsClients === true ? space.used : Number.POSITIVE_INFINITY;
+    const used = Math.min(measured, sumBytes(sums.total));
     return Math.floor(
       Math.min(limit - used, this.#getStoreRoom(capacityPart)) - sumBytes(this.#pending.total),
     );

@@ -64,6 +64,28 @@ test.for([
   expect(limit.state.limit).toBe(expected);
 });
 
+test("proxies take at most an eighth of the room, so that they cannot get other networks' tokens evicted", () => {
+  const { charge, hold } = open();
+  hold(FROM, { extraBytes: 256 * KIB });
+  hold(OTHER, { extraBytes: 119 * MIB });
+  expect(charge(FOUNDED, WITH_PROXY)).toBe("ok");
+  hold(OTHER, { extraBytes: MIB });
+  expect([charge(FOUNDED, WITH_PROXY), charge(), charge(CLUSTER, FOUNDED)]).toEqual([
+    "share_used",
+    "ok",
+    "ok",
+  ]);
+  // A small network can still add its proxies.
+  hold(FROM, { extraBytes: -KIB });
+  expect(charge(FOUNDED, WITH_PROXY)).toBe("ok");
+});
+
+test("a trusted registry without tokens is not full, even if its journal or history exceeds the limit", () => {
+  const { charge, measure } = open({ trustsClients: true, storageBytesMax: 8 * MIB });
+  measure(0.01);
+  expect(charge()).toBe("ok");
+});
+
 test("a full registry takes founders, and keeps its last sixteenth for tokens with a key but not for their proxies", () => {
   const { limit, charge, hold } = open();
   hold(OTHER, { baseBytes: 960 * MIB - 32 * KIB });
