@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { planMemory } from "#discovery/config/memory-plan.ts";
 import type { StoreStats } from "#discovery/registry/store.ts";
-import type { Token, Token } from "#discovery/rules/cluster.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -16,7 +16,8 @@ function withMethods(replaced: Partial<Discovery>): (discovery: Discovery) => Di
     new Proxy(discovery, {
       get(target, name) {
         // `findInTurn` would otherwise call the real `find`.
-        if (name === "findInTurn" && replaced.find !== undefined) return (token: Token) => replaced.find?.(token);
+        if (name === "findInTurn" && replaced.find !== undefined)
+          return (token: Token) => replaced.find?.(token);
         if (name in replaced) return Reflect.get(replaced, name) as unknown;
         const value: unknown = Reflect.get(target, name);
         return typeof value === "function" ? (value.bind(target) as unknown) : value;
