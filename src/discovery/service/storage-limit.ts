@@ -39,7 +39,7 @@ const CROWDED_PART = 7 / 8;
 const CAPACITY_PARTS = { stranger: 0.6, keyed: 0.8, essential: 0.85 };
 /** In an hour, a network may write this part of the room that is left in etcd, so many networks cannot use it all up. */
 const WRITTEN_PART = 1 / 64;
-/** Until etcd is this full, that limit spares essential changes, so that one network can run thousands of clusters. */
+/** Until etcd is this full, that limit does not apply, so that one network can run thousands of clusters or proxies. */
 const NEARLY_EMPTY_PART = 1 / 4;
 /** Rejections and writes are counted for this many networks. Beyond it, the least recent one is forgotten. */
 const COUNTED_NETWORKS_MAX = { rejections: 1000, writes: 10_000 };
@@ -288,7 +288,7 @@ export class StorageLimit {
       const at = this.#monotonicNow();
       const last = this.#written.get(network);
       const written = last === undefined ? 0 : last.bytes * Math.exp((last.at - at) / HOUR_MS);
-      const isSpared = kind === "essential" && this.#getStoreRoom(NEARLY_EMPTY_PART) > 0;
+      const isSpared = this.#getStoreRoom(NEARLY_EMPTY_PART) > 0;
       if (written > Math.max(FEW_TOKENS_BYTES, room * WRITTEN_PART) && !isSpared)
         this.#reject(from, "network", {
           problem: `the network ${network} has written ${formatBinarySize(written)} to the registry in the last hour, which is its limit`,

@@ -182,10 +182,12 @@ test("a network that has used up its writes to etcd can still found clusters, an
   expect(charge()).toBe("ok");
 });
 
-test("a flood of essential changes is only limited once etcd is a quarter full, and only for its own network", () => {
+test("a flood of changes is only limited once etcd is a quarter full, and only for its own network", () => {
   const { charge, measure } = open({}, ETCD);
   const large = { ...CLUSTER, label: "x".repeat(MIB / 2) };
-  expect(new Set(Array.from({ length: 50 }, () => charge(large, large, true)))).toEqual(new Set(["ok"]));
+  expect(new Set(Array.from({ length: 50 }, (_, at) => charge(large, large, at % 2 === 0)))).toEqual(
+    new Set(["ok"]),
+  );
   measure(0.26);
   expect([charge(CLUSTER, FOUNDED, true), charge(CLUSTER, FOUNDED, true, OTHER)]).toEqual([
     "share_used",
