@@ -7,7 +7,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /**
- * What each long-lived thing is charged, in bytes. `test/stress/memory` measures them, and fails if one is too low or
+ * The charge for each long-lived thing, in bytes. `test/stress/memory` measures them, and fails if one is too low or
  * much too high.
  */
 export const SIZES = {
@@ -27,7 +27,7 @@ export const SIZES = {
   read: 8 * KIB,
 } as const;
 
-/** What the process needs without any client: Node, the code, V8's young generation and SQLite's page cache. */
+/** The memory that the process needs without clients: Node, the code, V8's young generation and SQLite's page cache. */
 const REST_BYTES = 192 * MIB;
 /** The budget gets this share of the remaining memory and of V8's heap limit. The other half is room for garbage. */
 const LIVE_SHARE = 0.5;

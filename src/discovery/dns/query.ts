@@ -15,7 +15,7 @@ import {
   UDP_BYTES_MAX,
 } from "./protocol.ts";
 
-/** What a reply needs to know about its query. */
+/** The fields of a query that are needed to build its reply. */
 export interface QueryHead {
   /** The second word of the header, unchanged. */
   readonly flags: number;

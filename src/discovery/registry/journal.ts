@@ -1,5 +1,5 @@
 /**
- * What zone transfers read: the registry as it was at one index, and the tokens that have changed since an earlier one.
+ * Lets zone transfers read the registry as it was at one index, and the tokens that have changed since an earlier one.
  * sqlite/sqlite-journal.ts and etcd/etcd-journal.ts implement it, and docs/internals/registry.md explains the design.
  */
 import type { Token, TokenCluster } from "../rules/cluster.ts";

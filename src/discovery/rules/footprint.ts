@@ -1,4 +1,4 @@
-/** What a token counts for in the storage limit. See "The storage limit" in docs/internals/registry.md. Pure. */
+/** Computes a token's size for the storage limit. See "The storage limit" in docs/internals/registry.md. Pure. */
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#wire/signed/messages.ts";
@@ -20,7 +20,7 @@ const FOREVER = Number.MAX_SAFE_INTEGER;
 
 /** The amounts that are added up for each network. */
 export interface Amounts {
-  /** What a token needs with ordinary founders. It is fixed at the creation, so nobody else can raise it. */
+  /** A token's size with ordinary founders. It is fixed at the creation, so nobody else can raise it. */
   baseBytes: number;
   /** Everything beyond that: proxies, the records of rejected registrations, and unusually large founders. */
   extraBytes: number;

@@ -1,4 +1,4 @@
-/** What happens to long polls, live pages and watches when the service's memory budget is full. */
+/** Tests long polls, live pages and watches when the service's memory budget is full. */
 import { once } from "node:events";
 import { type ClientHttp2Stream, connect, constants } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What each part of a token counts for, and what protects a token from eviction and from a purge. */
+/** Tests the size of each part of a token, and the token's protection from eviction and from a purge. */
 import { expect, test } from "vitest";
 import type { SignedMessages, Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";

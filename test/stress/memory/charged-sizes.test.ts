@@ -15,7 +15,7 @@ import { startService, stopServers } from "./servers.ts";
 /** Native memory grows in large steps, so a batch must take megabytes. The first batch only warms the service up. */
 const BATCHES = 4;
 const BATCH_SIZE = 200;
-/** What the kernel keeps for an idle socket. It counts against a cgroup, but is not part of the process. */
+/** The kernel's memory for an idle socket. It counts against a cgroup, but is not part of the process. */
 const KERNEL_SOCKET_BYTES = 4096;
 /** A charge may be higher than one kind's measurement, because it must also cover the largest variant of its part. */
 const OVERCHARGE_MAX = 2.5;
