@@ -23,10 +23,6 @@ export class FairUser {
 export class FairQueue<T extends FairUser> {
   readonly #waiting = new Heap<T>((a, b) => ((a.usedMs ?? 0) - (b.usedMs ?? 0) || a.arrival - b.arrival) < 0);
   /**
-   * The waiting users that have credit. They go before all others. The set is only maintained with `trustsNewcomers`.
-   */
-  readonly #withCredit = new Set<T>();
-  /**
    * The queue's virtual clock: the time that a user would have received if it had always been waiting. With
    * `trustsNewcomers`, it follows the busy user that has used the least.
    */
@@ -62,25 +58,16 @@ export class FairQueue<T extends FairUser> {
     return this.#waiting.size;
   }
 
-  /**
-   * The number of waiting users that currently compete for time: those with credit, or all of them if none has credit.
-   */
-  get competitors(): number {
-    return this.#withCredit.size || this.size;
-  }
-
   /** Does nothing if the user is already waiting. */
   add(user: T): void {
     if (user.heapIndex !== -1) return;
     user.usedMs = this.#getPosition(user);
     user.arrival = this.#arrivals++;
-    if (this.#trustsNewcomers && user.usedMs < this.#clockMs) this.#withCredit.add(user);
     this.#waiting.set(user);
   }
 
   remove(user: T): void {
     this.#waiting.remove(user);
-    this.#withCredit.delete(user);
   }
 
   /** Gives every user this much more credit, up to its limit. Call it only while nobody is waiting. */
@@ -92,7 +79,6 @@ export class FairQueue<T extends FairUser> {
   dropCredit(user: T): void {
     if ((user.usedMs ?? 0) >= this.#clockMs) return;
     user.usedMs = this.#clockMs;
-    this.#withCredit.delete(user);
     this.#waiting.set(user);
   }
 
@@ -100,7 +86,6 @@ export class FairQueue<T extends FairUser> {
     const isWaiting = user.heapIndex !== -1;
     user.usedMs = this.#getPosition(user) + ms;
     if (isWaiting) this.#waiting.set(user);
-    if (user.usedMs >= this.#clockMs) this.#withCredit.delete(user);
     // With `trustsNewcomers`, the clock follows the user that has used the least. If it advanced by each user's fair
     // share instead, users that all began with full credit would keep that credit forever.
     if (this.#trustsNewcomers)

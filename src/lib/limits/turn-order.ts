@@ -25,21 +25,22 @@ const IDLE_CREDIT_PART = 1 / 500;
 /** The one client for all UDP queries, whose source addresses can be forged. */
 export const UDP_CLIENTS = "udp";
 /**
- * The UDP client stands for many networks, so its weight is this share of the number of networks that it competes with.
+ * The UDP client stands for many networks, so it does not queue with the others, where it would wait for seconds while
+ * they spend their credit. Instead, it earns this part of the time that they use while it waits, and so gets a third.
  */
-const UDP_WEIGHT = 1 / 2;
+const UDP_EARNED_PART = 1 / 2;
+/** The UDP client is never further ahead of its third, or further behind it, than this. */
+const UDP_BALANCE_MS_MAX = 20;
 
 export class NetworkState<Lane extends FairUser> extends FairUser {
   /** The addresses that have waiting work. */
   readonly addresses = new FairQueue<AddressState<Lane>>();
   readonly usage: NetworkUsage;
-  readonly isUdp: boolean;
   /** The number of lanes that have waiting work. */
   waitingLanes = 0;
 
-  constructor(name: string, now: number) {
+  constructor(now: number) {
     super();
-    this.isUdp = name === UDP_CLIENTS;
     this.usage = new NetworkUsage(now);
   }
 }
@@ -72,11 +73,16 @@ export class TurnOrder<Lane extends FairUser> {
   readonly #networks = new Map<string, NetworkState<Lane>>();
   readonly #addresses = new Map<string, AddressState<Lane>>();
   readonly #clock: () => number;
+  /** The UDP client's network, which is never in `#waiting`. */
+  readonly #udp: NetworkState<Lane>;
+  /** The time that the UDP client has earned, less the time that it has used. */
+  #udpBalanceMs = 0;
   #forgetAtSize = REMEMBERED_MAX;
   #idleSince = 0;
 
   constructor(clock: () => number) {
     this.#clock = clock;
+    this.#udp = new NetworkState(clock());
   }
 
   /**
@@ -85,14 +91,16 @@ export class TurnOrder<Lane extends FairUser> {
    * a heavy one.
    */
   get next(): AddressState<Lane> | undefined {
-    const first = this.#waiting.next?.addresses.next;
-    if (this.#waiting.size !== 2 || first?.usage.isHeavy !== true) return first;
-    const other = this.#waiting.second?.addresses.next;
+    const queued = this.#waiting.next?.addresses.next;
+    const udp = this.#udp.addresses.next;
+    const first = this.#udpBalanceMs >= 0 ? (udp ?? queued) : (queued ?? udp);
+    if (this.waitingNetworks !== 2 || first?.usage.isHeavy !== true) return first;
+    const other = first === udp ? queued : (udp ?? this.#waiting.second?.addresses.next);
     return other?.usage.isHeavy === false ? other : first;
   }
 
   get waitingNetworks(): number {
-    return this.#waiting.size;
+    return this.#waiting.size + this.#udp.addresses.size;
   }
 
   /** Returns the state of a client's address, which is new if the address has been forgotten. */
@@ -101,7 +109,9 @@ export class TurnOrder<Lane extends FairUser> {
     if (known !== undefined) return known;
     if (this.#addresses.size >= this.#forgetAtSize) this.#forgetIdle();
     const network =
-      this.#networks.get(client.network) ?? new NetworkState<Lane>(client.network, this.#clock());
+      client.network === UDP_CLIENTS
+        ? this.#udp
+        : (this.#networks.get(client.network) ?? new NetworkState<Lane>(this.#clock()));
     const address = new AddressState(network, this.#clock());
     this.#networks.set(client.network, network);
     this.#addresses.set(client.address, address);
@@ -111,11 +121,12 @@ export class TurnOrder<Lane extends FairUser> {
   /** Does nothing if the lane is already waiting. */
   add(address: AddressState<Lane>, lane: Lane): void {
     const { network } = address;
-    if (this.#waiting.size === 0)
-      this.#waiting.addCredit((this.#clock() - this.#idleSince) * IDLE_CREDIT_PART);
     if (lane.heapIndex === -1) network.waitingLanes++;
     address.lanes.add(lane);
     network.addresses.add(address);
+    if (network === this.#udp) return;
+    if (this.#waiting.size === 0)
+      this.#waiting.addCredit((this.#clock() - this.#idleSince) * IDLE_CREDIT_PART);
     this.#waiting.add(network);
     if (network.waitingLanes > CREDIT_LANES_MAX) this.#waiting.dropCredit(network);
   }
@@ -125,15 +136,23 @@ export class TurnOrder<Lane extends FairUser> {
     if (lane.heapIndex !== -1) network.waitingLanes--;
     address.lanes.remove(lane);
     if (address.lanes.size === 0) network.addresses.remove(address);
+    if (network === this.#udp) return;
     if (network.addresses.size === 0) this.#waiting.remove(network);
     if (this.#waiting.size === 0) this.#idleSince = this.#clock();
   }
 
   /** Charges an address and its network. */
   charge(address: AddressState<Lane>, ms: number): void {
-    address.network.addresses.charge(address, ms);
-    const weight = address.network.isUdp ? Math.max(1, this.#waiting.competitors * UDP_WEIGHT) : 1;
-    this.#waiting.charge(address.network, ms / weight);
+    const { network } = address;
+    network.addresses.charge(address, ms);
+    if (network === this.#udp) {
+      this.#udpBalanceMs = Math.max(this.#udpBalanceMs - ms, -UDP_BALANCE_MS_MAX);
+      return;
+    }
+    this.#waiting.charge(network, ms);
+    // A debt is also paid off while no query waits, so that the next one is answered at once.
+    const balanceMsMax = this.#udp.addresses.size > 0 ? UDP_BALANCE_MS_MAX : 0;
+    this.#udpBalanceMs = Math.min(this.#udpBalanceMs + ms * UDP_EARNED_PART, balanceMsMax);
   }
 
   #forgetIdle(): void {

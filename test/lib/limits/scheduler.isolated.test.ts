@@ -221,6 +221,25 @@ test("UDP queries get about a third of the time, however many networks are busy"
   expect(log.slice(0, 900).filter((name) => name === UDP_CLIENTS).length / 900).toBeCloseTo(1 / 3, 1);
 });
 
+test("UDP queries get their third while fifty networks spend the credit that they have saved", async () => {
+  const log: string[] = [];
+  const submit = (ip: string, count: number): void => {
+    const lane = new Lane(ip);
+    for (let n = 0; n < count; n++)
+      lane.runLater(() => {
+        now += 1;
+        log.push(ip);
+      });
+  };
+  submit(UDP_CLIENTS, 400);
+  await idle();
+  log.length = 0;
+  for (let n = 0; n < 50; n++) submit(`172.23.${n}.1`, 20);
+  submit(UDP_CLIENTS, 400);
+  await idle();
+  expect(log.slice(0, 900).filter((name) => name === UDP_CLIENTS).length / 900).toBeCloseTo(1 / 3, 1);
+});
+
 test("a new network does the work of a whole bootstrap ahead of fifty busy networks", async () => {
   const log: string[] = [];
   const fill = (ip: string, name: string, count: number): void => {
