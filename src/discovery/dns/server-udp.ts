@@ -67,7 +67,7 @@ export class UdpQueries {
   }
 
   async #answerInTurn(message: Buffer, from: string, network: string): Promise<DnsReply> {
-    const lane = this.#lanes.get(network) ?? new Lane(UDP_CLIENTS);
+    const lane = this.#lanes.get(network) ?? createIdleLane();
     this.#lanes.set(network, lane);
     try {
       // Even an idle lane waits, so that the socket is read quickly. Otherwise, a flood would pile up in the socket's
@@ -93,6 +93,16 @@ export class UdpQueries {
       ? buildEmptyReply(query, message, RCODE.FORMERR)
       : buildEmptyReply(query, message, RCODE.NOERROR, FLAG.TC);
   }
+}
+
+/**
+ * A network without waiting queries has been idle, so its lane gets the full credit. With the half that a new connection
+ * gets, its query would wait until every busy network had used the other half.
+ */
+function createIdleLane(): Lane {
+  const lane = new Lane(UDP_CLIENTS);
+  lane.usedMs = Number.NEGATIVE_INFINITY;
+  return lane;
 }
 
 export class UdpServer {

@@ -72,3 +72,23 @@ test("a huge datagram is rejected at once, so that it takes no memory in a queue
   const reply = setUp().queries.answer(message, "192.0.2.1");
   expect(reply instanceof Buffer && formatReply(reply)).toMatch(/^FORMERR/);
 });
+
+test("a new network waits at most one round, even if the busy networks have built up credit", async () => {
+  let now = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => now);
+  const answered: string[] = [];
+  const replies: unknown[] = [];
+  const ask = (from: string): void => void replies.push(queries.answer(Buffer.alloc(12), from));
+  const respond = (_message: Buffer, _transport: string, from = ""): undefined => {
+    now += 1;
+    answered.push(from);
+    // Networks that come and go advance the queue's clock, so those that keep waiting build up credit.
+    if (answered.length < 1000 && from.startsWith("172."))
+      ask(`10.${answered.length >> 8}.${answered.length % 256}.1`);
+    if (answered.length === 1000) ask("192.0.2.1");
+  };
+  const queries = new UdpQueries({ findCachedReply: () => undefined, respond }, 0);
+  for (let n = 0; n < 2000; n++) ask(`172.16.${n % 50}.1`);
+  while (replies.length > 0) await Promise.all(replies.splice(0));
+  expect(answered.indexOf("192.0.2.1") - 1000).toBeLessThan(60);
+});
