@@ -58,7 +58,8 @@ const ROUTES: HttpTable = [
     "GET /admin",
     {
       variant: "hostile cookie",
-      headers: { Cookie: `quorate-console=${"%ffa".repeat(3900)}` },
+      // A larger cookie is rejected before it reaches the console.
+      headers: { Cookie: `quorate-console=${"%ffa".repeat(2500)}` },
       rejection: 401,
     },
   ],
