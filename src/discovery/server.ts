@@ -15,6 +15,7 @@ import { OpenPolls } from "./access/open-polls.ts";
 import { PublicUrls } from "./access/public-url.ts";
 import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
+import { MEMORY_BYTES_MIN } from "./config/memory-plan.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { warnAboutNameServers } from "./config/served-zones.ts";
 import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
@@ -89,6 +90,11 @@ export async function startServing(
     // Open the certificate after the registry, whose lock on the data directory also protects the certificate's files.
     const certificate = await openCertificate(options, logger);
     if (certificate !== undefined) metrics.include(certificate.metrics);
+    if (options.memory.limitBytes < MEMORY_BYTES_MIN)
+      logger.warn(
+        `the service has only ${formatBinarySize(options.memory.limitBytes)} of memory, and can exceed that under load; ` +
+          `allow it at least ${formatBinarySize(MEMORY_BYTES_MIN)}, or 512 MiB if it is public`,
+      );
     const budget = new MemoryBudget(options.memory.clients, logger);
     const evictions = metrics.trackMemory(options.memory, budget);
     budget.onEvicted = (ip) => {

@@ -33,6 +33,8 @@ const REST_BYTES = 192 * MIB;
 const LIVE_SHARE = 0.5;
 /** The budget on a machine that is too small for the service. It is enough for about a hundred waiting members. */
 const BUDGET_BYTES_MIN = 16 * MIB;
+/** With less memory than this, even the smallest budget does not fit. */
+export const MEMORY_BYTES_MIN = REST_BYTES + BUDGET_BYTES_MIN / LIVE_SHARE;
 
 export interface MemoryPlan {
   /** The memory that the process may use. */

@@ -238,8 +238,14 @@ test("a running service's registry is backed up, and restored as `quorate regist
   });
 });
 
-test("a low limit on open files is reported at the start", async () => {
-  const flags = ["--data", folder(), "--listen-http=http://127.0.0.1:0", "--listen-dns="];
+test("low limits on open files and on memory are reported at the start", async () => {
+  const flags = [
+    "--data",
+    folder(),
+    "--listen-http=http://127.0.0.1:0",
+    "--listen-dns=",
+    "--memory-limit=100",
+  ];
   const child = spawn("sh", ["-c", 'ulimit -n 150 && exec "$@"', "sh", QUORATE, "serve", ...flags]);
   onTestFinished(() => {
     child.kill("SIGKILL");
@@ -250,4 +256,5 @@ test("a low limit on open files is reported at the start", async () => {
     if (log.includes("ready to serve")) break;
   }
   expect(log).toMatch(/"warn".*ulimit -n.*"max-connections":1,/);
+  expect(log).toMatch(/"warn".*only 100 MiB of memory.*at least 224 MiB/);
 });
