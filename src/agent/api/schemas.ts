@@ -33,6 +33,7 @@ import type {
   MachineActivity,
   MachineFault,
   MachineStatus,
+  MemberFailure,
   MemberStatus,
 } from "../rules/machine-status.ts";
 import type {
@@ -223,6 +224,8 @@ const COUNTS_BY_PEER = v.pipe(v.record(ID, COUNT), v.maxEntries(LIST_LENGTH_MAX)
 
 const MEMBER_STATUS = defineObject<MemberStatus>({
   role: v.picklist(["leader", "follower", "no-leader", "starting", "unknown"]),
+  serves: v.optional(v.boolean()),
+  isAdvancing: v.optional(v.boolean()),
   fault: v.optional(defineObject<Problem>(PROBLEM_FIELDS)),
   cluster: v.optional(CLUSTER),
   version: v.optional(PROSE),
@@ -267,6 +270,13 @@ const ACTIVITY = defineObject<MachineActivity>({
   reason: v.optional(PROSE),
 });
 
+const MEMBER_FAILURE = defineObject<MemberFailure>({
+  ...PROBLEM_FIELDS,
+  exitCode: v.optional(COUNT),
+  attempts: COUNT,
+  forMs: COUNT,
+});
+
 const MACHINE_FAULT = defineObject<MachineFault>({
   ...PROBLEM_FIELDS,
   kind: v.picklist(["report", "healing", "backup", "space", "port"]),
@@ -285,6 +295,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   ...RECOVERY_FIELDS,
   instance: ID,
   activity: ACTIVITY,
+  failure: v.optional(MEMBER_FAILURE),
   protection: v.optional(PROTECTION),
   data: v.optional(DATA_STATUS),
   aside: defineList(DATA_STATUS),

@@ -1,6 +1,7 @@
 /** A machine's status, as its agent gives it. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
+import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./attempt.ts";
@@ -19,6 +20,7 @@ export interface MachineStatus extends Contact {
    */
   readonly instance: string;
   readonly activity: MachineActivity;
+  readonly failure?: MemberFailure | undefined;
   /** The protection according to the member's settings, whether or not the member runs. */
   readonly protection?: Protection | undefined;
   /** Undefined if the machine has no data. */
@@ -72,10 +74,19 @@ export interface MachineStatus extends Contact {
 }
 
 export interface MachineActivity {
-  /** `failed` means that a recovered cluster's first member does not start. The agent keeps trying. */
+  /** `failed` means that the member has exited or may not start. The agent keeps trying. */
   readonly type: "starting" | "running" | "waiting" | "frozen" | "failed" | "stopping";
-  /** The reason for waiting. For `failed`, the last lines of the member's log. */
+  /** The reason for waiting. For `failed`, the member's last error. */
   readonly reason?: string | undefined;
+}
+
+/** The failed starts since the member last served. It stays set during the next start, until the member serves. */
+export interface MemberFailure extends Problem {
+  /** Undefined if the agent has not started the member, for example because of its version. */
+  readonly exitCode?: number | undefined;
+  readonly attempts: number;
+  /** How long ago the first of these starts failed, by that machine's monotonic clock. */
+  readonly forMs: number;
 }
 
 /** A part of the agent that is failing, even though the member may be running. */
@@ -135,6 +146,13 @@ export interface DataStatus extends StoredData {
 export interface MemberStatus {
   /** `starting` means that it serves no clients yet. etcd stays like that if it is restarted without a quorum. */
   readonly role: "leader" | "follower" | "no-leader" | "starting" | "unknown";
+  /**
+   * Whether it has just answered a linearizable read over gRPC, even with a permission error. An agent of version 0.4
+   * does not say.
+   */
+  readonly serves?: boolean | undefined;
+  /** Whether it does not serve, but has lately applied entries, received a snapshot or worked on its start. */
+  readonly isAdvancing?: boolean | undefined;
   /** Why the role is unknown, such as a certificate that is rejected. */
   readonly fault?: Problem | undefined;
   /** The member's own list, from its peer port. */
@@ -200,4 +218,23 @@ export interface ListedBackup {
  */
 export function hasLeader(member: MemberStatus | undefined): boolean {
   return member?.role === "leader" || member?.role === "follower";
+}
+
+/** Whether the member serves clients. For an agent of version 0.4, the member's own claim has to do. */
+export function isServing(member: MemberStatus | undefined): boolean {
+  return member?.serves ?? hasLeader(member);
+}
+
+/** Returns what an agent's answer shows about its member, for `judgeMember`. */
+export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
+  const { activity, failure, data, member, alarms = [] } = machine;
+  const isLearner = member?.cluster?.members.some(({ id, isLearner }) => id === data?.memberId && isLearner);
+  const serves = isServing(member) && isLearner !== true;
+  return {
+    answers: true,
+    hasFailed: activity.type === "failed" || (failure !== undefined && !serves),
+    serves,
+    isAdvancing: isLearner === true || machine.isDefragmenting === true || member?.isAdvancing === true,
+    isCorrupt: alarms.some(({ type, member: id }) => type === "CORRUPT" && id === data?.memberId),
+  };
 }

@@ -1,4 +1,5 @@
 /** The messages that the holders of a token's secret sign. Pure. */
+import type { MemberHealthWord } from "../health/member-health.ts";
 import type { Protection } from "./protection.ts";
 
 /** A signed token has 48 hex digits, so nobody can create an open token of the same name. */
@@ -91,7 +92,11 @@ export const MEMBER_STATES = ["up", "no-leader", "unreachable"] as const;
 /** The optional fields are absent if the member does not reveal them. */
 export interface MemberHealth {
   readonly id: string;
+  /** A coarser form of `condition`, which is all that agents and services of version 0.4 know. */
   readonly state: (typeof MEMBER_STATES)[number];
+  readonly condition?: MemberHealthWord | undefined;
+  /** The last error of a failed member. Anybody with the token's URL can read it. */
+  readonly error?: string | undefined;
   /** The member answers, but its agent does not. */
   readonly isAgentSilent?: boolean | undefined;
   /** As reported by the member's agent. */

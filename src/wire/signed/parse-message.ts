@@ -7,6 +7,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { defineInteger, defineObject, type Schema } from "#lib/schema.ts";
 import { truncate } from "#lib/truncate.ts";
+import { MEMBER_HEALTHS } from "../health/member-health.ts";
 import {
   ANNOUNCEMENT_KINDS,
   type Health,
@@ -65,6 +66,8 @@ const MEMBERS = v.pipe(
 const MEMBER_HEALTH = defineObject<MemberHealth>({
   id: ID,
   state: defineChoice(MEMBER_STATES),
+  condition: v.optional(defineChoice(MEMBER_HEALTHS)),
+  error: v.optional(PRINTABLE),
   isAgentSilent: v.optional(BOOLEAN),
   protection: v.optional(PROTECTION),
   version: v.optional(defineText(/^[\w.+-]{1,32}$/, "a version such as 3.5.16")),
