@@ -33,6 +33,7 @@ export class Lab {
   /** An empty folder of this test's own. */
   readonly dir = mkdtempSync(join(tmpdir(), "quorate-interop-"));
   readonly #programs: Program[] = [];
+  readonly #releasers: (() => unknown)[] = [];
   readonly #closers: (() => unknown)[] = [];
   readonly #shared = new Set<Lab>();
 
@@ -64,6 +65,11 @@ export class Lab {
     return output.trimEnd();
   }
 
+  /** Called when the test ends, before the programs are stopped. */
+  beforeClose(release: () => unknown): void {
+    this.#releasers.push(release);
+  }
+
   /** Called when the test ends, after the programs have been stopped, last registered first. */
   onClose(close: () => unknown): void {
     this.#closers.push(close);
@@ -92,6 +98,7 @@ export class Lab {
   }
 
   async close(): Promise<void> {
+    for (const release of this.#releasers) await release();
     // The test is over, so a clean shutdown is unnecessary.
     await Promise.all(this.#programs.map(async (program) => program.stop("SIGKILL")));
     for (const close of this.#closers.toReversed()) await close();
