@@ -402,10 +402,21 @@ export class Supervisor implements AgentApi {
     }));
     if (initial === undefined) disk.mark.remove();
     this.#greeter.introduction = undefined;
-    const process = await member.start({ initial, keepsLog: local.store.current.founding === "start" });
+    const clusterId = initial?.clusterId ?? local.data?.clusterId;
+    const hasQuota = this.#machine.policy.quotaBytes < Number.MAX_SAFE_INTEGER;
+    local.isQuotaLifted = hasQuota && local.store.current.liftsQuotaIn === clusterId;
+    const process = await member.start({
+      initial,
+      keepsLog: local.store.current.founding === "start",
+      liftsQuota: local.isQuotaLifted,
+    });
     local.setProcess(process);
     local.activity = { type: "running" };
-    const exit = await withScope(signal, (scope) => {
+    const exit = await withScope(signal, (scope, end) => {
+      local.restartMember = () => {
+        local.activity = { type: "stopping" };
+        end();
+      };
       void this.#upkeep(local, scope);
       return raceWithAbort(process.exited, scope).catch(() => undefined);
     });
@@ -413,7 +424,10 @@ export class Supervisor implements AgentApi {
       local.activity = { type: "stopping" };
       return { type: "exit", code: (await process.shutDown()).code };
     }
-    if (exit === undefined) await process.kill();
+    // Only `restartMember` ends the run without an exit or an interruption.
+    if (exit === undefined && !signal.aborted)
+      await raceWithAbort(process.shutDown(), signal).catch(() => {});
+    if (exit === undefined && signal.aborted) await process.kill();
     local.setProcess(undefined);
     local.activity = { type: "starting" };
     local.readData();

@@ -131,24 +131,31 @@ test("a full database with a dead member gets room, and the member is then repla
   expect(await cluster.etcdctl(d, "put", "after", "alarm")).toBe("OK");
 });
 
-test("a learner that fills up while it replays the log becomes a voter and gets room", async (context) => {
-  const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await DefaultCluster.open(lab, etcd, 2);
-  const [a, b] = await cluster.found(["a", "b"]);
-  for (let count = 0; count < 30; count++) await cluster.etcdctl(a, "put", "large", VALUE);
-  await cluster.etcdctl(a, "compaction", "--physical", "31");
-  await cluster.etcdctl(a, "defrag", "--cluster");
-  expect(await cluster.operate("token", "resize", "3")).toMatchObject({ code: 0 });
+test.for([
+  ["etcd 3.5", etcd35],
+  ["etcd 3.7", etcd37],
+  ["quorate node", quorateNode],
+] as const)(
+  "a learner that outgrows the quota as it replays the log raises no alarm, and gets its quota later: %s",
+  async ([, found], context) => {
+    const [lab, kind] = openLab(context, found);
+    const cluster = await DefaultCluster.open(lab, kind, 2);
+    const [a] = await cluster.found(["a", "b"]);
+    for (let count = 0; count < 30; count++) await cluster.etcdctl(a, "put", "large", VALUE);
+    await cluster.etcdctl(a, "compaction", "--physical", "31");
+    await cluster.etcdctl(a, "defrag", "--cluster");
+    expect(await cluster.operate("token", "resize", "3")).toMatchObject({ code: 0 });
 
-  const c = cluster.start("c", { etcdFlags: [QUOTA] });
-  await Promise.any(
-    [a, b].map(({ program }) => program.waitForOutput(/promoted a learner whose database is full/)),
-  );
-  await c.program.waitForOutput(DEFRAGMENTED);
-  await waitForReport(cluster.joinUrl, "a", "b", "c");
-  await awaitHealthy(cluster);
-  expect(await cluster.etcdctl(c, "put", "after", "alarm")).toBe("OK");
-});
+    const c = cluster.start("c", { etcdFlags: [QUOTA] });
+    // Every one of these writes must succeed.
+    while (!/restarting this new member to apply its quota/.test(c.program.output))
+      await cluster.etcdctl(a, "put", "during", "the join");
+    expect(c.program.output).toMatch(/promoted the learner.*defragmented this member.*apply its quota/s);
+    await waitForReport(cluster.joinUrl, "a", "b", "c");
+    await awaitHealthy(cluster);
+    await fill(cluster, a, (count) => `key/${count}`);
+  },
+);
 
 test("a database that is full of keys gets a warning first, keeps its history, and recovers by the advice", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);

@@ -29,7 +29,10 @@ export interface MemberLaunch {
 }
 
 /** Settings that the agent adds to the operator's, by flag name. */
-export type SuppliedSettings = Readonly<Record<string, string | boolean>>;
+export type SuppliedSettings = Readonly<Record<string, string | boolean | number>>;
+
+/** The setting with which a member never raises the NOSPACE alarm. */
+export const NO_QUOTA: SuppliedSettings = { "quota-backend-bytes": -1 };
 
 /**
  * The settings that the agent reads, because they matter for joining or for a proxy. It leaves the others for etcd to
@@ -156,15 +159,15 @@ export class EtcdCommand {
    * @param folder Receives the copy. If its disk is full, the copy goes to a temporary folder, so that the member still
    * starts.
    */
-  toRestartLaunch(folder: string): MemberLaunch {
+  toRestartLaunch(folder: string, settings: SuppliedSettings = {}): MemberLaunch {
     const hasJoinUrl = isSigned(this.readSetting("discovery"));
-    const isComplete = Object.keys(this.#supplied).length === 0;
+    const isComplete = Object.keys({ ...this.#supplied, ...settings }).length === 0;
     if (isComplete && !this.#isForced && !hasJoinUrl && this.agentFlags.size === 0)
       return withoutAgentVariables(this.#edit(isForMember, {}));
     try {
-      return this.withSettings({}, folder);
+      return this.withSettings(settings, folder);
     } catch {
-      return this.withSettings({}, mkdtempSync(resolve(tmpdir(), "quorate-")));
+      return this.withSettings(settings, mkdtempSync(resolve(tmpdir(), "quorate-")));
     }
   }
 
@@ -173,7 +176,7 @@ export class EtcdCommand {
    * @param folder Receives the changed copy of a configuration file.
    * @throws EnvironmentError
    */
-  withSettings(settings: Readonly<Record<string, string>>, folder: string): MemberLaunch {
+  withSettings(settings: SuppliedSettings, folder: string): MemberLaunch {
     const keeps = (name: string): boolean =>
       isForMember(name) && !(this.#isForced && name === "force-new-cluster");
     const file = this.#editFile(keeps, settings);

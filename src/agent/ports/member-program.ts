@@ -28,6 +28,8 @@ export interface MemberStartOptions {
   readonly initial?: { readonly type: "new" | "existing"; readonly cluster: InitialCluster } | undefined;
   /** Whether to keep the end of the member's log for `MemberExit.log`. The whole log is passed on in either case. */
   readonly keepsLog?: boolean;
+  /** Whether to start the member with `--quota-backend-bytes=-1` instead of its own quota. */
+  readonly liftsQuota?: boolean;
 }
 
 export interface MemberProcess {

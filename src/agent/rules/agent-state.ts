@@ -30,6 +30,11 @@ export interface AgentState {
    * reset the back-off.
    */
   readonly unpromoted?: { readonly clusterId: string; readonly count: number } | undefined;
+  /**
+   * The cluster that this machine has joined as a learner, until its member has caught up and fits its quota. Every
+   * start until then lifts the quota.
+   */
+  readonly liftsQuotaIn?: string | undefined;
   readonly attemptedGeneration: number;
   readonly attempts: readonly OpenAttempt[];
   /** This machine's own attempts that will never commit. */
@@ -173,7 +178,8 @@ export function countUnpromoted({ unpromoted }: AgentState, clusterId: string | 
 
 /** Notes that this machine starts a new learner. */
 export function rememberLearner(state: AgentState, clusterId: string): AgentState {
-  return { ...state, unpromoted: { clusterId, count: countUnpromoted(state, clusterId) + 1 } };
+  const unpromoted = { clusterId, count: countUnpromoted(state, clusterId) + 1 };
+  return { ...state, unpromoted, liftsQuotaIn: clusterId };
 }
 
 /**

@@ -92,6 +92,8 @@ export function decidePromotion(member: Member, { record, answering, learner }: 
       type: "wait",
       reason: `${label} is not promoted until the voters reach it: ${learner.unreached}`,
     };
+  // The restart of a learner costs the cluster nothing, unlike that of a voter.
+  if (learner.willRestart) return { type: "wait", reason: `${label} is joining` };
   return { type: "promote", member, reason: `${label} has started` };
 }
 

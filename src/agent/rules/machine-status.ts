@@ -165,8 +165,10 @@ export interface MemberStatus {
    * writes.
    */
   readonly dbInUseBytes?: number | undefined;
-  /** Absent if the member has no quota. */
+  /** The configured quota. Absent if the member has none. */
   readonly quotaBytes?: number | undefined;
+  /** Whether the agent has started this newcomer without its quota, so that it cannot raise the NOSPACE alarm. */
+  readonly isQuotaLifted?: boolean | undefined;
   /** Also true if an operator has asked for the defragmentation. etcd 3.4 does not reveal it. */
   readonly isDefragmenting?: boolean | undefined;
   readonly compactRevision?: number | undefined;

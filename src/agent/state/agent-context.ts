@@ -43,6 +43,8 @@ export interface AgentContext {
    * The upkeep sets this before its last check of the other agents, so that two members cannot be defragmented at once.
    */
   isDefragmenting: boolean;
+  /** Stops the member gracefully, which ends the upkeep, and starts it again with its quota. */
+  readonly restartWithQuota: () => void;
   /** Set while this machine takes a snapshot and stores it. */
   isSavingBackup: boolean;
   /** The checks before a join keep this current, so that founders can compare their versions. */

@@ -41,6 +41,10 @@ export class LocalMachine implements AgentContext {
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
   isDefragmenting = false;
+  /** Whether the member was started without its quota. */
+  isQuotaLifted = false;
+  /** The supervisor sets this for each start of the member. */
+  restartMember: () => void = () => undefined;
   isSavingBackup = false;
   programVersion: MachineStatus["programVersion"];
   introducedUrls: AgentContext["introducedUrls"];
@@ -91,6 +95,12 @@ export class LocalMachine implements AgentContext {
 
   readonly countUnpromoted: AgentContext["countUnpromoted"] = (clusterId) =>
     countUnpromoted(this.store.current, clusterId);
+
+  readonly restartWithQuota: AgentContext["restartWithQuota"] = () => {
+    this.machine.logger.info("restarting this new member to apply its quota, because it has caught up");
+    this.store.remember((state) => ({ ...state, liftsQuotaIn: undefined }));
+    this.restartMember();
+  };
 
   readonly getFault: AgentContext["getFault"] = (kind) => this.#faults.get(kind);
 
@@ -216,7 +226,11 @@ export class LocalMachine implements AgentContext {
     if (status === undefined || process !== this.#process) return;
     const stored = this.#identify();
     const members = status.cluster?.members.map((member) => this.addresses.withPort(member)) ?? [];
-    this.#member = { ...status, cluster: status.cluster && { ...status.cluster, members } };
+    this.#member = {
+      ...status,
+      cluster: status.cluster && { ...status.cluster, members },
+      ...(this.isQuotaLifted && { isQuotaLifted: true, quotaBytes: this.machine.policy.quotaBytes }),
+    };
     if (stored?.clusterId === undefined || stored.memberId === undefined || members.length === 0) return;
     // Prefer the list of a member that has a leader. One that is still replaying its log lists the members of an
     // earlier time.

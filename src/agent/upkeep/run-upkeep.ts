@@ -236,7 +236,6 @@ class UpkeepRun {
       maintenance: ports.openMaintenance(identity),
       readCluster: () => ports.readCluster(identity),
       openCluster: () => machine.openMembers(askAgent, this.#signal).openCluster(location),
-      probeLearner: createLearnerProbe(this.#context, formatId(identity.clusterId), this.#signal),
       random: () => ports.random(),
     };
     return new SpaceKeeper(this.#context, spacePorts, this.#signal).run();

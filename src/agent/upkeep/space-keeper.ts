@@ -1,21 +1,16 @@
 /**
  * Keeps room in a member's database: it compacts, defragments and disarms the NOSPACE alarm, as rules/space decides.
- * docs/internals/space.md explains the design. The simulator runs this class as it is.
+ * It also gives a newcomer its quota back. docs/internals/space.md explains the design. The simulator runs this class as it is.
  */
 import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
-import {
-  getChangeTimeoutMs,
-  POLL_MS,
-  type ProbeLearner,
-  withClusterLock,
-} from "../membership/replacement.ts";
+import { getChangeTimeoutMs, POLL_MS, withClusterLock } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
 import type { OpenCluster } from "../ports/network.ts";
-import { formatMemberLabel, listVoters } from "../rules/decide-join.ts";
+import { formatMemberLabel } from "../rules/decide-join.ts";
 import type { TimedSurvey } from "../rules/liveness.ts";
 import { hasLeader, type MachineStatus, type MemberStatus } from "../rules/machine-status.ts";
 import {
@@ -26,17 +21,22 @@ import {
   needsDefragmentation,
   type PastDefragmentation,
 } from "../rules/space/decide-defragmentation.ts";
-import { decideDisarm, type FullLearner } from "../rules/space/decide-disarm.ts";
+import { decideDisarm } from "../rules/space/decide-disarm.ts";
 import type { OtherMember } from "../rules/space/other-member.ts";
-import { formatQuotaShare, getQuotaShare, hasQuotaRoom, QUOTA_SHARES } from "../rules/space/quota-share.ts";
+import {
+  formatQuotaShare,
+  getQuotaShare,
+  hasQuotaRoom,
+  needsQuotaBack,
+  QUOTA_SHARES,
+} from "../rules/space/quota-share.ts";
 import { RevisionHistory } from "../rules/space/revision-history.ts";
 import { adviseNearQuota } from "../rules/space/space-advice.ts";
-import { getStallLimitMs, watchLearner } from "../rules/turnover/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { createWaitLog, type WaitLog } from "../support/wait-log.ts";
 import { withConnection } from "../support/with-connection.ts";
 
-/** The pause between two rounds: normally, while the NOSPACE alarm is raised, and after a fault. */
+/** The pause between two rounds: normally, while the NOSPACE alarm is raised or the member has no leader, and after a fault. */
 const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };
 /** The leader lets the followers go first for this many rounds, so that the leadership moves only once. */
 const LEADER_ROUNDS = 3;
@@ -47,7 +47,6 @@ export interface SpacePorts {
   /** Makes a linearizable read at this machine's member. */
   readCluster(): Promise<ObservedCluster>;
   openCluster(): OpenCluster;
-  readonly probeLearner: ProbeLearner;
   /** Returns a random number from 0 up to, but not including, 1. */
   random(): number;
 }
@@ -69,7 +68,6 @@ export class SpaceKeeper {
   #last: (Omit<PastDefragmentation, "agoMs"> & { readonly endMs: number }) | undefined;
   /** Whether the NOSPACE alarm was raised at the start of the round. */
   #isFull = false;
-  #fullLearner: { readonly id: bigint; readonly sinceMs: number; hasSameKeys: boolean } | undefined;
   #leaderRounds = 0;
   #hasWarned = false;
 
@@ -85,6 +83,7 @@ export class SpaceKeeper {
 
   /** Runs until the signal aborts, and rejects with its reason. */
   async run(): Promise<never> {
+    // The first pause also lets a newcomer write out the log that it has replayed, so that its size is the real one.
     let pauseMs = ROUND_MS.full;
     for (;;) {
       // Add jitter, so that two agents that have backed off for each other do not collide again.
@@ -97,7 +96,9 @@ export class SpaceKeeper {
   async #takeRound(): Promise<number> {
     try {
       const own = await this.#readOwnStatus();
-      if (own !== undefined) await this.#maintain(own);
+      if (own === undefined) return ROUND_MS.full;
+      await this.#maintain(own);
+      if (needsQuotaBack(own.member) && !this.#isFull) await this.#restoreQuota(own);
     } catch (error) {
       this.#signal.throwIfAborted();
       if (!isExpectedError(error)) throw error;
@@ -129,8 +130,8 @@ export class SpaceKeeper {
     if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
       await this.#ports.maintenance.compact(compactable);
     if (isLeader && this.#isFull && hasQuotaRoom(member))
-      await this.#withCluster((cluster) => this.#disarm(cluster, own));
-    else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#takeTurn(cluster, own));
+      await this.#withCluster((cluster) => this.#disarm(cluster));
+    else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#defragment(cluster, own));
     else this.#leaderRounds = 0;
   }
 
@@ -139,49 +140,35 @@ export class SpaceKeeper {
     return needsDefragmentation(member, this.#isFull, last);
   }
 
-  async #disarm(cluster: OpenCluster, own: OwnStatus): Promise<void> {
+  async #disarm(cluster: OpenCluster): Promise<void> {
+    const { logger } = this.#context.machine;
     const { others, seen } = await this.#survey(cluster);
     // The compaction may have taken minutes, so the alarms are read again.
     const { alarms = [] } = await this.#ports.readCluster();
     if (alarms.length === 0 || alarms.some(isOtherAlarm)) return;
-    const decision = decideDisarm(own.member, others, seen.record);
+    const decision = decideDisarm(others, seen.record);
     if (decision.type === "wait") return this.#wait(decision.reason);
-    if (decision.type === "learner") return this.#resolveFullLearner(cluster, seen, decision);
+    if (decision.type === "remove") {
+      // This takes no lock, because a full database grants none. For the same reason, no other machine can begin a
+      // member change meanwhile.
+      await cluster.remove(decision.member.id, getChangeTimeoutMs(seen.startMs, this.#clock));
+      return logger.warn("removed a learner whose database is full", {
+        member: formatMemberLabel(decision.member),
+      });
+    }
     for (const { member } of alarms) await this.#ports.maintenance.disarm(BigInt(`0x${member}`));
-    this.#context.machine.logger.info("disarmed the NOSPACE alarm, because the members have room again");
+    logger.info("disarmed the NOSPACE alarm, because the members have room again");
   }
 
-  /**
-   * Promotes a full learner so that it can be defragmented, or removes it. This takes no lock, because a full database
-   * grants none. For the same reason, no other machine can begin a member change meanwhile.
-   */
-  async #resolveFullLearner(
-    cluster: OpenCluster,
-    seen: TimedSurvey,
-    { member, canShrink }: FullLearner,
-  ): Promise<void> {
-    const { logger, policy } = this.#context.machine;
-    const nowMs = this.#clock.now();
-    if (this.#fullLearner?.id !== member.id)
-      this.#fullLearner = { id: member.id, sinceMs: nowMs, hasSameKeys: false };
-    const known = this.#fullLearner;
-    const isLate = nowMs - known.sinceMs >= getStallLimitMs(policy.replaceAfterMs);
-    const evidence = await this.#ports.probeLearner(member, seen);
-    const { unreached } = watchLearner(undefined, member.id, evidence, nowMs);
-    if (!canShrink || isLate || unreached !== undefined) {
-      await cluster.remove(member.id, getChangeTimeoutMs(seen.startMs, this.#clock));
-      return logger.warn("removed a learner whose database is full", { member: formatMemberLabel(member) });
-    }
-    const answeringVoters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
-    // Hashing can take longer than a survey is valid, so a match is remembered and not checked again.
-    known.hasSameKeys ||= member.name !== "" && !(await cluster.hasDifferentKeys(member, answeringVoters));
-    if (!known.hasSameKeys)
-      return this.#wait(
-        `learner ${formatMemberLabel(member)} is full, and does not have the voters' keys yet`,
-      );
-    await cluster.promote(member.id, getChangeTimeoutMs(seen.startMs, this.#clock));
-    logger.info("promoted a learner whose database is full, so that it can be defragmented", {
-      member: formatMemberLabel(member),
+  /** Restarts a newcomer with its quota. A leader hands over by itself when it is stopped. */
+  async #restoreQuota(own: OwnStatus): Promise<void> {
+    const { restartWithQuota } = this.#context;
+    // A learner has no vote, so it need not wait for its turn.
+    if (own.member.cluster?.members.some(({ id, isLearner }) => id === own.data?.memberId && isLearner))
+      return restartWithQuota();
+    await this.#withCluster(async (cluster) => {
+      await this.#checkOthers(cluster, own);
+      await this.#takeTurn(cluster, restartWithQuota);
     });
   }
 
@@ -189,15 +176,19 @@ export class SpaceKeeper {
    * Defragments this member, or first hands over the leadership if it leads.
    * @throws EnvironmentError if it is not this member's turn.
    */
-  async #takeTurn(cluster: OpenCluster, own: OwnStatus): Promise<void> {
+  async #defragment(cluster: OpenCluster, own: OwnStatus): Promise<void> {
     const shortage = checkRoomForCopy(own);
     if (shortage !== undefined)
       throw new LastingError("disk_full", shortage.problem, { advice: shortage.advice });
     const others = await this.#checkOthers(cluster, own);
     if (own.member.role === "leader" && hasOtherVoter(others)) return this.#handOver(others);
+    const work = (): Promise<void> =>
+      this.#takeTurn(cluster, async (before) => {
+        const { isLeader } = await this.#ports.readCluster();
+        if (!isLeader || !hasOtherVoter(others)) await this.#runDefragmentation(before);
+      });
     // The lock prevents member changes meanwhile. A full database cannot grant the lock, but then nobody can change the
     // members either.
-    const work = (): Promise<void> => this.#defragment(cluster);
     await (this.#isFull ? work() : withClusterLock(cluster, work));
   }
 
@@ -213,19 +204,20 @@ export class SpaceKeeper {
   }
 
   /**
-   * Checks the others once more, and then defragments. Each agent sets its flag before it reads the others' flags, so
+   * Checks the others once more, and then pauses the member. Each agent sets its flag before it reads the others' flags, so
    * if two try at once, at least one backs off.
    */
-  async #defragment(cluster: OpenCluster): Promise<void> {
+  async #takeTurn(
+    cluster: OpenCluster,
+    pause: (before: MemberStatus) => Promise<void> | void,
+  ): Promise<void> {
     const context = this.#context;
     context.isDefragmenting = true;
     try {
       const before = await this.#readOwnStatus();
       if (before === undefined) return;
-      const others = await this.#checkOthers(cluster, before);
-      const { isLeader } = await this.#ports.readCluster();
-      if (isLeader && hasOtherVoter(others)) return;
-      await this.#runDefragmentation(before.member);
+      await this.#checkOthers(cluster, before);
+      await pause(before.member);
     } finally {
       // After an abort, leave the flag alone, because it now belongs to the member's next start.
       if (!this.#signal.aborted) context.isDefragmenting = false;
@@ -300,7 +292,7 @@ export class SpaceKeeper {
   }
 
   #warnOfQuota(own: OwnStatus): void {
-    const isNear = getQuotaShare(own.member) >= QUOTA_SHARES.warn;
+    const isNear = getQuotaShare(own.member) >= QUOTA_SHARES.warn && !own.member.isQuotaLifted;
     if (isNear && !this.#hasWarned)
       this.#context.machine.logger.warn(
         "the database is nearing its quota, at which the cluster rejects writes",

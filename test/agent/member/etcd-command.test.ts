@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { EtcdCommand } from "#agent/member/etcd-command.ts";
+import { EtcdCommand, NO_QUOTA } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/read-join-command.ts";
 import { formatJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
@@ -104,6 +104,18 @@ test("QUORATE_JOIN_URL beats the variables that an adopted cluster began with, a
   expect(readJoin(command("etcd", variables, "")).settings.token.joinUrl).toBe(JOIN_URL);
   const { token } = readJoin(command("etcd --secret-file /url", variables, "")).settings;
   expect(token).toMatchObject({ joinUrl: undefined, secretFile: "/url" });
+});
+
+test("a lifted quota replaces the operator's flag, and is a number in a configuration file", () => {
+  expect(command("etcd --quota-backend-bytes 5000", {}).toRestartLaunch("", NO_QUOTA)).toEqual({
+    argv: ["etcd"],
+    environment: { ETCD_QUOTA_BACKEND_BYTES: "-1" },
+  });
+  const folder = createTemporaryFolder();
+  const file = join(folder, "etcd.yaml");
+  writeFileSync(file, "quota-backend-bytes: 5000\n");
+  command(`etcd --config-file ${file}`, {}).toRestartLaunch(folder, NO_QUOTA);
+  expect(readFileSync(join(folder, "etcd-settings.yaml"), "utf8")).toBe("quota-backend-bytes: -1\n");
 });
 
 test("a restart keeps a file's secret from etcd even if the data directory cannot be written", () => {

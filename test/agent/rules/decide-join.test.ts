@@ -11,7 +11,15 @@ const ALIVE: Liveness = { type: "alive", reason: "answers" };
 const UNKNOWN: Liveness = { type: "unknown", reason: "is unknown" };
 const silent = (ms: number): Liveness => ({ type: "silent", sinceMs: -ms });
 const DEAD = silent(AFTER_MS);
-const REACHED = { id: 0n, atMs: 0, unreached: undefined, stalledMs: 0, appliedIndex: 0, snapshotBytes: 0 };
+const REACHED = {
+  id: 0n,
+  atMs: 0,
+  unreached: undefined,
+  willRestart: false,
+  stalledMs: 0,
+  appliedIndex: 0,
+  snapshotBytes: 0,
+};
 
 const member = (at: number, isLearner = false): Member => ({
   id: BigInt(at),
@@ -295,6 +303,7 @@ test("a learner that the voters do not reach is not promoted, and is removed in 
   const stalled = { ...seen, learner: { ...learner, stalledMs: 30_000 } };
   expect(describeDecision(newcomer(), { ...seen, learner: undefined })).toBe("wait");
   expect(describeDecision(newcomer(), { ...seen, learner })).toBe("wait");
+  expect(describeDecision(newcomer(), { ...seen, learner: { ...REACHED, willRestart: true } })).toBe("wait");
   expect(describeDecision(newcomer(), stalled)).toBe("remove m0");
   expect(describeDecision(newcomer({ replaceAfterMs: 30_001 }), stalled)).toBe("wait");
   expect(describeDecision(newcomer(), { ...stalled, record: undefined })).toBe("wait");

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { listVoters } from "./etcd/log.ts";
 import { scenario } from "./script.ts";
 
 const QUOTA = { quotaBytes: 100_000 };
@@ -40,18 +41,34 @@ test(
 );
 
 test(
-  "a learner that fills up while it replays the log is promoted and defragmented",
+  "a learner that outgrows the quota as it replays the log raises no alarm, and is defragmented before it gets its quota",
   scenario(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
     await wait(60);
     await lose(m3);
     expect(world.states.counts["database full"]).toBe(0);
     expect(await becomeHealthy()).toBe(cluster);
-    expect(world.states.counts).toMatchObject({
-      "database full": 1,
-      "learner removed": 0,
-      "alarm disarmed": 1,
-    });
+    const newcomer = world.hosts.at(-1);
+    expect(await world.waitFor(() => newcomer?.member?.quotaBytes !== undefined, 60_000)).toBe(true);
+    await wait(10);
+    expect(world.states.counts).toMatchObject({ "database full": 0, "learner removed": 0 });
   }, QUOTA),
+);
+
+test(
+  "a learner that fits gets its quota before its vote, so that no voter has to restart",
+  scenario(
+    async ({ world, m3, lose }, cluster) => {
+      await lose(m3);
+      const host = world.addHost().powerOn();
+      const votes = (): boolean =>
+        cluster.committed.members.some(
+          ({ id, isLearner }) => id === host.volume.data?.memberId && !isLearner,
+        );
+      expect(await world.waitFor(votes, 60_000)).toBe(true);
+      expect(host.member?.quotaBytes).toBe(1_000_000);
+    },
+    { quotaBytes: 1_000_000 },
+  ),
 );
 
 test(
@@ -67,15 +84,21 @@ test(
 );
 
 test(
-  "a learner that is full and has no room for a copy is removed, so that the cluster takes writes",
+  "a newcomer that cannot be defragmented keeps running without its quota, also after a reboot",
   scenario(async ({ world, m3, lose, wait }, cluster) => {
     await wait(60);
     await lose(m3);
     const host = world.addHost().powerOn();
     host.conditions.add("littleSpace");
-    await world.waitFor(() => world.states.counts["alarm disarmed"] > 0, 120_000);
-    expect(cluster.committed.members).toHaveLength(2);
-    expect(cluster.isFull).toBe(false);
+    await wait(40);
+    host.powerOff().powerOn();
+    await wait(20);
+    expect(listVoters(cluster.committed)).toHaveLength(3);
+    expect(await host.agent?.api.status()).toMatchObject({
+      member: { isQuotaLifted: true, ...QUOTA },
+      faults: [{ kind: "space", code: "disk_full" }],
+    });
+    expect(world.states.counts["database full"]).toBe(0);
     host.conditions.clear();
   }, QUOTA),
 );

@@ -8,7 +8,7 @@ import { must } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { getAgentFolder } from "../agent-folder.ts";
-import type { MemberLaunch } from "../etcd-command.ts";
+import { type MemberLaunch, NO_QUOTA, type SuppliedSettings } from "../etcd-command.ts";
 import { openPeerPort } from "../member-status.ts";
 import type { JoinCommand } from "../read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
@@ -41,23 +41,25 @@ export class ChildProgram implements MemberProgram {
     return findProxyVariable(this.#command.etcd.memberSettings, peerUrl);
   }
 
-  start({ initial, keepsLog }: MemberStartOptions): Promise<MemberProcess> {
+  start({ initial, keepsLog, liftsQuota }: MemberStartOptions): Promise<MemberProcess> {
     const flags = initial && {
       "initial-cluster-state": initial.type,
       "initial-cluster": initial.cluster.text,
       "initial-cluster-token": initial.cluster.token,
       "initial-advertise-peer-urls": this.#command.settings.member.advertisePeerUrls.join(","),
     };
-    return this.startWith(flags, keepsLog);
+    return this.startWith(flags, keepsLog, liftsQuota ? NO_QUOTA : {});
   }
 
   /**
    * Starts the member.
    * @param flags etcd's settings for a first start, by flag name. Undefined for a start with data.
+   * @param overrides Settings that replace the operator's, for this start only.
    */
   async startWith(
     flags: Readonly<Record<string, string>> | undefined,
     keepsLog = false,
+    overrides: SuppliedSettings = {},
   ): Promise<MemberProcess> {
     const { etcd, settings, hasJoinUrl } = this.#command;
     const { dataDir } = settings.member;
@@ -70,7 +72,10 @@ export class ChildProgram implements MemberProgram {
       const { "initial-cluster-state": state, "initial-cluster": cluster } = flags;
       this.#logger.info(MSG.etcdStarting, { "initial-cluster-state": state, "initial-cluster": cluster });
     }
-    const launch = flags === undefined ? etcd.toRestartLaunch(folder) : etcd.withSettings(flags, folder);
+    const launch =
+      flags === undefined
+        ? etcd.toRestartLaunch(folder, overrides)
+        : etcd.withSettings({ ...flags, ...overrides }, folder);
     // Standard input is not passed on, because it may hold the secret.
     const child = await spawnMember(adaptToSystemd(launch), [
       "ignore",

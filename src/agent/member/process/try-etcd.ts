@@ -10,7 +10,7 @@ import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { getAgentFolder } from "../agent-folder.ts";
-import type { EtcdCommand } from "../etcd-command.ts";
+import { type EtcdCommand, NO_QUOTA } from "../etcd-command.ts";
 import { parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
 
@@ -79,6 +79,8 @@ async function runTrial(
       "initial-advertise-peer-urls": advertisePeerUrls.join(","),
       "initial-cluster": `${formatMemberValue(name, advertisePeerUrls)},${name}-trial=${peerUrl}`,
       "initial-cluster-state": "existing",
+      // A learner gets this setting, which would conflict with a flag inside a wrapper script.
+      ...NO_QUOTA,
     };
     const { argv, environment } = etcd.withSettings(settings, folder);
     const launch = { argv: [...argv, ...flags], environment: { ...environment, NOTIFY_SOCKET: undefined } };

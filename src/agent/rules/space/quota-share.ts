@@ -11,13 +11,20 @@ export const QUOTA_SHARES = {
   full: 0.9,
 } as const;
 
+type DatabaseSize = Pick<MemberStatus, "dbBytes" | "quotaBytes" | "isQuotaLifted">;
+
 /** Returns 0 for a member that has no quota, or does not reveal it. */
-export function getQuotaShare({ dbBytes = 0, quotaBytes }: MemberStatus): number {
+export function getQuotaShare({ dbBytes = 0, quotaBytes }: DatabaseSize): number {
   return quotaBytes === undefined ? 0 : dbBytes / quotaBytes;
 }
 
-export function hasQuotaRoom(member: MemberStatus): boolean {
+export function hasQuotaRoom(member: DatabaseSize): boolean {
   return getQuotaShare(member) < QUOTA_SHARES.full;
+}
+
+/** Whether the member runs without its quota although its database fits, so that its agent is going to restart it. */
+export function needsQuotaBack(member: DatabaseSize): boolean {
+  return member.isQuotaLifted === true && hasQuotaRoom(member);
 }
 
 /** Returns a phrase such as `75% of its quota (1.6 GB of 2.1 GB)`. */

@@ -4,6 +4,7 @@
  */
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { MemberStatus } from "../machine-status.ts";
+import { needsQuotaBack } from "../space/quota-share.ts";
 
 /** One voter's report on whether it reaches the learner's peer port. */
 export interface VoterProbeResult {
@@ -15,7 +16,9 @@ export interface VoterProbeResult {
 export interface LearnerEvidence {
   readonly calls: readonly VoterProbeResult[];
   /** Undefined if the learner's agent is silent. */
-  readonly position: Pick<MemberStatus, "appliedIndex" | "snapshotBytes"> | undefined;
+  readonly position:
+    | Pick<MemberStatus, "appliedIndex" | "snapshotBytes" | "dbBytes" | "quotaBytes" | "isQuotaLifted">
+    | undefined;
 }
 
 export interface LearnerWatch {
@@ -24,6 +27,8 @@ export interface LearnerWatch {
   readonly atMs: number;
   /** Why the learner must not be promoted. Undefined if the voters reach it. */
   readonly unreached: string | undefined;
+  /** Whether its agent is going to restart it with its quota. */
+  readonly willRestart: boolean;
   /** For how long it has been seen without progress. */
   readonly stalledMs: number;
   /**
@@ -55,7 +60,8 @@ export function watchLearner(
   const unreached = explainUnreached(calls);
   const appliedIndex = Math.max(before?.appliedIndex ?? 0, position?.appliedIndex ?? 0);
   const snapshotBytes = Math.max(before?.snapshotBytes ?? 0, position?.snapshotBytes ?? 0);
-  const watch = { id, atMs, unreached, appliedIndex, snapshotBytes };
+  const willRestart = position !== undefined && needsQuotaBack(position);
+  const watch = { id, atMs, unreached, willRestart, appliedIndex, snapshotBytes };
   if (before === undefined) return { ...watch, stalledMs: 0 };
   // Progress only counts while the voters reach the learner. One that can only dial out still follows the log, but is
   // never promoted.

@@ -55,3 +55,12 @@ export function checkDisarm({ host, data }: EtcdMember): void {
     `${name} disarms the alarm with ${data.dbBytes} bytes`,
   );
 }
+
+/** @param hasJustReplayed Whether the member's file has grown by replaying the log. */
+export function checkAlarm({ host }: EtcdMember, hasJustReplayed: boolean): void {
+  host.world.check(
+    !hasJustReplayed,
+    "newcomer-raises-no-alarm",
+    `${host.name} fills up as it replays the log`,
+  );
+}

@@ -29,7 +29,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       });
     },
     findProxyVariable: () => (host.has("proxied") ? "HTTP_PROXY" : undefined),
-    async start({ initial }) {
+    async start({ initial, liftsQuota }) {
       world.check(
         host.portHolder !== process,
         "port-is-free",
@@ -52,6 +52,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       const member = new EtcdMember(host, process, data);
       host.member = member;
       if (countFreezes(host) > freezes) member.killDueAtMs = world.time.now;
+      if (liftsQuota) member.quotaBytes = undefined;
       member.isNew = initial?.type === "existing";
       member.hasForeignKeys = initial?.type === "existing" && world.shouldInject("foreignKeys", 400);
       if (member.hasForeignKeys) world.time.after(5000, () => (member.hasForeignKeys = false));

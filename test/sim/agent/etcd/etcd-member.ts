@@ -5,6 +5,7 @@ import type { MemberStatus } from "#agent/rules/machine-status.ts";
 import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
 import { checkKill } from "../checkers/no-report-stops.ts";
 import { checkServing } from "../checkers/one-cluster-serves.ts";
+import { checkAlarm } from "../checkers/space-is-kept-safely.ts";
 import type { Host } from "../host.ts";
 import type { Process } from "../process.ts";
 import type { Data } from "./cluster.ts";
@@ -30,6 +31,7 @@ export class EtcdMember implements MemberProcess {
   isReady = false;
   hasForeignKeys = false;
   isDefragmenting = false;
+  quotaBytes: number | undefined;
   /** Whether it has just been added, and so knows its peers without a log. */
   isNew = false;
   /**
@@ -52,6 +54,7 @@ export class EtcdMember implements MemberProcess {
     this.host = host;
     this.data = data;
     this.version = host.version;
+    this.quotaBytes = host.world.settings.quotaBytes;
     this.exited = promise;
     this.#onExit = resolve;
     this.#agent = agent;
@@ -93,7 +96,7 @@ export class EtcdMember implements MemberProcess {
       dbBytes: this.data.dbBytes,
       // Without writes, etcd does not count the pages that a compaction has freed.
       dbInUseBytes: cluster.isFull ? this.data.dbBytes : this.dbInUseBytes,
-      quotaBytes: this.host.world.settings.quotaBytes,
+      quotaBytes: this.quotaBytes,
       compactRevision: applied.compactRevision,
       revision: applied.revision,
       appliedIndex: applied.index,
@@ -158,12 +161,13 @@ export class EtcdMember implements MemberProcess {
 
   #growDatabase(): void {
     const { data } = this;
-    const { settings, states } = this.host.world;
+    const { states } = this.host.world;
     // A new member has replayed the log, with all the history in it.
     const replayedBytes = data.dbBytes === 0 && data.cluster.keepsWholeLog ? data.applied.writtenBytes : 0;
     data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes, replayedBytes);
-    const isOverQuota = data.dbBytes >= (settings.quotaBytes ?? Number.POSITIVE_INFINITY);
+    const isOverQuota = data.dbBytes >= (this.quotaBytes ?? Number.POSITIVE_INFINITY);
     if (!isOverQuota || data.cluster.isFull || this.leader === undefined) return;
+    checkAlarm(this, replayedBytes > 0);
     data.cluster.alarms = [...data.cluster.alarms, { member: this.id, type: "NOSPACE" }];
     this.host.note("raises the NOSPACE alarm");
     states.add("database full");
