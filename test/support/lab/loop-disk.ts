@@ -4,7 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Found, findProgram } from "./binaries.ts";
 import type { Lab } from "./lab.ts";
@@ -99,6 +99,10 @@ export class LoopDisk {
   /** Mounts the disk again, which replays ext4's journal. No program may still use it. */
   async powerOn(): Promise<void> {
     if (this.#isMounted()) await this.#lab.ok("umount", [this.dir]);
+    // Another test's mount namespace may have a copy of the mount, and `mount` would then reuse the dead file system.
+    // Removing the mount point detaches such copies.
+    rmdirSync(this.dir);
+    mkdirSync(this.dir);
     await this.#lab.ok("mount", ["-t", "ext4", "-o", this.#options, this.#image, this.dir]);
   }
 
