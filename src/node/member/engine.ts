@@ -175,9 +175,9 @@ export class Engine extends ReplicaView implements V3NodePort {
     // The cast is safe, because a response has the same kind as its request.
     const responded = this.#promises.waitForV3Response(ticket) as Promise<V3Responses[K]>;
     if (kind !== "compaction") return responded;
-    // Every member starts a thread to compute a compaction's hash. Delay the response until our hash is stored, so that
-    // a client cannot request compactions faster than they are hashed.
-    return responded.then((response) => this.database.hashes.waitUntilStored().then(() => response));
+    // Every member starts a thread to compute a compaction's hash. Delay the response while an earlier one is still
+    // running, so that a client cannot request compactions faster than they are hashed.
+    return responded.then((response) => this.database.hashes.waitForEarlierHashes().then(() => response));
   }
 
   linearize(): Promise<void> {
