@@ -9,7 +9,7 @@ const { setUp } = require("./setup/set-up.cjs");
 const [file, ...rest] = process.argv.slice(2);
 
 function start(node) {
-  const args = [path.join(ROOT, file), ...rest];
+  const args = ["--disable-sigusr1", path.join(ROOT, file), ...rest];
   // Without its third argument, execve drops the whole environment under Node 22.
   if (process.execve && process.platform !== "win32") process.execve(node, [node, ...args], process.env);
 

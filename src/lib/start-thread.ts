@@ -4,6 +4,12 @@ import { getCompileCacheDir } from "node:module";
 import { dirname } from "node:path";
 import { Worker, type WorkerOptions } from "node:worker_threads";
 
+/**
+ * Every Node process that we start gets this flag, as from `bin/quorate`. Without it, SIGUSR1 opens Node's debugger,
+ * through which every local user can run code in the process.
+ */
+export const NO_DEBUGGER_FLAG = "--disable-sigusr1";
+
 const INSTALLED = identifyOwnFile();
 
 /**

@@ -88,6 +88,24 @@ test.for(["etcd", "node"])(
   },
 );
 
+test("SIGUSR1 opens no debugger in a service, an agent or its node, and they dump no memory", async (context) => {
+  const [lab, plain] = openLab(context, etcd35);
+  const node = await wrap(lab, plain, ["quorate", "node"], 'ulimit -S -c unlimited; exec "$@"');
+  const member = await startMember(lab, node, { name: "a", flags: [] });
+  const child = await findChild(lab, member);
+  const { program: service } = await sharedService(lab);
+  for (const pid of [member.program.pid, child, service.pid]) {
+    const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, "utf8");
+    process.kill(Number(pid), "SIGUSR1");
+    await waitUntilHealthy([member]);
+    // Node leaves the signal blocked, so it stays pending. A process that had opened its debugger would have taken it.
+    expect(read("status")).toMatch(/^ShdPnd:\s+0+200$/m);
+    expect(read("limits")).toMatch(/^Max core file size +0 /m);
+    expect(read("coredump_filter")).toBe("00000000\n");
+  }
+  expect(member.program.output + service.output).not.toMatch(/debugger|inspector/i);
+});
+
 test("a node sees no secret, reports readiness for its agent, and stops cleanly on Ctrl-C", async (context) => {
   const [lab, plain] = openLab(context, etcd35);
   const node = await wrap(lab, plain, ["quorate", "node"]);

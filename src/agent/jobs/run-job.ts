@@ -1,7 +1,7 @@
 /** Runs heavy or untrusted work in a child process, so that it can neither block the agent nor take it down. */
 import { type ChildProcess, fork } from "node:child_process";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
-import { isUpgraded, locateSibling, withCompileCache } from "#lib/start-thread.ts";
+import { isUpgraded, locateSibling, NO_DEBUGGER_FLAG, withCompileCache } from "#lib/start-thread.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import {
   decodeFailure,
@@ -63,7 +63,7 @@ function startProcess(name: string, memoryMib: number): ChildProcess {
   try {
     // The name is an argument only so that `ps` shows it.
     return fork(locateSibling(import.meta.url, "job-process"), [name], {
-      execArgv: [`--max-old-space-size=${memoryMib}`, "--max-semi-space-size=8"],
+      execArgv: [NO_DEBUGGER_FLAG, `--max-old-space-size=${memoryMib}`, "--max-semi-space-size=8"],
       env: withCompileCache(process.env),
       serialization: "advanced",
       stdio: ["ignore", "ignore", "pipe", "ipc"],

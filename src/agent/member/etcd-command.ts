@@ -59,6 +59,8 @@ export const WRAPPED_FLAGS: FlagTable = { ...NODE_FLAGS, ...AGENT_FLAGS };
  * discovery.
  */
 const PLACEHOLDER_URL = "https://discovery.invalid/token";
+/** The agent's variables for the bucket and for its login to etcd. A member needs neither. */
+const AGENT_CREDENTIALS = /^(?:AWS_|ETCDCTL_(?:USER|PASSWORD)$)/;
 /** Options that make our YAML library parse like etcd's. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
 
@@ -312,7 +314,10 @@ function isForMember(name: string): boolean {
 function withoutAgentVariables({ argv, environment }: MemberLaunch): MemberLaunch {
   const kept = Object.entries(environment).filter(
     ([name, value = ""]) =>
-      !SECRET_VARIABLES.has(name) && !AGENT_VARIABLES.has(name) && !containsSecret(value),
+      !SECRET_VARIABLES.has(name) &&
+      !AGENT_VARIABLES.has(name) &&
+      !AGENT_CREDENTIALS.test(name) &&
+      !containsSecret(value),
   );
   return { argv, environment: Object.fromEntries(kept) };
 }

@@ -9,6 +9,7 @@ import { resolve } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { IS_BUILT, PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
+import { NO_DEBUGGER_FLAG } from "#lib/start-thread.ts";
 import type { Plan } from "./plan.ts";
 import { type Reaper, SYSTEM_PATH } from "./reaper.ts";
 
@@ -41,7 +42,7 @@ export async function openPrivateNetwork(
   ];
   const withLoopback = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
   const ports = plan.members.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]);
-  const relay = [process.execPath, RELAY, folder];
+  const relay = [process.execPath, NO_DEBUGGER_FLAG, RELAY, folder];
   const inside = [...relay, "53=dns.sock", ...ports.map((port) => `${port}.sock=${port}`)];
   const outside = [...relay, `dns.sock=${plan.dnsPort}`, ...ports.map((port) => `${port}=${port}.sock`)];
 

@@ -99,6 +99,18 @@ test.for([
   },
 );
 
+test("a member inherits neither the bucket's key nor the agent's password", () => {
+  const secrets = {
+    AWS_SECRET_ACCESS_KEY: "k",
+    AWS_SESSION_TOKEN: "t",
+    ETCDCTL_USER: "root:p",
+    ETCDCTL_PASSWORD: "p",
+  };
+  const etcd = command("etcd", { ...secrets, QUORATE_JOIN_URL: JOIN_URL, GOGC: "50" }, "");
+  for (const launch of [etcd.toRestartLaunch(""), etcd.withSettings({}, "")])
+    expect(launch.environment).toEqual({ GOGC: "50" });
+});
+
 test("QUORATE_JOIN_URL beats the variables that an adopted cluster began with, and --secret-file beats both", () => {
   const variables = { QUORATE_JOIN_URL: JOIN_URL, ETCD_DISCOVERY: TOKEN_URL };
   expect(readJoin(command("etcd", variables, "")).settings.token.joinUrl).toBe(JOIN_URL);

@@ -5,11 +5,12 @@ import { join } from "node:path";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { findProgram, requireProgram } from "#lib/files/find-program.ts";
 import { IS_BUILT, PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
+import { NO_DEBUGGER_FLAG } from "#lib/start-thread.ts";
 import type { MemberLaunch } from "../etcd-command.ts";
 
 const MAIN = join(PACKAGE_FOLDER, IS_BUILT ? "dist/main.js" : "src/main.ts");
 /** The command that `bin/quorate` runs for a node. */
-const QUORATE = [process.execPath, "--max-semi-space-size=16", MAIN];
+const QUORATE = [process.execPath, NO_DEBUGGER_FLAG, "--max-semi-space-size=16", MAIN];
 
 /** Spawns the member, and resolves once it has started. @throws EnvironmentError program_missing */
 export async function spawnMember(
