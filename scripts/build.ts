@@ -25,6 +25,8 @@ const S3 = "src/agent/backup/s3-destination.ts";
  */
 const CERTIFICATE_LIBRARIES = ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "acme-client"];
 const THREADS = globSync("src/{agent,node}/**/*-thread.ts", { cwd: root });
+/** The child process in which a node checks a received database. */
+const CHECK = "src/node/storage/transfer/check-process.ts";
 /** A separate program, which `quorate up` starts. */
 const RELAY = "src/tools/up/relay.ts";
 /**
@@ -125,7 +127,7 @@ const bundles = await build([
   // The agent and its jobs share most of their code with the commands, and copies of it would add megabytes to the packages.
   { ...bundle(MAIN, [ERRORS, S3, ...SERVERS]), input: [MAIN, JOB] },
   ...SERVERS.map((server) => bundle(server, [ERRORS, S3])),
-  ...[ERRORS, RELAY, ...THREADS].map((file) => bundle(file)),
+  ...[ERRORS, RELAY, CHECK, ...THREADS].map((file) => bundle(file)),
   s3,
   certificateLibraries,
   api,

@@ -126,9 +126,15 @@ export class BboltDatabase {
     throw this.#damageError(page.id, "the tree is too deep");
   }
 
-  /** Yields the elements of all leaves. Keys must increase strictly, so the walk ends even if pages form a cycle. */
+  /**
+   * Yields the elements of all leaves. Keys must increase strictly, so the walk ends even if pages form a cycle. Neither
+   * pages nor elements may add up to more than the file, because a small file whose parts overlap could otherwise yield
+   * terabytes.
+   */
   *#walk(root: Page): Generator<Element> {
     let last: Uint8Array | undefined;
+    let pageBytes = 0;
+    let elementBytes = 0;
     const path = [{ page: root, elements: this.#readElements(root) }];
     for (let at = path.at(-1); at !== undefined; at = path.at(-1)) {
       const { page, elements } = at;
@@ -138,6 +144,9 @@ export class BboltDatabase {
         continue;
       }
       const element = step.value;
+      elementBytes += element.key.length + element.value.length;
+      if (Math.max(pageBytes, elementBytes) > this.size)
+        throw this.#damageError(page.id, "its contents overlap");
       if (last !== undefined && compareBytes(element.key, last) <= 0)
         throw this.#damageError(page.id, "its keys are not in order");
       if (page.head.flag === PageFlag.leaf) {
@@ -146,6 +155,7 @@ export class BboltDatabase {
         continue;
       }
       const below = this.#readPage(element.child);
+      pageBytes += below.bytes.length;
       if (path.length > DEPTH_MAX) throw this.#damageError(below.id, "the tree is too deep");
       if (below.head.count === 0) throw this.#damageError(below.id, "it is empty");
       path.push({ page: below, elements: this.#readElements(below) });

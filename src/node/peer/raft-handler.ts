@@ -211,8 +211,7 @@ function parseId(text: string): bigint | undefined {
 
 /**
  * Tells a sender whether we accept a snapshot as an SQLite file. Once quorate's files have been upgraded, we
- * cannot start a thread, so we ask for bbolt instead. Checking an SQLite file would block the main thread, whereas an
- * import pauses regularly.
+ * cannot start the process that checks such a file, so we ask for bbolt instead, which the main thread can import.
  */
 function sendOfferResponse(response: ServerResponse): void {
   if (isUpgraded()) sendNotFound(response);

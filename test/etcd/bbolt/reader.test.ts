@@ -142,6 +142,13 @@ describe("the bbolt reader", () => {
       "an element extends past the end of the page",
     ],
     ["unsorted keys", (b) => b.writeUInt32LE(b.readUInt32LE(2 * PAGE + 20), 2 * PAGE + 36), "not in order"],
+    [
+      "values that overlap, so that a small file would yield far more than its size",
+      (b) => {
+        for (let item = 0; item < items.length; item += 1) b.writeUInt32LE(1500, 2 * PAGE + 28 + 16 * item);
+      },
+      "page 2: its contents overlap",
+    ],
     ["a nested bucket", (b) => b.writeUInt32LE(1, 2 * PAGE + 16), "a nested bucket"],
     [
       "a bucket root outside the file",
@@ -165,7 +172,7 @@ describe("the bbolt reader", () => {
         b.writeBigUInt64LE(2n, at + 8);
       }
     });
-    expect(() => readBuckets(branch)).toThrow("the tree is too deep");
+    expect(() => readBuckets(branch)).toThrow("its contents overlap");
     expect(() => withReader(branch, (reader) => reader.get("b", Buffer.from("x")))).toThrow(
       "the tree is too deep",
     );

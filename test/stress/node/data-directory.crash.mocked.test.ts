@@ -44,6 +44,13 @@ vi.mock("#agent/jobs/run-job.ts", async (original) => ({
   ...(await original<object>()),
   runJob: (_name: "buildCluster", input: BuildInput) => buildCluster(input),
 }));
+// The check of a received file needs a child process, which an upgraded node does not start.
+vi.mock("#node/storage/transfer/check-received.ts", async (original) => {
+  const { findDefect } = await original<typeof import("#node/storage/transfer/check-received.ts")>();
+  const checkReceived: (file: Parameters<typeof findDefect>[0]) => Promise<void> = (file) =>
+    Promise.resolve(expect(findDefect(file)).toBeUndefined());
+  return { checkReceived };
+});
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
 vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),

@@ -1,10 +1,11 @@
 /** Checks an SQLite file from another member. It is only accepted if this version of quorate could have written it. */
+import { fork } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import Database from "better-sqlite3";
-import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { isUpgraded, startThread } from "#lib/start-thread.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { isUpgraded, locateSibling, NO_DEBUGGER_FLAG, withCompileCache } from "#lib/start-thread.ts";
 import { BUCKETS, type RevisionId } from "../backend.ts";
 import { readFileConsistentIndex } from "../consistent-index.ts";
 import { compareRevisions } from "../revision-key.ts";
@@ -17,6 +18,27 @@ export interface ReceivedFile {
   readonly index: number;
 }
 
+/** A check is ended when it needs more. Time is counted on the CPU, so that a slow disk or a busy machine cannot end it. */
+interface CheckLimits {
+  readonly cpuSeconds: number;
+  readonly memoryMib: number;
+}
+
+export interface CheckRequest {
+  readonly file: ReceivedFile;
+  readonly limits: CheckLimits;
+}
+
+export interface CheckVerdict {
+  readonly defect: string | undefined;
+}
+
+const CPU_SECONDS_MIN = 10;
+/** A valid file of a million tiny rows needs 0.07 seconds for each MiB on a slow core, and larger rows need less. */
+const CPU_SECONDS_PER_MIB = 1;
+/** A check reads one row at a time, so the file's size does not matter. */
+const MEMORY_MIB_MAX = 512;
+
 const SETTINGS = ["application_id", "user_version", "page_size", "encoding", "auto_vacuum"];
 /** The limit is far above the number of our tables and indexes. */
 const SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY name LIMIT 100";
@@ -28,23 +50,40 @@ const INVALID_REVISION = `SELECT 1 FROM revision WHERE number NOT BETWEEN 1 AND 
 const INVALID_ITEM = `SELECT 1 FROM item WHERE length(key) = 0 OR bucket NOT IN (${BUCKETS.map(() => "?").join()})`;
 
 /**
- * Checks the whole file without changing it. The work runs on its own thread, unless quorate's files have been
- * upgraded.
- * @throws RefusedError database_invalid, or a system error.
+ * Checks the whole file without changing it, in a child process.
+ * @throws RefusedError database_invalid; EnvironmentError database_unchecked, or a system error.
  */
-export async function checkReceived(file: ReceivedFile): Promise<void> {
-  const defect = isUpgraded() ? findDefect(file) : await findDefectOnThread(file);
-  if (defect === undefined) return;
-  throw new RefusedError(
-    "database_invalid",
-    `the database received with the snapshot at index ${file.index} ${defect}`,
-  );
+export async function checkReceived(file: ReceivedFile, limits = chooseLimits(file)): Promise<void> {
+  const subject = `the database received with the snapshot at index ${file.index}`;
+  // The sender asks again before its next attempt, and is then told to send bbolt.
+  if (isUpgraded())
+    throw new EnvironmentError("database_unchecked", `cannot check ${subject}, because quorate was upgraded`);
+  const child = fork(locateSibling(import.meta.url, "check-process"), [JSON.stringify({ file, limits })], {
+    execArgv: [NO_DEBUGGER_FLAG],
+    env: withCompileCache(process.env),
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+  });
+  let verdict: CheckVerdict | undefined;
+  child.once("message", (message: CheckVerdict) => {
+    verdict = message;
+    child.kill("SIGKILL");
+  });
+  const [code, signal] = (await once(child, "close")) as [number | null, string | null];
+  if (verdict === undefined)
+    throw new EnvironmentError(
+      "database_unchecked",
+      `the check of ${subject} ended with ${signal ?? `exit code ${code}`}`,
+    );
+  if (verdict.defect !== undefined)
+    throw new RefusedError("database_invalid", `${subject} ${verdict.defect}`);
 }
 
-async function findDefectOnThread(workerData: ReceivedFile): Promise<string | undefined> {
-  const worker = startThread(import.meta.url, "check-thread", { workerData, name: "v3-check" });
-  const [defect] = (await once(worker, "message")) as [string | undefined];
-  return defect;
+function chooseLimits({ path }: ReceivedFile): CheckLimits {
+  const sizeMib = statSync(path).size / 2 ** 20;
+  return {
+    cpuSeconds: CPU_SECONDS_MIN + Math.floor(sizeMib * CPU_SECONDS_PER_MIB),
+    memoryMib: MEMORY_MIB_MAX,
+  };
 }
 
 /**

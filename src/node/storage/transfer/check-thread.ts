@@ -1,4 +1,4 @@
-/** The thread that checks an SQLite file from another member, which takes about a second for each gigabyte. */
+/** The thread of check-process.ts that checks the file, which takes about a second for each gigabyte. */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "#lib/assert.ts";
 import { findDefect, type ReceivedFile } from "./check-received.ts";
