@@ -4,6 +4,7 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { UsageError } from "#lib/errors.ts";
+import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { getCommonName } from "./common-name.ts";
 import { matchesHost } from "./host-name.ts";
 
@@ -32,7 +33,7 @@ export function createNameCheck({
   return (certificate) => {
     const allowed =
       commonNames.length > 0
-        ? commonNames.includes(getCommonName(certificate.toLegacyObject()) ?? "")
+        ? commonNames.includes(getCommonName(toLegacyCertificate(certificate)) ?? "")
         : hostnames.some((host) => matchesHost(certificate, host));
     if (!allowed) throw new Error("client certificate authentication failed");
   };

@@ -1,6 +1,7 @@
 /** Finds the reasons why a certificate is rejected now or will be soon, each with a remedy. */
 
 import type { X509Certificate } from "node:crypto";
+import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { plural } from "#lib/plural.ts";
 import type { CertificateFaultCode } from "./certificate-fault-code.ts";
 import { listCertificateNames, matchesHost } from "./host-name.ts";
@@ -92,8 +93,8 @@ function* findDateFaults(certificate: X509Certificate, now: Date): Generator<Cer
   const { validFromDate, validToDate } = certificate;
   const days = countDaysUntil(validToDate, now);
   const fix =
-    certificate.toLegacyObject().subject?.O === APPLICATION_ORGANIZATION
-      ? "renew it by running `quorate credentials` again with the same --dir, and restart the application"
+    toLegacyCertificate(certificate).subject?.O === APPLICATION_ORGANIZATION
+      ? "renew it by running `quorate credentials` again with the same --name and --dir, and restart the application"
       : "renew it (`quorate pki renew`); etcd and quorate read the new file without a restart";
   if (validFromDate > now) {
     yield {
