@@ -1,13 +1,14 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
+import { checkFileAbsent, KEY_MODE, writeNewFile } from "#wire/pki/key-files.ts";
 import { readPkiFile } from "#wire/pki/reloading.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { defineCommand, printNote } from "../support/command.ts";
+import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import {
   createServiceClient,
   findReadableService,
@@ -105,9 +106,11 @@ export const newToken = defineCommand({
     // because other discovery services have no DNS.
     const token = key?.token ?? url.replace(/.*\//, "");
     const status = await service.status(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
-    if (status?.domain === undefined) return code;
-    printNote(`DNS domain: ${status.domain}`);
-    if (key === undefined && status.lifetime !== undefined) printNote(status.lifetime);
+    if (status?.domain !== undefined) {
+      printNote(`DNS domain: ${status.domain}`);
+      if (key === undefined && status.lifetime !== undefined) printNote(status.lifetime);
+    }
+    syncOutput();
     return code;
   },
 });
@@ -135,8 +138,10 @@ function saveOwnerKey(key: string | undefined, file: string): number {
   try {
     if (file === "") printNote(shown);
     // A run with an idempotency key may find the file of the previous run.
-    else if (!existsSync(file) || readFileSync(file, "utf8").trim() !== key)
-      writeFileSync(file, `${key}\n`, { mode: 0o600, flag: "wx" });
+    else if (!existsSync(file) || readFileSync(file, "utf8").trim() !== key) {
+      checkFileAbsent(file, "choose a new file");
+      writeNewFile(file, `${key}\n`, KEY_MODE);
+    }
     return 0;
   } catch (error) {
     printNote(`cannot write --owner-key-file: ${getErrorMessage(error)}; ${shown}`);

@@ -1,5 +1,7 @@
 /** The interface of a command, and the handling of flags, help and warnings that commands share. */
 
+import { fstatSync, fsyncSync } from "node:fs";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import type { FlagGroups } from "#lib/flags/flags.ts";
 import { checkNoArguments, type ParsedFlags, parseFlags } from "#lib/flags/parse.ts";
 import { hideArguments } from "#lib/hide-secrets.ts";
@@ -71,6 +73,22 @@ function hideCommandLine(): void {
  */
 export function printNote(message: string): void {
   process.stderr.write(`quorate: ${message.split("\n").map(toPrintable).join("\n  ")}\n`);
+}
+
+/**
+ * Makes the output so far durable if the shell has redirected it to a file. Call it after printing something that
+ * cannot be shown again, or that a service will need at the next boot.
+ * @throws EnvironmentError disk_error
+ */
+export function syncOutput(): void {
+  try {
+    for (const { fd } of [process.stdout, process.stderr]) if (fstatSync(fd).isFile()) fsyncSync(fd);
+  } catch (cause) {
+    throw new EnvironmentError("disk_error", `cannot save this command's output: ${getErrorMessage(cause)}`, {
+      advice: "check the disk of the file that it is redirected to",
+      cause,
+    });
+  }
 }
 
 /** Rewrites `help COMMAND [SUBCOMMAND]` as `COMMAND [SUBCOMMAND] --help`. It drops flags, which could hide `--help`. */

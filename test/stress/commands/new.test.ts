@@ -183,7 +183,7 @@ test("quorate new sends exactly one key, and never loses or overwrites an owner 
   expect(await run(`--owner-key-file=${folder}/owner`)).toMatchObject({ code: 2, asked: [] });
   expect(readFileSync(`${folder}/owner`, "utf8")).toBe("for Bearer a#b\n");
   expect(statSync(`${folder}/owner`).mode & 0o777).toBe(0o600);
-  expect(await run(`--owner-key-file=${folder}/no/owner`)).toMatchObject({
+  expect(await run(`--owner-key-file=${folder}/key/owner`)).toMatchObject({
     code: 1,
     stderr: expect.stringContaining("for Bearer a#b"),
   });

@@ -3,7 +3,7 @@ import { BOTH_JOIN_URLS } from "#agent/rules/status/status-finding.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { createSuccessor } from "#agent/token/create-successor.ts";
 import { formatSettings } from "#agent/token/format-settings.ts";
-import { defineCommand, printNote } from "#cli/support/command.ts";
+import { defineCommand, printNote, syncOutput } from "#cli/support/command.ts";
 import { openSignedToken, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
 import { toTokenSettings } from "#cli/support/service-flags.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
@@ -146,6 +146,7 @@ function getServer(joinUrl: string): string {
 function printJoinUrl(joinUrl: string, report: ReportContent, nextStep: string): void {
   printWarnings(report);
   process.stdout.write(`${joinUrl}\n`);
+  syncOutput();
   printNote(
     `the ${summarize(report)}. Save the join URL, because the service does not know its secret.\nIts page holds no secret: ${toPageUrl(joinUrl)}\n${nextStep}`,
   );

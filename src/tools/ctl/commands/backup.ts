@@ -15,7 +15,6 @@ import { readContents } from "#etcd/wal/contents.ts";
 import { createWal, walExists } from "#etcd/wal/wal.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { syncDirectory } from "#lib/files/sync-directory.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -102,7 +101,7 @@ export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> 
   const { index, term } = snapshot ?? { index: 0, term: 0 };
   const confState = { ...EMPTY_CONF_STATE, voters: [id] };
 
-  for (const folder of [to.snapshots, dirname(to.wal)]) await makeDirectoryDurably(resolve(folder));
+  for (const folder of [to.snapshots, dirname(to.wal)]) makeDirectory(resolve(folder));
   if (snapshot !== undefined) {
     const data = translateTree(snapshot.data, clusterId, member);
     const folder = await SnapshotFolder.open(to.snapshots, silentLogger);
@@ -125,14 +124,6 @@ export async function copyMember(from: DataPaths, to: DataPaths): Promise<void> 
     await log.append([{ entries: entries.map(translateEntry), hardState }], true);
   });
   await wal.close();
-}
-
-/** Creates a directory and its parents, and syncs each new entry, because the original may be deleted next. */
-async function makeDirectoryDurably(path: string): Promise<void> {
-  if (existsSync(path)) return;
-  await makeDirectoryDurably(dirname(path));
-  makeDirectory(path);
-  await syncDirectory(dirname(path));
 }
 
 /** Returns the index of the last entry that the copy has applied. */
