@@ -1,8 +1,8 @@
 /** An agent's record of its port, for its next start and for the commands that run on its machine. */
 
-import { lstatSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import * as v from "valibot";
+import { type Owner, readForeignFile } from "#lib/files/foreign-files.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Schema } from "#lib/schema.ts";
 import { getAgentFolder } from "../member/agent-folder.ts";
@@ -64,12 +64,14 @@ export function toClientFiles({
  * without it.
  */
 export function readPortRecord(dataDir: string): PortRecord | undefined {
-  const path = getRecordPath(dataDir);
+  return readOwnedPortRecord(dataDir)?.record;
+}
+
+/** Like `readPortRecord`, but also says who wrote the file. Root must not believe more of it than that user could do. */
+export function readOwnedPortRecord(dataDir: string): { record: PortRecord; owner: Owner } | undefined {
   try {
-    // Commands that run as root read this file too, and must not block on a pipe or a device in its place.
-    return lstatSync(path).isFile()
-      ? v.parse(PORT_RECORD, JSON.parse(readFileSync(path, "utf8")))
-      : undefined;
+    const { content, ...owner } = readForeignFile(getRecordPath(dataDir));
+    return { record: v.parse(PORT_RECORD, JSON.parse(content.toString())), owner };
   } catch {
     return undefined;
   }

@@ -6,7 +6,7 @@ import { AgentClient } from "../api/agent-client.ts";
 import type { PortRecord } from "../api/port-record.ts";
 import { type CallerTls, openOperatorTls, type PeerFiles } from "../api/port-tls.ts";
 import type { AgentNetwork } from "../ports/network.ts";
-import { findLocalAgent, type LocalAgent } from "./local-agent.ts";
+import { findLocalAgent, type LocalAgent, openRecordedKey } from "./local-agent.ts";
 
 /** The values of `--peer-cacert`, `--peer-cert` and `--peer-key`, each empty if it is not set. */
 type PeerTlsValues = Readonly<Record<"peerCacert" | "peerCert" | "peerKey", string>>;
@@ -36,7 +36,13 @@ export async function openAgentAccess(
   const local = findLocalAgent(key, dataDir, values.allowsStoppedAgent);
   const files = choosePeerFiles(values, local?.record);
   let tls: Promise<CallerTls> | undefined;
-  const openTls = (): Promise<CallerTls> => (tls ??= openOperatorTls(files, key, silentLogger));
+  const loadTls = async (): Promise<CallerTls> => {
+    const isRecorded = values.peerKey === "" && files?.keyFile === local?.record?.peerFiles?.keyFile;
+    if (files === undefined || !isRecorded) return openOperatorTls(files, key, silentLogger);
+    const keyFile = openRecordedKey(local, files.keyFile, "--peer-cacert, --peer-cert and --peer-key");
+    return openOperatorTls({ ...files, keyFile }, key, silentLogger);
+  };
+  const openTls = (): Promise<CallerTls> => (tls ??= loadTls());
   // With a local agent, load the files now only if flags name them. The member's own files may be what is broken, and
   // the local socket works without them.
   const areFilesNeeded = local === undefined || values.peerCert !== "" || values.peerCacert !== "";

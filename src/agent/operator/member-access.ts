@@ -8,7 +8,7 @@ import {
   openOperatorAccess,
 } from "../member/cluster-access.ts";
 import { deriveClientTls } from "./derived-client-tls.ts";
-import { findLocalAgent } from "./local-agent.ts";
+import { findLocalAgent, openRecordedKey } from "./local-agent.ts";
 
 export interface MemberAccess extends OperatorAccess {
   /** Whether the certificates come from the secret, and not from files. */
@@ -25,9 +25,15 @@ export async function openMemberAccess(
   credentials: MemberCredentials,
   local = findLocalAgent(key),
 ): Promise<MemberAccess> {
-  const chosen = hasTlsSettings(credentials)
-    ? credentials
-    : { ...credentials, ...local?.record?.clientFiles };
+  const recorded = hasTlsSettings(credentials) ? undefined : local?.record?.clientFiles;
+  const chosen =
+    recorded === undefined
+      ? credentials
+      : {
+          ...credentials,
+          ...recorded,
+          key: openRecordedKey(local, recorded.key, "--cacert, --cert and --key"),
+        };
   if (hasTlsSettings(chosen)) return { ...openOperatorAccess(chosen), isDerived: false };
   const { user } = openClientAccess(chosen);
   return {

@@ -1,12 +1,13 @@
 /** Issues an application's certificate into a directory, or renews the certificate that is there. */
-import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from "node:crypto";
-import { lstatSync, readFileSync } from "node:fs";
-import { open, rename, rm } from "node:fs/promises";
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { lstatSync } from "node:fs";
 import { resolve } from "node:path";
-import { EnvironmentError, getErrorMessage, isExpectedError, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
+import { checkLinks, readForeignFile } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
+import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { APPLICATION_ORGANIZATION } from "#wire/pki/certificate-faults.ts";
+import { CERTIFICATE_MODE, KEY_MODE, replaceFile } from "#wire/pki/key-files.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { DerivedAuthority } from "../member/derived-authority.ts";
@@ -18,8 +19,8 @@ const BACKDATING_MS = 86_400_000;
 export interface CredentialsRequest {
   readonly dir: string;
   /**
-   * The common name, which etcd uses as the user name. An empty string means none, and undefined keeps the current
-   * name.
+   * The common name, which etcd uses as the user name. An empty string means none. So does undefined, except that it
+   * does not replace a certificate that has a name.
    */
   readonly name: string | undefined;
   readonly validityMs: number;
@@ -33,14 +34,12 @@ export interface WrittenCredentials extends TlsFiles {
 
 /**
  * Writes ca.pem, cert.pem and key.pem.
- * @throws RefusedError target_not_empty or other_cluster before it changes anything; EnvironmentError disk_error.
+ * @throws RefusedError target_not_empty, other_cluster, foreign_link or usage before it changes anything;
+ * EnvironmentError disk_error, certificate_unwritable.
  */
-export async function writeCredentials(
-  key: TokenKey,
-  request: CredentialsRequest,
-): Promise<WrittenCredentials> {
+export function writeCredentials(key: TokenKey, request: CredentialsRequest): WrittenCredentials {
   try {
-    return await issueInto(key, request);
+    return issueInto(key, request);
   } catch (cause) {
     if (isExpectedError(cause) || !(cause instanceof Error && "syscall" in cause)) throw cause;
     throw new EnvironmentError(
@@ -54,16 +53,24 @@ export async function writeCredentials(
   }
 }
 
-async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<WrittenCredentials> {
+function issueInto(key: TokenKey, request: CredentialsRequest): WrittenCredentials {
   const { dir, validityMs } = request;
   const files = {
     caFile: resolve(dir, "ca.pem"),
     certFile: resolve(dir, "cert.pem"),
     keyFile: resolve(dir, "key.pem"),
   };
+  checkLinks(resolve(dir));
   const present = readPresent(key, files);
-  const presentName = String(present?.toLegacyObject().subject.CN ?? "");
-  const name = request.name ?? presentName;
+  const presentName = String((present && toLegacyCertificate(present).subject.CN) ?? "");
+  // Never take the name from the file. The application can write it, and so could choose the user that it logs in as.
+  if (request.name === undefined && presentName !== "")
+    throw new UsageError(`--name is missing, but ${files.certFile} has a name`, {
+      advice:
+        "set --name to the user that this application should log in as, or to '' for none; " +
+        "do not copy it from the file, which the application may have replaced",
+    });
+  const name = request.name ?? "";
   // Leave out the previous secret's CA. An application that trusted it could be fooled by whoever has that secret.
   const authority = new DerivedAuthority(new TokenKey(key.reveal()), "client CA");
   // A renewal keeps the key, so that an application never reads a certificate and a key that do not match.
@@ -82,10 +89,9 @@ async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<Wr
   );
   makeDirectory(dir, 0o755);
   // Write the key last. A later run recognizes the key as ours only by the certificate next to it.
-  await replaceFile(files.caFile, identity.ca, 0o644);
-  await replaceFile(files.certFile, identity.cert, 0o644);
-  if (keptKey === undefined) await replaceFile(files.keyFile, identity.key, 0o600);
-  await syncDirectory(dir);
+  replaceFile(files.caFile, identity.ca, CERTIFICATE_MODE);
+  replaceFile(files.certFile, identity.cert, CERTIFICATE_MODE);
+  if (keptKey === undefined) replaceFile(files.keyFile, identity.key, KEY_MODE);
   return { ...files, name, notAfter };
 }
 
@@ -96,7 +102,7 @@ function readPresent(key: TokenKey, { caFile, certFile, keyFile }: TlsFiles): X5
   const ca = readCertificate(caFile);
   const certificate = readCertificate(certFile);
   if (ca !== undefined && !CLIENT_CA.test(ca.subject)) rejectForeign(caFile);
-  if (certificate !== undefined && certificate.toLegacyObject().subject?.O !== APPLICATION_ORGANIZATION)
+  if (certificate !== undefined && toLegacyCertificate(certificate).subject?.O !== APPLICATION_ORGANIZATION)
     rejectForeign(certFile);
   if (isPresent(keyFile) && certificate === undefined) rejectForeign(keyFile);
   const authority = new DerivedAuthority(key, "client CA");
@@ -114,7 +120,7 @@ function readPresent(key: TokenKey, { caFile, certFile, keyFile }: TlsFiles): X5
 
 function readCertificate(path: string): X509Certificate | undefined {
   if (!isPresent(path)) return undefined;
-  const text = readFileSync(path, "utf8");
+  const text = readForeignFile(path).content.toString();
   if (text.split("-----BEGIN ").length !== 2) rejectForeign(path);
   try {
     return new X509Certificate(text);
@@ -129,7 +135,7 @@ function readCertificate(path: string): X509Certificate | undefined {
  */
 function readMatchingKey(path: string, certificate: X509Certificate): KeyObject | undefined {
   if (!isPresent(path)) return undefined;
-  const text = readFileSync(path);
+  const text = readForeignFile(path).content;
   try {
     const key = createPrivateKey(text);
     return certificate.checkPrivateKey(key) ? key : undefined;
@@ -152,26 +158,4 @@ function rejectForeign(path: string): never {
   throw new RefusedError("target_not_empty", `${path} exists, and \`quorate credentials\` did not write it`, {
     advice: "choose another --dir, or move that file away",
   });
-}
-
-/**
- * Replaces a file atomically. An existing file keeps its owner and mode, so that a renewal by root does not lock the
- * application out.
- */
-async function replaceFile(path: string, text: string, mode: number): Promise<void> {
-  const before = lstatSync(path, { throwIfNoEntry: false });
-  const temporary = `${path}.${randomUUID()}`;
-  const file = await open(temporary, "wx", mode);
-  try {
-    if (before?.isFile()) {
-      await file.chown(before.uid, before.gid);
-      await file.chmod(before.mode & 0o666);
-    }
-    await file.writeFile(text);
-    await syncDescriptor(file.fd);
-    await rename(temporary, path);
-  } finally {
-    await file.close();
-    await rm(temporary, { force: true });
-  }
 }

@@ -5,7 +5,7 @@ import { type LocatedCluster, locateCluster } from "#agent/operator/locate-clust
 import { writeCredentials } from "#agent/operator/write-credentials.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
-import { defineCommand, printNote } from "../support/command.ts";
+import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import { formatEnvironment } from "../support/environment-format.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 
@@ -14,8 +14,8 @@ const HELP = `quorate credentials: create a client certificate for an applicatio
 Usage: quorate credentials [--name NAME] --dir DIR [FLAGS]
 
 Writes ca.pem, cert.pem and key.pem to DIR, and prints the ETCDCTL_ variables that a client needs to
-connect. To renew the certificate, run the command again. It never replaces files that it did not
-write itself.
+connect. To renew the certificate, run the same command again. It never replaces files that it did
+not write itself.
 
 The certificate allows everything in etcd until you enable users. From then on, it logs in as the
 user NAME. If the application logs in with a password through etcd's JSON gateway, leave out --name,
@@ -35,7 +35,7 @@ export const credentials = defineCommand({
       dir: withoutVariable(text("directory for the three files; required", "", "DIR")),
       name: withoutVariable(
         text(
-          "etcd user that the certificate logs in as; when renewing, defaults to the current one",
+          "etcd user that the certificate logs in as; repeat it when you renew the certificate",
           "",
           "NAME",
         ),
@@ -81,7 +81,7 @@ export const credentials = defineCommand({
     if (cluster !== undefined) checkProtection(cluster);
 
     const name = given.has("name") ? values.name : undefined;
-    const written = await writeCredentials(agents.token.key, { dir, name, validityMs: values.validity });
+    const written = writeCredentials(agents.token.key, { dir, name, validityMs: values.validity });
     const variables = {
       ...(cluster && { ETCDCTL_ENDPOINTS: listClientUrls(cluster).join(",") }),
       ETCDCTL_CACERT: written.caFile,
@@ -93,6 +93,7 @@ export const credentials = defineCommand({
       `wrote a certificate ${holder} to ${dir}; renew it before ${written.notAfter.toISOString().replace(/\.\d+/, "")}`,
     );
     process.stdout.write(formatEnvironment(variables, format));
+    syncOutput();
     return 0;
   },
 });

@@ -1,11 +1,12 @@
 /** Finds the discovery service that the package runs on this machine, so that the operator's commands need no flags. */
 import { X509Certificate } from "node:crypto";
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import { isExposed, readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
-import { EnvironmentError, getErrorCode, getErrorMessage, UsageError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
+import { readForeignFile } from "#lib/files/foreign-files.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { readEnvironmentFile } from "#tools/doctor/files/environment-file.ts";
 import { parseAlternativeNames } from "#wire/pki/host-name.ts";
@@ -116,8 +117,10 @@ function readCertificateName(certFile: string): string | undefined {
 
 function read(file: string, ifMissing?: string): string {
   try {
-    return readFileSync(file, "utf8");
+    // The service's user owns the generated admin key, and would be sent the first line of any file that it links there.
+    return readForeignFile(file).content.toString();
   } catch (cause) {
+    if (cause instanceof RefusedError) throw cause;
     if (getErrorCode(cause) === "ENOENT" && ifMissing !== undefined) return ifMissing;
     const isDenied = getErrorCode(cause) === "EACCES";
     const reason = isDenied ? "permission denied" : getErrorMessage(cause);

@@ -2,7 +2,10 @@
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { listMatchingPaths } from "#lib/files/check-owner.ts";
+import { checkLinks } from "#lib/files/foreign-files.ts";
 
 interface Directories {
   readonly dataDir: string;
@@ -13,7 +16,7 @@ interface Directories {
 /**
  * Locks a member's data directory, which fails if the member is running, and runs `work`.
  * @param work Receives the path of `member/snap`.
- * @throws RefusedError no_database; EnvironmentError data_dir_in_use
+ * @throws RefusedError no_database, foreign_link; EnvironmentError data_dir_in_use
  */
 export async function withStoppedMember<T>(
   { dataDir, walDir }: Directories,
@@ -25,6 +28,9 @@ export async function withStoppedMember<T>(
       "no_database",
       `${folder} does not exist: set --data-dir to a member's data directory`,
     );
+  const { member, wal } = getDataPaths({ dataDir, walDir });
+  const entries = [member, folder, wal].flatMap((each) => listMatchingPaths(each, /./));
+  for (const path of [`${resolve(wal)}.lock`, ...entries]) checkLinks(path);
   const lock = lockDataDir(dataDir, walDir === "" ? undefined : walDir);
   try {
     return await work(folder);
@@ -45,6 +51,7 @@ export function checkDirectoryIsEmpty(
 ): void {
   // Callers build paths with `join`, for which `missing/../used` is `used`, although the kernel finds nothing there.
   const path = resolve(directory);
+  checkLinks(path);
   try {
     // A dangling link is not missing: it may lead to a volume that is not mounted.
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;

@@ -3,7 +3,7 @@
  * `NAME.key` for each issued certificate. An existing CA can be copied there. An intermediate CA is followed by its
  * issuers in `ca.pem`.
  */
-import { generateKeyPairSync, type KeyObject, type X509Certificate } from "node:crypto";
+import { generateKeyPairSync, type KeyObject, X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
@@ -22,7 +22,7 @@ import {
   parsePemCertificates,
   parsePemPrivateKey,
 } from "./key-pair.ts";
-import { readCertificateFile } from "./reloading.ts";
+import { readCertificateFile, readForeignPkiFile } from "./reloading.ts";
 import { type CrlFile, createRevocationList, parseRevokedSerials } from "./revocation-list.ts";
 import type { Issuer } from "./signing.ts";
 
@@ -40,6 +40,8 @@ const BACKDATED_MS = 5 * 60_000;
 
 /** Matches PEM blocks other than certificates. Some servers want the key in the same file. */
 const OTHER_PEM_BLOCKS = /-----BEGIN (?![A-Z0-9 ]*CERTIFICATE-----)[^-]+-----.+?-----END [^-]+-----\n?/gs;
+
+const readFile = (path: string): Buffer => readForeignPkiFile("certificate", path);
 
 export const getKeyPairFiles = (folder: string, name: string): KeyPairFiles => ({
   certFile: join(folder, `${name}.pem`),
@@ -83,9 +85,9 @@ export function openAuthority(folder: string): Authority {
       advice: "create one with `quorate pki init`, or set --dir",
     });
   }
-  const certificates = readCertificates(caFile);
+  const certificates = parsePemCertificates(caFile, readFile(caFile));
   const [certificate] = certificates;
-  const key = parsePemPrivateKey(keyFile, readCertificateFile(keyFile));
+  const key = parsePemPrivateKey(keyFile, readFile(keyFile));
   if (certificate?.checkPrivateKey(key) !== true) {
     throw new EnvironmentError(
       "certificate_unusable",
@@ -122,7 +124,8 @@ export function issuePair(
  * @throws RefusedError not_ours, revoked, authority_expired; EnvironmentError
  */
 export function renewCertificate(authority: Authority, certFile: string, now: Date): X509Certificate {
-  const [certificate, ...others] = readCertificates(certFile);
+  const content = readFile(certFile);
+  const [certificate, ...others] = parsePemCertificates(certFile, content);
   if (certificate === undefined || !isSignedBy(certificate, authority.certificate)) {
     throw new RefusedError(
       "not_ours",
@@ -144,9 +147,10 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
     ? computeValidity(now, lifetimeMs)
     : computeValidityWithinCa(authority, now, lifetimeMs);
   const chain = isAuthority ? others.map(String).join("") : authority.chain;
-  const kept = readCertificateFile(certFile).toString("latin1").match(OTHER_PEM_BLOCKS) ?? [];
-  replaceFile(certFile, reissueCertificate(certificate, dates, authority) + chain + kept.join(""));
-  const [renewed = certificate] = readCertificates(certFile);
+  const kept = content.toString("latin1").match(OTHER_PEM_BLOCKS) ?? [];
+  const reissued = reissueCertificate(certificate, dates, authority);
+  replaceFile(certFile, reissued + chain + kept.join(""));
+  const renewed = new X509Certificate(reissued);
   // The revocation list expires with its CA, so it must be reissued.
   if (isAuthority) revoke({ ...authority, certificate: renewed }, [], now);
   return renewed;
@@ -180,7 +184,7 @@ export function listRevocationFiles({ crlFile }: Pick<Authority, "crlFile">): re
 }
 
 const readLists = (authority: Pick<Authority, "crlFile">): readonly CrlFile[] =>
-  listRevocationFiles(authority).map((path) => ({ path, content: readCertificateFile(path) }));
+  listRevocationFiles(authority).map((path) => ({ path, content: readFile(path) }));
 
 /** Creates `crl.der` in a folder that has only `crl.pem`. @throws EnvironmentError */
 export function addDerList(authority: Authority, now: Date): void {
@@ -210,7 +214,7 @@ export function listCertificateFiles(folder: string): readonly string[] {
   return [ca, ...names.filter((name) => name !== ca).toSorted()]
     .filter((name) => names.includes(name))
     .map((name) => join(folder, name))
-    .filter((path) => readCertificateFile(path).includes("-----BEGIN CERTIFICATE-----"));
+    .filter((path) => readFile(path).includes("-----BEGIN CERTIFICATE-----"));
 }
 
 /** Whether a certificate is self-signed. It verifies the signature instead of only comparing the names. */

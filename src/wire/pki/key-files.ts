@@ -1,7 +1,25 @@
-/** Writes certificates and keys durably, with safe permissions and without accidental overwrites. */
-import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+/**
+ * Writes certificates and keys durably, with safe permissions and without accidental overwrites. Root may use these
+ * functions in another user's folder, where they throw RefusedError foreign_link instead of following that user's link.
+ */
+import { randomUUID } from "node:crypto";
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { checkLinks, withPinnedFolder } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
@@ -14,9 +32,7 @@ export const CERTIFICATE_MODE = 0o644;
  */
 export function writeNewFile(path: string, content: string | Uint8Array, mode: number): void {
   try {
-    makeDirectory(dirname(path));
-    writeFileSync(path, content, { mode, flag: "wx", flush: true });
-    syncPath(dirname(path));
+    changeFolder(path, (pinned) => writeFileSync(pinned, content, { mode, flag: "wx", flush: true }));
   } catch (error) {
     // EEXIST can also mean that the folder is a file.
     if (getErrorCode(error) === "EEXIST")
@@ -31,41 +47,66 @@ export function checkFileAbsent(path: string, advice: string, cause?: unknown): 
   throw new RefusedError("file_exists", `${path} already exists`, { advice, cause });
 }
 
-/** Replaces a file atomically, and keeps its owner and mode. @throws EnvironmentError certificate_unwritable */
-export function replaceFile(path: string, content: string | Uint8Array): void {
-  writePrivateFile(path, content, (temporary) => {
-    const { uid, gid, mode } = statSync(path);
-    const created = statSync(temporary);
-    if (created.uid !== uid || created.gid !== gid) chownSync(temporary, uid, gid);
-    chmodSync(temporary, mode);
-  });
-}
-
 /**
- * Atomically creates or replaces a file that only its owner can read, and creates its folder if necessary.
- * @param adjust Called with the temporary file before it is renamed.
+ * Atomically creates or replaces a file. An existing file keeps its owner and mode, so that a renewal by root does not
+ * lock an application out.
  * @throws EnvironmentError certificate_unwritable
  */
-export function writePrivateFile(
-  path: string,
-  content: string | Uint8Array,
-  adjust?: (temporary: string) => void,
-): void {
-  const temporary = `${path}.new`;
+export function replaceFile(path: string, content: string | Uint8Array, newMode = CERTIFICATE_MODE): void {
   try {
-    makeDirectory(dirname(path));
-    rmSync(temporary, { force: true });
-    writeFileSync(temporary, content, { mode: KEY_MODE, flag: "wx", flush: true });
-    adjust?.(temporary);
-    renameSync(temporary, path);
-    syncPath(dirname(path));
+    changeFolder(path, (pinned) =>
+      writeAtomically(pinned, content, newMode, statSync(pinned, { throwIfNoEntry: false })),
+    );
   } catch (error) {
     throw unwritableError(path, error);
   }
 }
 
-function unwritableError(path: string, error: unknown): EnvironmentError {
+/**
+ * Atomically creates or replaces a file that only its owner can read, and creates its folder if necessary.
+ * @throws EnvironmentError certificate_unwritable
+ */
+export function writePrivateFile(path: string, content: string | Uint8Array): void {
+  try {
+    changeFolder(path, (pinned) => writeAtomically(pinned, content, KEY_MODE));
+  } catch (error) {
+    throw unwritableError(path, error);
+  }
+}
+
+/** Creates the file's folder if necessary, and makes the change in it durable. */
+function changeFolder(path: string, change: (pinnedPath: string) => void): void {
+  checkLinks(dirname(path));
+  makeDirectory(dirname(path));
+  withPinnedFolder(path, (pinned) => {
+    change(pinned);
+    syncPath(dirname(pinned));
+  });
+}
+
+function writeAtomically(path: string, content: string | Uint8Array, mode: number, before?: Stats): void {
+  const temporary = `${path}.${randomUUID()}`;
+  const descriptor = openSync(temporary, "wx", before === undefined ? mode : KEY_MODE);
+  try {
+    // Use the descriptor, because the folder's owner could replace the temporary file with a link.
+    if (before !== undefined) {
+      const { uid, gid } = fstatSync(descriptor);
+      if (uid !== before.uid || gid !== before.gid) fchownSync(descriptor, before.uid, before.gid);
+      fchmodSync(descriptor, before.mode & 0o666);
+    }
+    writeFileSync(descriptor, content);
+    fsyncSync(descriptor);
+    renameSync(temporary, path);
+  } finally {
+    closeSync(descriptor);
+    rmSync(temporary, { force: true });
+  }
+}
+
+function unwritableError(path: string, error: unknown): Error {
+  if (error instanceof RefusedError) return error;
   return new EnvironmentError("certificate_unwritable", `cannot write ${path}: ${getErrorMessage(error)}`, {
+    advice: "check the free space and the directory's permissions",
     cause: error,
   });
 }

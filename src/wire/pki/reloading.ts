@@ -4,7 +4,8 @@
  * check costs about 50 µs, against a millisecond for a handshake.
  */
 import { readFileSync } from "node:fs";
-import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { readForeignFile } from "#lib/files/foreign-files.ts";
 import type { Logger } from "#lib/log/logger.ts";
 
 /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
@@ -58,9 +59,19 @@ export function readCertificateFile(path: string): Buffer {
 
 /** @throws EnvironmentError certificate_unreadable or key_unreadable */
 export function readPkiFile(kind: FileKind, path: string): Buffer {
+  return withReadError(kind, () => readFileSync(path));
+}
+
+/** Like `readPkiFile`, for a command that root may run in another user's folder. @throws RefusedError foreign_link */
+export function readForeignPkiFile(kind: FileKind, path: string): Buffer {
+  return withReadError(kind, () => readForeignFile(path).content);
+}
+
+function withReadError(kind: FileKind, read: () => Buffer): Buffer {
   try {
-    return readFileSync(path);
+    return read();
   } catch (error) {
+    if (error instanceof RefusedError) throw error;
     const message = `cannot read a ${kind} file: ${getErrorMessage(error)}`;
     throw new EnvironmentError(`${kind}_unreadable`, message, { cause: error });
   }

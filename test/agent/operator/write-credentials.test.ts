@@ -10,8 +10,8 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 const KEY = new TokenKey();
 const HOUR_MS = 3_600_000;
 
-async function write(dir: string, name?: string, tokenKey = KEY) {
-  const files = await writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS });
+function write(dir: string, name?: string, tokenKey = KEY) {
+  const files = writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS });
   const [ca = "", cert = "", key = ""] = [files.caFile, files.certFile, files.keyFile].map((file) =>
     readFileSync(file, "utf8"),
   );
@@ -21,8 +21,8 @@ async function write(dir: string, name?: string, tokenKey = KEY) {
   return { ...files, ca, cert, key, certificate };
 }
 
-test("an application's certificate is only for a client, is backdated, expires, and has a private key file", async () => {
-  const { certificate, keyFile } = await write(createTemporaryFolder(), "app");
+test("an application's certificate is only for a client, is backdated, expires, and has a private key file", () => {
+  const { certificate, keyFile } = write(createTemporaryFolder(), "app");
   expect(certificate).toMatchObject({
     ca: false,
     keyUsage: ["1.3.6.1.5.5.7.3.2"],
@@ -33,39 +33,53 @@ test("an application's certificate is only for a client, is backdated, expires, 
   expect(statSync(keyFile).mode & 0o777).toBe(0o600);
 });
 
-test("a renewal keeps the name and the key, unless the key was deleted", async () => {
+test("a renewal keeps the key, unless the key was deleted", () => {
   const dir = createTemporaryFolder();
-  const first = await write(dir, "app");
-  const second = await write(dir);
+  const first = write(dir, "app");
+  const second = write(dir, "app");
   expect(second.certificate.subject).toContain("CN=app");
   expect(second.key).toBe(first.key);
   expect(second.cert).not.toBe(first.cert);
   rmSync(first.keyFile);
-  expect((await write(dir)).key).not.toBe(first.key);
+  expect(write(dir, "app").key).not.toBe(first.key);
 });
 
-test("while the secret is replaced, an application gets only the new CA, and a new key with the old mode", async () => {
+test("a renewal never takes the name from the certificate, which the application can replace", () => {
   const dir = createTemporaryFolder();
-  const old = await write(dir, "app");
+  const { certFile } = write(dir, "app");
+  const planted = write(createTemporaryFolder(), "root").cert;
+  writeFileSync(certFile, planted);
+  expect(() => write(dir)).toThrow("--name is missing");
+  expect(readFileSync(certFile, "utf8")).toBe(planted);
+  expect(write(dir, "app").certificate.subject).toContain("CN=app");
+  expect(write(dir, "").certificate.subject).not.toContain("CN=");
+  expect(write(dir).certificate.subject).not.toContain("CN=");
+});
+
+test("while the secret is replaced, an application gets only the new CA, and a new key with the old mode", () => {
+  const dir = createTemporaryFolder();
+  const old = write(dir, "app");
   chmodSync(old.keyFile, 0o640);
   const next = new TokenKey(undefined, KEY);
-  const { ca, cert, key, certificate, keyFile } = await write(dir, undefined, next);
+  const { ca, cert, key, certificate, keyFile } = write(dir, "app", next);
   expect((ca + cert).match(/BEGIN/g)).toHaveLength(2);
   expect(certificate.issuer).toContain(next.token.slice(0, 12));
   expect(key).not.toBe(old.key);
   expect(statSync(keyFile).mode & 0o777).toBe(0o640);
 });
 
-test("another cluster's credentials are not replaced", async () => {
+test("another cluster's credentials are not replaced", () => {
   const dir = createTemporaryFolder();
-  const { ca, caFile } = await write(dir);
-  await expect(write(dir, undefined, new TokenKey())).rejects.toMatchObject({ code: "other_cluster" });
+  const { ca, caFile } = write(dir);
+  expect(() => write(dir, undefined, new TokenKey())).toThrow(
+    expect.objectContaining({ code: "other_cluster" }),
+  );
   expect(readFileSync(caFile, "utf8")).toBe(ca);
 });
 
 test.for(["ca", "cert", "key"] as const)(
   "a foreign %s.pem, or a link, stops the command before any change",
-  async (part) => {
+  (part) => {
     const foreign = new DerivedAuthority(KEY, "peer CA").issue({
       commonName: "peer",
       hosts: [],
@@ -76,7 +90,7 @@ test.for(["ca", "cert", "key"] as const)(
       const path = join(dir, `${part}.pem`);
       if (text === undefined) symlinkSync("elsewhere", path);
       else writeFileSync(path, text);
-      await expect(write(dir)).rejects.toMatchObject({ code: "target_not_empty" });
+      expect(() => write(dir)).toThrow(expect.objectContaining({ code: "target_not_empty" }));
       expect(readdirSync(dir)).toEqual([`${part}.pem`]);
     }
   },

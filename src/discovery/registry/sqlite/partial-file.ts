@@ -1,6 +1,7 @@
 /** An SQLite file that is written under a temporary name, so that an interruption leaves its target unchanged. */
 import { closeSync, openSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { checkLinks } from "#lib/files/foreign-files.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
 /** The name that the file has until it is complete. */
@@ -16,8 +17,9 @@ export class PartialFile {
   constructor(target: string) {
     this.path = getPartialPath(target);
     this.#target = target;
+    checkLinks(dirname(target));
     this.discard();
-    closeSync(openSync(this.path, "w", 0o600));
+    closeSync(openSync(this.path, "wx", 0o600));
   }
 
   /** Atomically replaces the target. The database must be closed. */

@@ -7,9 +7,8 @@ import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
-import { makeDirectory } from "#lib/files/make-directory.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
-import { readPkiFile } from "#wire/pki/reloading.ts";
+import { readForeignPkiFile } from "#wire/pki/reloading.ts";
 import { withRegistryErrors } from "./sqlite-errors.ts";
 
 export interface ServiceFile {
@@ -33,7 +32,7 @@ export function collectServiceFiles(dataDir: string): ServiceFile[] {
   return globSync([ADMIN_KEY_FILE, "acme/*/*"], { cwd: dataDir })
     .filter(isServiceFile)
     .toSorted()
-    .map((path) => ({ path, content: readPkiFile("key", join(dataDir, path)) }));
+    .map((path) => ({ path, content: readForeignPkiFile("key", join(dataDir, path)) }));
 }
 
 export function packServiceFiles(db: Database.Database, files: readonly ServiceFile[]): void {
@@ -79,9 +78,8 @@ export function unpackServiceFiles(registry: string): string[] {
 export function restoreServiceFiles(files: readonly ServiceFile[], dataDir: string): string[] {
   return files.flatMap(({ path, content }) => {
     const target = join(dataDir, path);
-    const existing = existsSync(target) ? readPkiFile("key", target) : undefined;
+    const existing = existsSync(target) ? readForeignPkiFile("key", target) : undefined;
     if (existing !== undefined && (existing.equals(content) || path.endsWith(".pem"))) return [];
-    makeDirectory(dirname(target), 0o700);
     if (existing !== undefined) writePrivateFile(`${target}.replaced`, existing);
     writePrivateFile(target, content);
     const former = existing === undefined ? "" : `; the former key is in ${target}.replaced`;

@@ -1,10 +1,11 @@
 /** Backs up the registry to a single file. A running service takes part through backup-socket.ts. */
 import { constants, existsSync, statSync } from "node:fs";
-import { copyFile } from "node:fs/promises";
+import { copyFile, rm } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { EnvironmentError, getErrorCode, RefusedError, UsageError } from "#lib/errors.ts";
+import { checkLinks } from "#lib/files/foreign-files.ts";
 import { connectToSocketFile, isSocketPathTooLong } from "#lib/files/socket-file.ts";
 import { getBackupSocketPath } from "./backup-socket.ts";
 import { checkRegistryFormat } from "./migrations.ts";
@@ -34,6 +35,7 @@ export async function backUpSqlite(
   indexJump = INDEX_JUMP,
   files: readonly ServiceFile[] = [],
 ): Promise<BackupCounts> {
+  for (const path of [registry, getBackupSocketPath(registry)]) checkLinks(path);
   if (!existsSync(registry))
     throw new RefusedError("registry_missing", `there is no registry ${registry}`, {
       advice: "set --data-dir to the service's data directory",
@@ -97,8 +99,10 @@ async function copyOnline(service: Socket, registry: string, part: string): Prom
   };
   try {
     await expectLine("still");
+    // Create the file anew, because the service's user may have replaced it with a link while we waited.
+    await rm(part);
     // Use copy-on-write if the file system supports it.
-    await copyFile(registry, part, constants.COPYFILE_FICLONE);
+    await copyFile(registry, part, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     service.write("done\n");
     await expectLine("whole");
   } finally {

@@ -34,7 +34,9 @@ export const snapshotSave = command({
     const part = `${path}.part`;
     let version: string;
     try {
-      const file = await open(part, "w", PRIVATE).catch(
+      // Never write through a leftover, which may be another user's link or file.
+      await rm(part, { force: true }).catch(() => undefined);
+      const file = await open(part, "wx", PRIVATE).catch(
         failWith(ExitCode.interrupted, (why) => `could not open ${part} (${why})`),
       );
       version = await receive(client, { endpoint, timeoutMs }, file).catch(failWith(ExitCode.interrupted));
