@@ -44,3 +44,19 @@ test("a disk that is not mounted is neither frozen nor shut down", async (contex
   await expect(disk.freeze()).rejects.toThrow("is not on the loop device");
   await expect(disk.cutPower()).rejects.toThrow("is not on the loop device");
 });
+
+test("a disk works after a power cut even if another mount namespace still has the old mount", async (context) => {
+  const [lab] = openLab(context, loopDisks);
+  const disk = await LoopDisk.open(lab, "disk", "32m");
+  const bystander = lab.start("bystander", "unshare", [
+    "--mount",
+    "sh",
+    "-c",
+    "echo ready; exec sleep infinity",
+  ]);
+  await bystander.waitForOutput(/ready/);
+  await disk.cutPower();
+  await disk.powerOn();
+  writeFileSync(join(disk.dir, "file"), "written");
+  expect(readFileSync(join(disk.dir, "file"), "utf8")).toBe("written");
+});

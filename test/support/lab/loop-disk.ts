@@ -4,7 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, realpathSync, rmdirSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Found, findProgram } from "./binaries.ts";
 import type { Lab } from "./lab.ts";
@@ -28,14 +28,15 @@ export const loopDisks = probe();
 export class LoopDisk {
   /** The mount point. It contains `lost+found`, so put data in a folder below it. */
   readonly dir: string;
+  /** The file behind the loop device. It has only what the file system has written out. */
+  readonly image: string;
   readonly #lab: Lab;
-  readonly #image: string;
   readonly #options: string;
 
   private constructor(lab: Lab, name: string, options: readonly string[]) {
     this.#lab = lab;
     this.dir = join(realpathSync(lab.dir), name);
-    this.#image = `${this.dir}.img`;
+    this.image = `${this.dir}.img`;
     this.#options = ["loop", ...options].join(",");
   }
 
@@ -52,7 +53,7 @@ export class LoopDisk {
   ): Promise<LoopDisk> {
     const disk = new LoopDisk(lab, name, options);
     mkdirSync(disk.dir);
-    await lab.ok("mkfs.ext4", ["-q", "-m", "0", "-b", "4096", disk.#image, size]);
+    await lab.ok("mkfs.ext4", ["-q", "-m", "0", "-b", "4096", disk.image, size]);
     const cleaner = spawn("sh", ["-c", CLEAN_UP, disk.dir], {
       stdio: ["pipe", "ignore", "ignore"],
       detached: true,
@@ -98,26 +99,39 @@ export class LoopDisk {
 
   /** Mounts the disk again, which replays ext4's journal. No program may still use it. */
   async powerOn(): Promise<void> {
-    if (this.#isMounted()) await this.#lab.ok("umount", [this.dir]);
-    // Another test's mount namespace may have a copy of the mount, and `mount` would then reuse the dead file system.
-    // Removing the mount point detaches such copies.
-    rmdirSync(this.dir);
-    mkdirSync(this.dir);
-    await this.#lab.ok("mount", ["-t", "ext4", "-o", this.#options, this.#image, this.dir]);
+    if (this.#isMounted()) {
+      await this.#lab.ok("umount", [this.dir]);
+      // Any mount namespace that was created meanwhile, even by another test, keeps the dead file system alive, and
+      // mounting the same file would return it.
+      await this.#lab.ok("cp", ["--sparse=always", this.image, `${this.image}.new`]);
+      renameSync(`${this.image}.new`, this.image);
+    }
+    await this.#lab.ok("mount", ["-t", "ext4", "-o", this.#options, this.image, this.dir]);
+  }
+
+  /** Returns how many writes the device has completed, or undefined while one is under way. */
+  countWrites(): number | undefined {
+    // The fields are described in Linux's Documentation/block/stat.rst.
+    const fields = readFileSync(join(this.#deviceFolder, "stat"), "utf8").trim().split(/\s+/).map(Number);
+    return fields[8] === 0 ? fields[4] : undefined;
+  }
+
+  get #deviceFolder(): string {
+    // Without `bigint`, a call from an async hook would overwrite the result of a `stat` that awaits its callback.
+    const dev = Number(statSync(this.dir, { bigint: true }).dev);
+    // The encoding of device numbers is that of makedev(3).
+    return `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
   }
 
   /** Whether the folder is on a loop device with this disk's own image behind it. */
   #isMounted(): boolean {
-    const { dev } = statSync(this.dir);
-    // The encoding of device numbers is that of makedev(3).
-    const device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
-    const backingFile = `/sys/dev/block/${device}/loop/backing_file`;
-    return existsSync(backingFile) && readFileSync(backingFile, "utf8").trim() === this.#image;
+    const backingFile = join(this.#deviceFolder, "loop/backing_file");
+    return existsSync(backingFile) && readFileSync(backingFile, "utf8").trim() === this.image;
   }
 
   /** Returns the mount point. If the mount had failed, a freeze or a shutdown would hit this machine's own disk. */
   #verifyOwnDevice(): string {
-    if (!this.#isMounted()) throw new Error(`${this.dir} is not on the loop device of ${this.#image}`);
+    if (!this.#isMounted()) throw new Error(`${this.dir} is not on the loop device of ${this.image}`);
     return this.dir;
   }
 }
