@@ -4,7 +4,6 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { syncPath } from "#lib/files/sync-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { AGENT_STATE } from "../api/schemas.ts";
 import { getAgentFolder } from "../member/agent-folder.ts";
@@ -41,8 +40,6 @@ export function writeStateFile(dataDir: string, state: AgentState): void {
   const temporary = join(folder, `${FILE}.tmp`);
   withDiskErrors("store the agent's state", () => {
     makeDirectory(folder);
-    // Sync the data directory too, because the agent's folder may have just been created in it.
-    syncPath(dataDir);
     writeFileSync(temporary, `${JSON.stringify(state, undefined, 2)}\n`, { mode: 0o600, flush: true });
     moveDurably(temporary, join(folder, FILE));
   });

@@ -5,6 +5,7 @@ import { chooseTrustedReport } from "#client/signed/next-report.ts";
 import { type Verified, verifyAs } from "#client/signed/verify-state.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Report } from "#wire/signed/messages.ts";
 
@@ -76,6 +77,7 @@ function save(file: string, content: object): void {
     makeDirectory(dirname(file));
     writeFileSync(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
     renameSync(`${file}.tmp`, file);
+    syncPath(dirname(file));
   } catch (cause) {
     throw new EnvironmentError("disk_error", `cannot keep the token's report: ${getErrorMessage(cause)}`, {
       cause,

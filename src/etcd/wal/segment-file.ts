@@ -1,13 +1,13 @@
 /** The segment that is open for writing. Except for `writeBlocking`, writes and syncs run off the main thread. */
 
-import { close, constants, fdatasync, fdatasyncSync, ftruncate, open, writev, writevSync } from "node:fs";
+import { close, constants, fdatasyncSync, ftruncate, open, writev, writevSync } from "node:fs";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { getErrorCode } from "#lib/errors.ts";
+import { syncDescriptorData } from "#lib/files/sync-directory.ts";
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
-const syncFile = promisify(fdatasync);
 const truncateFile = promisify(ftruncate);
 const writeBuffers = promisify(writev);
 
@@ -62,7 +62,7 @@ export class SegmentFile {
       file.#acquireLock(path);
       await truncateFile(fd, offset);
       await truncateFile(fd, Math.max(offset, reserved));
-      await syncFile(fd);
+      await syncDescriptorData(fd);
     };
     await file.#closeOnError(cut());
     return file;
@@ -94,7 +94,7 @@ export class SegmentFile {
   }
 
   async sync(): Promise<void> {
-    if (this.#isDurable) await syncFile(this.#fd);
+    if (this.#isDurable) await syncDescriptorData(this.#fd);
   }
 
   /** Frees the unused reserved space. Call `sync` to make that durable. */

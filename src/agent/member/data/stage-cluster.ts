@@ -1,13 +1,11 @@
 /** Writes the data directory of a recovered cluster's first member. */
 
-import { dirname } from "node:path";
 import type { BuildOptions } from "#agent/ports/disk.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/join-record.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { syncPath } from "#lib/files/sync-directory.ts";
 import { restoreMember } from "#node/member/data/restore-member.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import type { DataLocation } from "./data-location.ts";
@@ -38,7 +36,7 @@ export async function stageCluster(
       `the new cluster would start at revision ${revision}, but its data already has revision ${source.revision}`,
       { advice: "run the command again, because each attempt starts at a higher revision" },
     );
-  const { member, wal } = getDataPaths(target);
+  const { wal } = getDataPaths(target);
   await restoreMember({
     path,
     founded: cluster,
@@ -49,7 +47,6 @@ export async function stageCluster(
     clearsAlarms: true,
     omitsRevision: isObsolete,
   });
-  for (const folder of [member, target.dataDir, dirname(target.dataDir)]) syncPath(folder);
   return source.leftIds;
 }
 
