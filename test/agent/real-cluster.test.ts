@@ -1,0 +1,269 @@
+/**
+ * The calls behind the agent's interfaces, against real members in this process. The simulator tests the rules with
+ * stand-ins for these calls, and test/interop/agent repeats the main ones with etcd.
+ */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import { readClusterHead } from "#agent/backup/read-cluster-head.ts";
+import { takeTurn } from "#agent/backup/take-turn.ts";
+import { backUpRunning } from "#agent/jobs/back-up-running.ts";
+import { fetchBackup, listBackups } from "#agent/jobs/read-backups.ts";
+import { openClusterAccess } from "#agent/member/cluster-access.ts";
+import { scanDatabase } from "#agent/member/data/scan-database.ts";
+import { EtcdCommand } from "#agent/member/etcd-command.ts";
+import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
+import { createOwnConnector } from "#agent/member/own-connector.ts";
+import { PeerProbe } from "#agent/member/peer-probe.ts";
+import { readCluster } from "#agent/member/read-cluster.ts";
+import { readJoinCommand } from "#agent/member/read-join-command.ts";
+import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
+import { openMemberNetwork } from "#agent/membership/member-network.ts";
+import type { OpenCluster } from "#agent/ports/network.ts";
+import { JOIN_LOCK_KEY } from "#agent/rules/join-record.ts";
+import { openMaintenance } from "#agent/upkeep/open-maintenance.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { must } from "#lib/assert.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
+import { NodeLog } from "#node/node-log.ts";
+import { startMember } from "#node/start.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { getFreePort } from "#test/support/ports.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { KEY } from "./jobs/stored-machine.ts";
+
+const TIMEOUT_MS = 30_000;
+const RECORD = { step: "add", name: "b", peerUrls: ["http://127.0.0.1:1"], voters: 0 } as const;
+
+const reserveUrl = async (): Promise<string> => `http://127.0.0.1:${await getFreePort()}`;
+
+/** Starts a member, and returns what its agent would use to reach it. */
+async function startMachine(name: string, peerUrl: string, ...more: readonly string[]) {
+  const clientUrl = await reserveUrl();
+  const flags = [
+    `--name=${name}`,
+    `--data-dir=${createTemporaryFolder()}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+  ];
+  const config = buildNodeConfig(...flags, ...more, "--unsafe-no-fsync", "--log-level=fatal");
+  const running = new AbortController();
+  const { signal } = running;
+  const node = await startMember(config, new NodeLog(config), signal);
+  const discovery = formatJoinUrl("http://service", KEY);
+  const etcd = new EtcdCommand({ argv: ["etcd", ...flags], environment: {} }, { discovery });
+  const { settings } = readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {});
+  const access = openClusterAccess(settings.member, settings.credentials);
+  const connection = new MemberConnection(clientUrl, access);
+  const call = <Q, R>(method: ClientMethod<Q, R>, request: Q): Promise<R> =>
+    connection.call(method, request, performance.now() + TIMEOUT_MS);
+  const { header } = await call(rpc.Maintenance.Status, {});
+  const { clusterId, memberId } = must(header, () => "the status has no header");
+  const identity = { clusterId, memberId };
+  const network = openMemberNetwork(settings, () => Promise.resolve(undefined), signal);
+  return {
+    ...identity,
+    peerUrl,
+    settings,
+    signal,
+    connection,
+    call,
+    network,
+    maintenance: openMaintenance(settings, identity, signal),
+    async put(key: string): Promise<number> {
+      const request = rpc.newPutRequest({ key: Buffer.from(key), value: Buffer.alloc(20_000) });
+      return (await call(rpc.KV.Put, request)).header?.revision ?? 0;
+    },
+    openCluster(id = clusterId): OpenCluster {
+      const cluster = network.openCluster({ id, peerUrls: [peerUrl] });
+      onTestFinished(() => cluster.close());
+      return cluster;
+    },
+    async openLeaderCluster(): Promise<LeaderCluster> {
+      const cluster = new LeaderCluster(await readCluster(connection), access);
+      onTestFinished(() => cluster.close());
+      await cluster.readRoster();
+      return cluster;
+    },
+    async stop(): Promise<void> {
+      running.abort();
+      connection.close();
+      if ("stop" in node) await node.stop();
+    },
+  };
+}
+
+let a: Awaited<ReturnType<typeof startMachine>>;
+
+beforeAll(async () => {
+  const peerUrl = await reserveUrl();
+  a = await startMachine("a", peerUrl, `--initial-cluster=a=${peerUrl}`);
+});
+afterAll(() => a.stop());
+
+async function survey(): Promise<OpenCluster> {
+  const cluster = a.openCluster();
+  await cluster.survey();
+  return cluster;
+}
+
+describe("a machine that joins", () => {
+  test("finds the cluster and its running member at a peer URL", async () => {
+    const { members, answering } = await a.openCluster().survey();
+    expect(members).toMatchObject([{ id: a.memberId, name: "a" }]);
+    expect([...answering]).toEqual([a.memberId]);
+    expect(await a.network.readViews([a.peerUrl, await reserveUrl()])).toMatchObject([
+      { clusterId: a.clusterId },
+    ]);
+  });
+
+  test("does not take a member for another one that had its address", async () => {
+    const member = must((await a.openCluster().survey()).members[0], () => "the cluster has no member");
+    expect(await a.network.isServing(member)).toBe(true);
+    expect(await a.network.isServing({ ...member, id: 7n })).toBe(false);
+    await expect(a.openCluster(7n).survey()).rejects.toThrow(formatId(a.clusterId));
+  });
+
+  test("holds the lock alone, and leaves a record that the next holder finds", async () => {
+    const [first, second] = [await survey(), await survey()];
+    const lock = await first.tryLock();
+    expect(await second.tryLock()).toBeUndefined();
+    await lock?.write(RECORD);
+    await lock?.release();
+    expect((await second.survey()).record).toEqual(RECORD);
+    const next = await second.tryLock();
+    await next?.write(undefined);
+    await next?.release();
+    expect((await first.survey()).record).toBeUndefined();
+  });
+
+  test("cannot write its record once its lock has passed to another machine", async () => {
+    const lost = await (await survey()).tryLock();
+    await a.call(rpc.KV.DeleteRange, rpc.newDeleteRangeRequest({ key: Buffer.from(JOIN_LOCK_KEY) }));
+    const held = await (await survey()).tryLock();
+    await expect(lost?.write(RECORD)).rejects.toMatchObject({ code: "lock_lost" });
+    await lost?.release();
+    await held?.release();
+  });
+
+  test("has different keys only if the hash of every voter that answers differs from its own", async () => {
+    const member = must((await a.openCluster().survey()).members[0], () => "the cluster has no member");
+    const silent = { ...member, peerUrls: [await reserveUrl()] };
+    const compare = (...voters: Member[]) => a.openCluster().hasDifferentKeys(member, voters);
+    expect([await compare(member), await compare(silent)]).toEqual([false, false]);
+    vi.spyOn(PeerProbe.prototype, "readHash").mockResolvedValueOnce({
+      type: "hash",
+      hash: 1,
+      revision: 1,
+      compactRevision: -1,
+    });
+    expect(await compare(silent, member)).toBe(true);
+  });
+
+  test("is added as a learner, which is not promoted before it runs, and can be removed", async () => {
+    const cluster = await survey();
+    const { memberId } = await cluster.add([await reserveUrl()], true, TIMEOUT_MS);
+    const { members, answering } = await cluster.survey();
+    expect(members.find(({ id }) => id === memberId)).toMatchObject({ isLearner: true });
+    expect(answering.has(memberId)).toBe(false);
+    await expect(cluster.promote(memberId, TIMEOUT_MS)).rejects.toThrow("in sync with leader");
+    await cluster.remove(memberId, TIMEOUT_MS);
+    expect((await cluster.survey()).members).toHaveLength(1);
+  });
+});
+
+test("a member that a command removes is known to have left", async () => {
+  const joiner = await survey();
+  const { memberId, members } = await joiner.add([await reserveUrl()], true, TIMEOUT_MS);
+  const leaving = must(
+    members.find(({ id }) => id === memberId),
+    () => "the learner is not listed",
+  );
+  const cluster = await a.openLeaderCluster();
+  expect([...(await cluster.readRoster()).healthy]).toEqual([a.memberId]);
+  await cluster.markLeft({ ...leaving, name: "b" });
+  await cluster.remove(memberId, TIMEOUT_MS);
+  expect((await cluster.readRoster()).members).toHaveLength(1);
+  expect([await joiner.hasLeft(memberId), await joiner.hasLeft(a.memberId)]).toEqual([true, false]);
+  expect([await cluster.isMarkedLeft("b"), await cluster.isMarkedLeft("a")]).toEqual([true, false]);
+});
+
+test("a transfer of the leadership reaches the leader with its target", async () => {
+  const cluster = await a.openLeaderCluster();
+  for (const mover of [a.maintenance, cluster]) {
+    await mover.moveLeader(a.memberId, TIMEOUT_MS);
+    await expect(mover.moveLeader(7n, TIMEOUT_MS)).rejects.toThrow("bad leader transferee");
+  }
+});
+
+describe("an agent", () => {
+  test("does not connect to another member at its own member's URL", async () => {
+    const connect = createOwnConnector(a.settings, { clusterId: a.clusterId, memberId: 7n }, a.signal);
+    await expect(connect()).rejects.toMatchObject({ code: "cluster_unavailable" });
+  });
+
+  test("frees space by compacting and defragmenting, even if the revision is already compacted", async () => {
+    for (let count = 0; count < 10; count++) await a.put("large");
+    const revision = await a.put("large");
+    await a.maintenance.compact(revision);
+    await a.maintenance.compact(revision);
+    const old = rpc.newRangeRequest({ key: Buffer.from("large"), revision: revision - 1 });
+    await expect(a.call(rpc.KV.Range, old)).rejects.toThrow("compacted");
+    const before = await a.call(rpc.Maintenance.Status, {});
+    await a.maintenance.defragment();
+    expect((await a.call(rpc.Maintenance.Status, {})).dbSize).toBeLessThan(before.dbSize);
+  });
+
+  test("sees and disarms the NOSPACE alarm of a member that is gone", async () => {
+    const alarm = { action: rpc.AlarmAction.activate, memberId: 7n, alarm: rpc.AlarmType.nospace };
+    await a.call(rpc.Maintenance.Alarm, alarm);
+    expect((await readCluster(a.connection)).alarms).toEqual([{ member: "7", type: "NOSPACE" }]);
+    expect((await a.openCluster().survey()).alarm).toBeDefined();
+    await a.maintenance.disarm(7n);
+    expect((await readCluster(a.connection)).alarms).toEqual([]);
+  });
+
+  test("gets the turn to take a backup only while no other agent has it", async () => {
+    const endTurn = await takeTurn(a.connection, a.clusterId);
+    expect(await takeTurn(a.connection, a.clusterId)).toBeUndefined();
+    await endTurn?.();
+    const endNextTurn = await takeTurn(a.connection, a.clusterId);
+    expect(endNextTurn).toBeDefined();
+    await endNextTurn?.();
+  });
+
+  test("stores a backup under the revision that it really has, and can fetch it again", async () => {
+    const { revision, term } = await readClusterHead(a.connection);
+    const later = await a.put("after the read");
+    const store = { location: createTemporaryFolder(), keys: deriveBackupKeys(KEY) };
+    const workFolder = createTemporaryFolder();
+    const { clusterId, memberId, settings } = a;
+    const info = {
+      time: 1e12,
+      clusterId: formatId(clusterId),
+      generation: 1,
+      revision,
+      lastEntry: { term, index: 0 },
+    };
+    const { name } = await backUpRunning({
+      ...store,
+      settings,
+      identity: { clusterId, memberId },
+      info,
+      workFolder,
+    });
+    expect(readdirSync(store.location)).toEqual([name]);
+    expect(await listBackups({ ...store, limit: 2 })).toMatchObject([{ name, revision: later }]);
+    const file = join(workFolder, "fetched.db");
+    await fetchBackup({ ...store, name, file });
+    expect(scanDatabase(file).revision).toBe(later);
+  });
+});
