@@ -133,7 +133,11 @@ export default defineConfig({
 
       project("system", system, ["test/system/**/*.test.ts"], {
         ...programs,
-        exclude: [...ALONE, ...SMOKE.cluster, ...SMOKE.alone],
+        exclude: [...ALONE, ...SMOKE.cluster, ...SMOKE.alone, MOCKED],
+      }),
+      project("system-mocked", system, ["test/system/**/*.mocked.test.ts"], {
+        isolate: true,
+        experimental: {},
       }),
       project("system-etcd-store", system, BOTH_STORES.system, etcdStore),
       project("system-smoke", system, SMOKE.cluster),

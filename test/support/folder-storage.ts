@@ -17,7 +17,7 @@ interface FileImage {
 }
 
 /** The files and folders by their relative path. */
-type FolderImage = ReadonlyMap<string, FileImage | "folder">;
+export type FolderImage = ReadonlyMap<string, FileImage | "folder">;
 
 /** Returns the storage for a folder. Each copy is the path of a new folder. */
 export function createFolderStorage(folder: string): Storage<string> {
@@ -50,6 +50,8 @@ export function createFolderStorage(folder: string): Storage<string> {
 const SYNC_WRITES = [
   "appendFileSync",
   "copyFileSync",
+  "fdatasyncSync",
+  "fsyncSync",
   "ftruncateSync",
   "linkSync",
   "mkdirSync",
@@ -69,7 +71,7 @@ const SYNC_WRITES = [
  * Calls `after` whenever an operation may have changed a file, before the operation's caller continues. Returns a
  * function that stops watching.
  */
-function watchOperations(after: () => void): () => void {
+export function watchOperations(after: () => void): () => void {
   // A hook also sees the functions that a module has passed to `promisify` long before the test.
   const requests = new Set<number>();
   const hook = createHook({
@@ -112,7 +114,7 @@ function hookMethod(owner: object, name: string, after: (receiver: never) => voi
   return () => Reflect.set(owner, name, original);
 }
 
-function describeChanges(before: FolderImage, now: FolderImage): string[] {
+export function describeChanges(before: FolderImage, now: FolderImage): string[] {
   const removed = [...before.keys()].filter((path) => !now.has(path));
   const written = [...now.keys()].filter((path) => !isDeepStrictEqual(before.get(path), now.get(path)));
   return [
@@ -149,7 +151,7 @@ function readFolder(folder: string): FolderImage {
   return image;
 }
 
-function writeCopy(image: FolderImage): string {
+export function writeCopy(image: FolderImage): string {
   const copy = createTemporaryFolder();
   for (const [name, file] of image) {
     const path = join(copy, name);

@@ -116,11 +116,11 @@ export class StoredMember {
   #operation = Promise.withResolvers<V3Machine | undefined>();
 
   /** Founds a cluster of one member. Each write fills a segment of its log. */
-  static async found(dataDir: string): Promise<StoredMember> {
-    const data = await openMember(dataDir);
+  static async found(dataDir: string, { unsafeNoFsync = true } = {}): Promise<StoredMember> {
+    const data = await openMember(dataDir, `--unsafe-no-fsync=${unsafeNoFsync}`);
     await data.wal.close();
     const directory = getDataPaths({ dataDir, walDir: "" }).wal;
-    const options = { directory, logger: silentLogger, segmentBytes: 1, unsafeNoFsync: true };
+    const options = { directory, logger: silentLogger, segmentBytes: 1, unsafeNoFsync };
     const { wal } = await openWal(options, { index: 0, term: 0 });
     return new StoredMember({ ...data, wal });
   }

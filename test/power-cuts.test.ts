@@ -1,0 +1,62 @@
+/** Power cuts on a model of a disk. test/system/power-cuts runs most of these tests on a real file system too. */
+import { syncBuiltinESMExports } from "node:module";
+import { join } from "node:path";
+import workerThreads from "node:worker_threads";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { openBackend } from "#node/storage/open-backend.ts";
+import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
+import { configureWriter, createFile, openFile } from "#node/storage/sqlite-file.ts";
+import { cutAtEveryStep } from "#test/support/power-cuts/cut-at-every-step.ts";
+import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
+import { openModelDisk } from "#test/support/power-cuts/model-disk.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+
+// A separate log takes the same steps as a log in its default place, and a few more.
+describeDurableFiles((_context, loss) => openModelDisk(loss), ["log/wal"]);
+
+/** The model sees only this thread, which does the writer's work if no other can be started. */
+function preventThreads(): void {
+  const spy = vi.spyOn(workerThreads, "Worker").mockThrow(new Error("no more threads"));
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
+}
+
+test("a new database survives a power cut at the index that it has called durable", async () => {
+  preventThreads();
+  const disk = openModelDisk("everything");
+  const open = (root: string): Promise<SqliteBackend> => {
+    const folder = join(root, "snap");
+    makeDirectory(folder);
+    return openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
+  };
+  const write = async (): Promise<void> => {
+    const backend = await open(disk.folder);
+    onTestFinished(() => backend.close());
+    backend.setConsistentIndex(7, 1);
+    expect(await backend.makeDurable()).toBe(7);
+  };
+  await cutAtEveryStep(disk, {
+    before: 0,
+    changes: [{ make: write, after: 7 }],
+    async restart(copy) {
+      const backend = await open(copy);
+      await backend.close();
+      return backend.consistentIndex;
+    },
+  });
+});
+
+// The model cannot see the syncs of a checkpoint, so this only checks the setting that asks for them.
+test("SQLite syncs the node's database at a checkpoint", () => {
+  const path = join(createTemporaryFolder(), "v3.sqlite");
+  createFile(path);
+  const db = openFile(path, "write");
+  onTestFinished(() => void db.close());
+  configureWriter(db, false);
+  expect(db.pragma("synchronous", { simple: true })).toBeGreaterThan(0);
+});
