@@ -1,13 +1,19 @@
 /** Power cuts on a model of a disk. test/system/power-cuts runs most of these tests on a real file system too. */
+
+import { renameSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import workerThreads from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { readDatabases } from "#node/member/data/read-databases.ts";
+import { getGenerationPath } from "#node/storage/generations.ts";
+import { convertBbolt } from "#node/storage/import-bbolt.ts";
 import { openBackend } from "#node/storage/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { configureWriter, createFile, openFile } from "#node/storage/sqlite-file.ts";
+import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
 import { cutAtEveryStep } from "#test/support/power-cuts/cut-at-every-step.ts";
 import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
 import { openModelDisk } from "#test/support/power-cuts/model-disk.ts";
@@ -48,6 +54,21 @@ test("a new database survives a power cut at the index that it has called durabl
       await backend.close();
       return backend.consistentIndex;
     },
+  });
+});
+
+test("a database that was converted from etcd's is durable before it gets its name", async () => {
+  const from = join(createTemporaryFolder(), "db");
+  await writeBbolt(from, fill(3, 7));
+  const disk = openModelDisk("contents");
+  const convert = async (): Promise<void> => {
+    await convertBbolt({ from, to: join(disk.folder, "unfinished") });
+    renameSync(join(disk.folder, "unfinished"), getGenerationPath(disk.folder, 1));
+  };
+  await cutAtEveryStep(disk, {
+    before: [],
+    changes: [{ make: convert, after: [7] }],
+    restart: (copy) => readDatabases(copy).map(({ consistentIndex }) => consistentIndex),
   });
 });
 

@@ -13,6 +13,7 @@ import { getSocketPath } from "#agent/api/local-socket.ts";
 import { openOperatorTls, type PeerFiles } from "#agent/api/port-tls.ts";
 import { SIGNATURE_HEADER, Signer } from "#agent/api/signer.ts";
 import { type AgentApi, NoAnswerError } from "#agent/ports/agent-api.ts";
+import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
@@ -97,6 +98,17 @@ describe("an agent's client", () => {
       [[ORDER]],
     ]);
     expect(sockets).toHaveLength(1);
+  });
+
+  it("passes on a request to call back or to take a backup, and returns the result", async () => {
+    const { address, api } = await openTestPort();
+    const caller = { ...GREETING.from, instance: STATUS.instance };
+    const [backup] = STATUS.backups?.found ?? [];
+    api.callBack.mockResolvedValue({ peerFailure: "refused" });
+    api.backUp.mockResolvedValue(must(backup, () => "the sample has no backup"));
+    expect(await call(address).callBack(caller)).toEqual({ peerFailure: "refused" });
+    expect(await call(address).backUp({ taken: [] })).toEqual(backup);
+    expect([api.callBack, api.backUp].map(({ mock }) => mock.calls)).toEqual([[[caller]], [[{ taken: [] }]]]);
   });
 
   it("connects again if its idle connection has broken", async () => {

@@ -20,7 +20,7 @@ import { verifyAs } from "#client/signed/verify-state.ts";
 import { PartialFile } from "#discovery/registry/sqlite/partial-file.ts";
 import { readContents } from "#etcd/wal/contents.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
-import { createWal, walExists } from "#etcd/wal/wal.ts";
+import { createWal, openWal, walExists } from "#etcd/wal/wal.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { readDatabases } from "#node/member/data/read-databases.ts";
@@ -60,7 +60,7 @@ export function describeDurableFiles(
 const readText = (path: string): string => (existsSync(path) ? readFileSync(path, "utf8") : "no file");
 
 function describeNode(open: OpenDisk): void {
-  test("the log has every acknowledged entry, also in a new segment", async (context) => {
+  test("the log has every acknowledged entry, also in a new segment and after a restart", async (context) => {
     const disk = await open(context);
     const options = buildWalOptions(join(disk.folder, "wal"), { segmentBytes: 400 });
     const write = (index: number, bytes = 40) => ({
@@ -68,13 +68,19 @@ function describeNode(open: OpenDisk): void {
       hardState: undefined,
     });
     let wal: Wal;
+    const reopen = async (): Promise<void> => {
+      await wal.close();
+      ({ wal } = await openWal(options, { index: 0, term: 0 }));
+    };
     await cutAtEveryStep(disk, {
       before: "no log",
       changes: [
         { make: async () => (wal = await createWal(options, METADATA, write(1))), after: "1" },
         { make: () => wal.append([write(2)], true), after: "1,2" },
         { make: () => wal.append([write(3, 400), write(4)], true), between: ["1,2,3"], after: "1,2,3,4" },
-        { make: () => wal.close(), after: "1,2,3,4" },
+        { make: reopen, after: "1,2,3,4" },
+        { make: () => wal.append([write(5)], true), after: "1,2,3,4,5" },
+        { make: () => wal.close(), after: "1,2,3,4,5" },
       ],
       restart(copy) {
         if (!walExists(join(copy, "wal"))) return "no log";

@@ -2,8 +2,9 @@
  * Cuts the power of an ext4 file system after every step of a member's work. Threads are switched off, as they are after
  * an upgrade, so that every step happens where the test sees it.
  */
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { beforeEach, describe, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { readData } from "#agent/member/data/read-data.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { exportForEtcd } from "#node/storage/export-backend.ts";
@@ -41,7 +42,8 @@ const start = ({ folder }: PowerCutDisk): Promise<V3State> =>
 
 async function foundMember({ folder }: PowerCutDisk): Promise<StoredMember> {
   const member = await StoredMember.found(join(folder, "data"), { unsafeNoFsync: false });
-  await member.write(put("first"));
+  // With fewer writes, a snapshot would not let the member purge a segment of its log.
+  await member.write(put("a"), put("b"), put("c"));
   return member;
 }
 
@@ -77,11 +79,13 @@ describe.for(LOSSES)("after a power cut that loses unsynced %s", (loss) => {
   });
 
   test("a member that saves a snapshot and purges its log has every acknowledged write", async (context) => {
+    const disk = await openExt4Disk(context, loss);
     await cutRunning(
-      await openExt4Disk(context, loss),
+      disk,
       (member) => member.cutLog(),
-      (member) => member.write(put("second")),
+      (member) => member.write(put("later")),
     );
+    expect(readdirSync(join(disk.folder, "data/member/wal")).join()).not.toContain("0000000000000000-");
   });
 
   test("a defragmented member has the writes that are no longer in its log", async (context) => {

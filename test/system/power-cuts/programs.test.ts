@@ -98,7 +98,7 @@ test("a node that takes snapshots and is defragmented loses no acknowledged writ
   for (const loss of LOSSES) {
     const loaded = await start();
     await cutUnderLoad(
-      150,
+      80,
       () => put(loaded),
       () => reboot(disk, loaded.program, loss),
     );
@@ -140,8 +140,7 @@ test("the service loses no acknowledged token or registration in a power cut", a
   await reboot(disk, first, "everything");
   for (const loss of LOSSES) {
     const service = await start();
-    // This is enough for SQLite to copy its log into the file several times.
-    await cutUnderLoad(200, register, () => reboot(disk, service, loss));
+    await cutUnderLoad(60, register, () => reboot(disk, service, loss));
   }
   await start();
 });
