@@ -14,8 +14,8 @@ import { openBackend } from "#node/storage/open-backend.ts";
 import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { configureWriter, createFile, openFile } from "#node/storage/sqlite-file.ts";
 import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
-import { cutAtEveryStep } from "#test/support/power-cuts/cut-at-every-step.ts";
 import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
+import { expectDurable } from "#test/support/power-cuts/expect-durable.ts";
 import { openModelDisk } from "#test/support/power-cuts/model-disk.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -46,7 +46,7 @@ test("a new database survives a power cut at the index that it has called durabl
     backend.setConsistentIndex(7, 1);
     expect(await backend.makeDurable()).toBe(7);
   };
-  await cutAtEveryStep(disk, {
+  await expectDurable(disk, {
     before: 0,
     changes: [{ make: write, after: 7 }],
     async restart(copy) {
@@ -65,7 +65,7 @@ test("a database that was converted from etcd's is durable before it gets its na
     await convertBbolt({ from, to: join(disk.folder, "unfinished") });
     renameSync(join(disk.folder, "unfinished"), getGenerationPath(disk.folder, 1));
   };
-  await cutAtEveryStep(disk, {
+  await expectDurable(disk, {
     before: [],
     changes: [{ make: convert, after: [7] }],
     restart: (copy) => readDatabases(copy).map(({ consistentIndex }) => consistentIndex),

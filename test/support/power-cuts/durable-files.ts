@@ -39,7 +39,7 @@ import { writeNewFile, writePrivateFile } from "#wire/pki/key-files.ts";
 import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { cutAtEveryStep, LOSSES, type Loss, type PowerCutDisk } from "./cut-at-every-step.ts";
+import { expectDurable, LOSSES, type Loss, type PowerCutDisk } from "./expect-durable.ts";
 
 type OpenDisk = (context: TestContext) => PowerCutDisk | Promise<PowerCutDisk>;
 
@@ -72,7 +72,7 @@ function describeNode(open: OpenDisk): void {
       await wal.close();
       ({ wal } = await openWal(options, { index: 0, term: 0 }));
     };
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: "no log",
       changes: [
         { make: async () => (wal = await createWal(options, METADATA, write(1))), after: "1" },
@@ -117,7 +117,7 @@ function describeNode(open: OpenDisk): void {
       writer.handle({ type: "commit", batch: main });
       writer.handle({ type: then, call: main });
     };
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: 0,
       changes: [
         { make: start, after: 0 },
@@ -142,7 +142,7 @@ function describeNode(open: OpenDisk): void {
   test("a proxy has the peers that it has saved", async (context) => {
     const disk = await open(context);
     const save = (url: string) => new ClusterFile(join(disk.folder, "proxy")).write([url]);
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: undefined,
       changes: ["http://old:2380", "http://new:2380"].map((url) => ({ make: () => save(url), after: url })),
       restart: (copy) => new ClusterFile(join(copy, "proxy")).read()?.join(),
@@ -157,7 +157,7 @@ function describeNode(open: OpenDisk): void {
       Object.values(await ensure(folder))
         .map(readText)
         .join();
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: "another",
       changes: [{ make: () => ensure(disk.folder), after: "the same" }],
       restart: async (copy) => ((await read(copy)) === (await read(disk.folder)) ? "the same" : "another"),
@@ -169,7 +169,7 @@ function describeService(open: OpenDisk): void {
   test("a key file is complete, whether it is new or replaced", async (context) => {
     const disk = await open(context);
     const path = join(disk.folder, "keys/admin.key");
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: "no file",
       changes: [
         { make: () => writeNewFile(path, "first", 0o600), between: [""], after: "first" },
@@ -186,7 +186,7 @@ function describeService(open: OpenDisk): void {
       writeFileSync(file.path, "tokens");
       file.publish();
     };
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: "no file",
       changes: [{ make: publish, after: "tokens" }],
       restart: (copy) => readText(join(copy, "registry")),
@@ -198,7 +198,7 @@ function describeAgent(open: OpenDisk): void {
   test("an agent has the state that it has stored, even in a new data directory", async (context) => {
     const disk = await open(context);
     const machine = openDisk({ dataDir: join(disk.folder, "data") });
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: 0,
       changes: [1, 2].map((attemptedGeneration) => ({
         make: () => machine.writeState({ ...EMPTY_STATE, attemptedGeneration }),
@@ -211,7 +211,7 @@ function describeAgent(open: OpenDisk): void {
   test("a founder has its registration's nonce, and a nonce that was removed does not return", async (context) => {
     const disk = await open(context);
     const { mark } = openDisk({ dataDir: disk.folder });
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: false,
       changes: [
         { make: () => mark.create(), after: true },
@@ -225,7 +225,7 @@ function describeAgent(open: OpenDisk): void {
     const disk = await open(context);
     const memory = openReportMemory(KEY.token, join(disk.folder, "agent"));
     const sign = (sequence: number) => verifyAs("report", KEY.token, KEY.sign(report(1e12, sequence)));
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: undefined,
       changes: [1, 2].map((sequence) => ({ make: () => memory.keep(sign(sequence)), after: sequence })),
       restart: (copy) => openReportMemory(KEY.token, join(copy, "agent")).report?.sequence,
@@ -239,7 +239,7 @@ function describeAgent(open: OpenDisk): void {
     const files = openFiles(disk.folder);
     const hosts = { peer: ["localhost"], server: [] };
     const record = { name: "a", address: "10.0.0.1", device: "eth0", token: KEY.token, domains: {} };
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: "incomplete",
       changes: [
         { make: () => files.write(KEY, hosts), after: "old" },
@@ -271,7 +271,7 @@ function describeAgent(open: OpenDisk): void {
       };
       return openStore(disk.folder).save(head, [Buffer.from(`revision ${revision}`)], 1);
     };
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: "no backup",
       changes: [1, 2].map((revision) => ({ make: () => save(revision), after: `revision ${revision}` })),
       async restart(copy) {
@@ -319,7 +319,7 @@ function describeMemberData(open: OpenDisk, walPaths: readonly string[]): void {
     test("data that was moved aside does not return, and is complete", async (context) => {
       const disk = await open(context);
       await storeOldMember(disk.folder);
-      await cutAtEveryStep(disk, {
+      await expectDurable(disk, {
         before: ["old"],
         changes: [{ make: () => openDisk(locate(disk.folder)).moveAside("a test"), after: ["none", "old"] }],
         restart(copy) {
@@ -343,7 +343,7 @@ function describeMemberData(open: OpenDisk, walPaths: readonly string[]): void {
         cluster: NEW_CLUSTER,
         revision: 2e12,
       };
-      await cutAtEveryStep(disk, {
+      await expectDurable(disk, {
         before: ["old"],
         changes: [
           { make: () => buildCluster(build), after: ["old"] },

@@ -12,7 +12,7 @@ import { vi } from "vitest";
 import type { Storage } from "../crash-at-every-step.ts";
 import { describeChanges, type FolderImage, watchOperations, writeCopy } from "../folder-storage.ts";
 import { createTemporaryFolder } from "../temporary-folder.ts";
-import type { Loss, PowerCutDisk } from "./cut-at-every-step.ts";
+import type { Loss, PowerCutDisk } from "./expect-durable.ts";
 
 /** Only the unused space of a log's segment lies beyond this size, and reading all 64 MB of it would be slow. */
 const FILE_BYTES_MAX = 256 * 1024;

@@ -4,8 +4,8 @@ import { test } from "vitest";
 import { SQLITE } from "#test/discovery/support/crashable-store.ts";
 import { RegistryHistory } from "#test/discovery/support/registry-history.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { LOSSES } from "#test/support/power-cuts/cut-at-every-step.ts";
 import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
+import { LOSSES } from "#test/support/power-cuts/expect-durable.ts";
 import { openExt4Disk } from "./ext4-disk.ts";
 
 describeDurableFiles(openExt4Disk, ["data/member/wal", "log/wal"]);

@@ -13,7 +13,7 @@ import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
 import { type Request, readState, type V3State } from "#test/node/state/support/v3-model.ts";
 import { readMember, StoredMember } from "#test/stress/node/stored-member.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
-import { cutAtEveryStep, LOSSES, type PowerCutDisk } from "#test/support/power-cuts/cut-at-every-step.ts";
+import { expectDurable, LOSSES, type PowerCutDisk } from "#test/support/power-cuts/expect-durable.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { openExt4Disk } from "./ext4-disk.ts";
 
@@ -48,7 +48,7 @@ async function foundMember({ folder }: PowerCutDisk): Promise<StoredMember> {
 }
 
 /** Cuts the power while a member makes the changes, and while it shuts down afterwards. */
-async function cutRunning(
+async function expectDurableWhileRunning(
   disk: PowerCutDisk,
   ...changes: readonly ((member: StoredMember) => Promise<void>)[]
 ): Promise<void> {
@@ -71,7 +71,7 @@ describe.for(LOSSES)("after a power cut that loses unsynced %s", (loss) => {
   test("a member's first start can be repeated", async (context) => {
     const disk = await openExt4Disk(context, loss);
     const empty = await readState(openV3());
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: empty,
       changes: [{ make: () => start(disk), after: empty }],
       restart,
@@ -80,7 +80,7 @@ describe.for(LOSSES)("after a power cut that loses unsynced %s", (loss) => {
 
   test("a member that saves a snapshot and purges its log has every acknowledged write", async (context) => {
     const disk = await openExt4Disk(context, loss);
-    await cutRunning(
+    await expectDurableWhileRunning(
       disk,
       (member) => member.cutLog(),
       (member) => member.write(put("later")),
@@ -89,7 +89,7 @@ describe.for(LOSSES)("after a power cut that loses unsynced %s", (loss) => {
   });
 
   test("a defragmented member has the writes that are no longer in its log", async (context) => {
-    await cutRunning(await openExt4Disk(context, loss), async (member) => {
+    await expectDurableWhileRunning(await openExt4Disk(context, loss), async (member) => {
       await member.cutLog();
       await member.machine.backend.defragment();
     });
@@ -98,7 +98,7 @@ describe.for(LOSSES)("after a power cut that loses unsynced %s", (loss) => {
   test.for(["bbolt", "sqlite"] as const)(
     "a member has the leader's %s snapshot once it has acknowledged it",
     async (format, context) => {
-      await cutRunning(await openExt4Disk(context, loss), (member) =>
+      await expectDurableWhileRunning(await openExt4Disk(context, loss), (member) =>
         member.receiveSnapshot([put("missed")], 0, format),
       );
     },
@@ -113,7 +113,7 @@ describe.for(LOSSES)("after a power cut that loses unsynced %s", (loss) => {
     await exportForEtcd(snap);
     removeGeneration(snap, 1);
     const { state } = member.model;
-    await cutAtEveryStep(disk, {
+    await expectDurable(disk, {
       before: state,
       changes: [{ make: () => start(disk), after: state }],
       restart,

@@ -13,7 +13,7 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { LoopDisk, loopDisks } from "#test/support/lab/loop-disk.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { LOSSES, type Loss } from "#test/support/power-cuts/cut-at-every-step.ts";
+import { LOSSES, type Loss } from "#test/support/power-cuts/expect-durable.ts";
 import { commitJournal, UNFORGIVING } from "./ext4-disk.ts";
 
 const CLIENTS = 4;

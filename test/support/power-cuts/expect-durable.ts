@@ -33,7 +33,7 @@ export interface DurableWork<State> {
 }
 
 /** Makes the changes, and cuts the power after each of their file operations and after each acknowledgement. */
-export async function cutAtEveryStep<State>(disk: PowerCutDisk, work: DurableWork<State>): Promise<void> {
+export async function expectDurable<State>(disk: PowerCutDisk, work: DurableWork<State>): Promise<void> {
   let allowed: readonly State[] = [work.before];
   await crashAtEveryStep({
     storage: await disk.openStorage(),
