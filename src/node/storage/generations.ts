@@ -11,9 +11,9 @@ import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 
 const NAME = /^v3-([0-9a-f]{16})\.sqlite$/;
-const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm)?$/;
+const LEFTOVER = /^v3-([0-9a-f]{16})\.sqlite(?:-wal|-shm|-journal)?$/;
 /** The suffixes of a database file and of SQLite's auxiliary files. */
-const COMPANIONS = ["", "-wal", "-shm"] as const;
+const COMPANIONS = ["", "-wal", "-shm", "-journal"] as const;
 
 export function getGenerationPath(folder: string, generation: number): string {
   return join(folder, `v3-${toPaddedHex(generation)}.sqlite`);
@@ -44,7 +44,7 @@ export function promoteToGeneration(temporary: string, folder: string, generatio
   syncPath(temporary);
   const path = getGenerationPath(folder, generation);
   // An earlier file of the same name may have left these behind.
-  for (const companion of ["-wal", "-shm"]) rmSync(`${path}${companion}`, { force: true });
+  for (const companion of COMPANIONS.slice(1)) rmSync(`${path}${companion}`, { force: true });
   renameSync(temporary, path);
   syncPath(folder);
 }

@@ -130,6 +130,9 @@ export function openFile(path: string, mode: "read" | "write"): Database.Databas
  * first. A power failure therefore loses only whole commits, newest first.
  */
 export function configureWriter(db: Database.Database, unsafeNoFsync: boolean): void {
+  // The switch changes a few bytes of the header. It must not use a journal file, because after a crash, nobody could
+  // read the database until a writer had rolled that journal back.
+  if (db.pragma("journal_mode", { simple: true }) !== "wal") db.pragma("journal_mode = MEMORY");
   db.pragma("journal_mode = WAL");
   db.pragma(`synchronous = ${unsafeNoFsync ? "OFF" : "NORMAL"}`);
   // The writer decides when to checkpoint.
@@ -139,7 +142,8 @@ export function configureWriter(db: Database.Database, unsafeNoFsync: boolean): 
 
 /** Configures a bulk load into a file that is not in use yet. Call `syncPath` afterwards. */
 export function configureLoader(db: Database.Database): void {
-  db.pragma("journal_mode = OFF");
+  // better-sqlite3 runs SQLite in its defensive mode, which silently ignores OFF. New pages need no journal anyway.
+  db.pragma("journal_mode = MEMORY");
   db.pragma("synchronous = OFF");
 }
 
