@@ -1,7 +1,9 @@
 /** Assembles `quorate join`: connects the supervisor to a real disk, network, token and child process. */
 
 import { setMaxListeners } from "node:events";
+import { existsSync } from "node:fs";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
@@ -17,12 +19,16 @@ import { withAgentLock } from "./member/process/with-agent-lock.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
 import type { StatusPort } from "./monitoring/status-port.ts";
 import { pinToken } from "./pin-token.ts";
+import type { MemberExit } from "./ports/member-program.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
+import type { MemberFailure } from "./rules/machine-status.ts";
 import { type AgentOutcome, Supervisor } from "./supervisor.ts";
 import { openToken } from "./token/open-token.ts";
 import { createUpkeep } from "./upkeep/create-upkeep.ts";
 
 export class Agent {
+  /** With a join URL, it is called after each failure of the member, and with undefined once the member serves again. */
+  onFailure: (failure: MemberFailure | undefined) => void = () => undefined;
   #command: JoinCommand;
   readonly #logger: Logger;
   #program: ChildProgram;
@@ -42,16 +48,22 @@ export class Agent {
     return this.#command;
   }
 
-  /** Runs until the member exits, the cluster turns out to be full, or `stopping` aborts. @throws RefusedError, EnvironmentError */
+  /**
+   * Runs until the cluster turns out to be full, or `stopping` aborts. Without a join URL, it also ends with the member.
+   * @throws RefusedError, EnvironmentError
+   */
   async run(stopping: AbortSignal): Promise<AgentOutcome> {
     const { etcd, config, settings, hasJoinUrl } = this.#command;
     const logger = this.#logger;
     const ended = new AbortController();
     const signal = AbortSignal.any([stopping, ended.signal]);
     setMaxListeners(0, signal);
-    resolveProgram(etcd.memberSettings.argv[0] ?? "");
-    checkDataOwner(config);
-    if (hasJoinUrl) checkOwner(config.dataDir, [getAgentFolder(config.dataDir)]);
+    // If a member is there already, the agent stays, and reports these errors when it tries to start that member.
+    const hasMember = hasJoinUrl && existsSync(getDataPaths(config).member);
+    const folder = getAgentFolder(config.dataDir);
+    if (!hasMember) resolveProgram(etcd.memberSettings.argv[0] ?? "");
+    if (!hasMember || !existsSync(folder)) checkDataOwner(config);
+    if (hasJoinUrl) checkOwner(config.dataDir, [config.dataDir, folder]);
     if (hasJoinUrl) checkFirstStart(settings, signal);
     const statusPort = await this.#openStatusPort();
     try {
@@ -63,7 +75,7 @@ export class Agent {
       if (stopping.aborted) return { type: "exit", code: 0 };
       throw error;
     } finally {
-      this.forward("SIGKILL");
+      void this.forward("SIGKILL");
       ended.abort();
       await statusPort?.close();
     }
@@ -84,8 +96,8 @@ export class Agent {
     }
   }
 
-  /** Sends a signal to the member. @returns false if no member runs. */
-  forward(signal: NodeJS.Signals): boolean {
+  /** Sends a signal to the member. @returns the member's exit, or undefined if no member runs. */
+  forward(signal: NodeJS.Signals): Promise<MemberExit> | undefined {
     return this.#program.forward(signal);
   }
 
@@ -120,6 +132,7 @@ export class Agent {
     const token = createTokenReader(settings, signal);
     const supervisor = new Supervisor(machine, token, createUpkeep(settings, keepBackingUp));
     this.#supervisor = supervisor;
+    supervisor.failures.onChange = this.onFailure;
     try {
       await port.open(supervisor, (fault) => supervisor.setFault("port", fault));
       return await supervisor.run(signal);

@@ -1,13 +1,9 @@
 /** The dry run on a real machine, for `quorate join --dry-run` and doctor. */
 import { setMaxListeners } from "node:events";
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Logger } from "#lib/log/logger.ts";
 import { type PreparedMachine, prepareMachine } from "./defaults/prepare-machine.ts";
-import { type Explanation, explainStart, type ReadVersion } from "./explain-start.ts";
+import { type Explanation, explainStart } from "./explain-start.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
-import { readProgramVersion } from "./member/process/try-etcd.ts";
 import type { JoinCommand } from "./member/read-join-command.ts";
 import { pinToken } from "./pin-token.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
@@ -33,9 +29,7 @@ export async function explainJoin(
       { logger, signal, isDry: true },
     );
     await issue();
-    const readVersion = () =>
-      readProgramVersion(command.etcd, mkdtempSync(join(tmpdir(), "quorate-")), signal);
-    return { ...(await explain(command, logger, signal, asksVersion ? readVersion : undefined)), chosen };
+    return { ...(await explain(command, logger, signal, asksVersion)), chosen };
   } finally {
     ended.abort();
   }
@@ -45,13 +39,13 @@ async function explain(
   command: JoinCommand,
   logger: Logger,
   signal: AbortSignal,
-  readVersion: ReadVersion | undefined,
+  asksVersion: boolean,
 ): Promise<Explanation> {
   const { settings } = command;
   const { machine, port } = createMachine(settings, new ChildProgram(command, logger), logger);
   const token = createTokenReader(settings, signal, { isReadOnly: true });
   try {
-    return await explainStart(machine, token, signal, readVersion);
+    return await explainStart(machine, token, signal, asksVersion);
   } finally {
     await port.close();
   }

@@ -7,6 +7,7 @@ import { must } from "#lib/assert.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { checkRestart } from "./membership/check-restart.ts";
+import { checkStartWithData } from "./membership/checks/check-local-machine.ts";
 import { NewcomerChecks } from "./membership/checks/newcomer-checks.ts";
 import { AS_PROXY, listTargetMembers, openTarget, toNewcomer } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
@@ -20,7 +21,7 @@ import {
   sharesUrl,
 } from "./rules/decide-join.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
-import { checkVersion, type ProgramVersion } from "./rules/turnover/check-version.ts";
+import { checkVersion } from "./rules/turnover/check-version.ts";
 import { LocalMachine } from "./state/local-machine.ts";
 import { withConnection } from "./support/with-connection.ts";
 import type { TokenReader } from "./token/token-reader.ts";
@@ -33,38 +34,40 @@ export interface Explanation {
   readonly isSurplus?: boolean;
 }
 
-export type ReadVersion = () => Promise<ProgramVersion | undefined>;
-
 /**
  * Returns the decision that a start would reach now.
- * @param readVersion If it is omitted, the program's version is not compared with the cluster's.
+ * @param asksVersion Whether to run the member's program, to compare its version with the cluster's.
  * @throws the errors with which the start would fail.
  */
 export function explainStart(
   machine: Machine,
   token: TokenReader,
   signal: AbortSignal,
-  readVersion?: ReadVersion,
+  asksVersion: boolean,
 ): Promise<Explanation> {
-  return explain(new LocalMachine(machine, token, signal), undefined, signal, readVersion);
+  return explain(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
 }
 
 async function explain(
   local: LocalMachine,
   peers: PeersVerdict | undefined,
   signal: AbortSignal,
-  readVersion?: ReadVersion,
+  asksVersion: boolean,
 ): Promise<Explanation> {
   const { store, data, token, machine } = local;
   const step = chooseNextStep({ state: store.current, data, report: token.report, peers });
   switch (step.type) {
     case "install":
       return { type: "start", lines: ["start with the data that a recovery has built"] };
-    case "run":
-      return { type: "start", lines: [`start with the data in ${data?.path}`] };
+    case "run": {
+      const warnings = asksVersion && data !== undefined ? await checkStartWithData(local, data, signal) : [];
+      const lines = [`start with the data in ${data?.path}`, ...warnings.map((text) => `warning: ${text}`)];
+      return { type: "start", lines };
+    }
     case "freeze":
     case "wait":
       return { type: "wait", lines: [`wait: ${step.reason}`] };
+    case "fail":
     case "exit":
       return { type: "exit", lines: [`do not start: ${formatProblem(step)}`] };
     case "check": {
@@ -75,18 +78,18 @@ async function explain(
         introduction: token.report,
         isDry: true,
       };
-      return explain(local, await checkRestart(local, check, signal), signal, readVersion);
+      return explain(local, await checkRestart(local, check, signal), signal, asksVersion);
     }
     case "bootstrap": {
       const next = await openFounding(local, machine.logger, signal).previewStep();
-      if (next.type === "join") return explain(local, { type: "founded" }, signal, readVersion);
+      if (next.type === "join") return explain(local, { type: "founded" }, signal, asksVersion);
       if (next.type === "wait") return { type: "wait", lines: [`wait: ${next.reason}`] };
       const reason =
         next.type === "found" ? "all founders have registered, including this machine" : next.reason;
       return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
     }
     case "join": {
-      if (data === undefined) return explainJoin(local, step.target, signal, readVersion);
+      if (data === undefined) return explainJoin(local, step.target, signal, asksVersion);
       const reason =
         peers?.type === "rejoin" ? peers.reason : "a recovery has replaced this member's cluster";
       return { type: "rejoin", lines: [`move the data aside, and join: ${reason}`] };
@@ -100,7 +103,7 @@ async function explainJoin(
   local: LocalMachine,
   target: JoinTarget,
   signal: AbortSignal,
-  readVersion?: ReadVersion,
+  asksVersion: boolean,
 ): Promise<Explanation> {
   const { machine, askAgent } = local;
   const network = machine.openMembers(askAgent, signal);
@@ -121,7 +124,8 @@ async function explainJoin(
     throw error;
   });
   await checks.checkSettings(seen);
-  if (seen.versions !== undefined) checkVersion(await readVersion?.(), seen.versions);
+  if (seen.versions !== undefined && asksVersion)
+    checkVersion(await machine.member.readVersion(signal), seen.versions);
   const newcomer = toNewcomer(machine, target.size);
   const decision = decideJoin({ ...newcomer, replaceAfterMs: 0 }, seen, false);
   const verbs = { wait: "wait", promote: "wait", full: "do not join", add: "join as an additional member" };

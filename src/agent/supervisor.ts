@@ -6,10 +6,12 @@
 import { setMaxListeners } from "node:events";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
-import { isExpectedError, RefusedError } from "#lib/errors.ts";
+import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { checkRestart } from "./membership/check-restart.ts";
 import { callBack } from "./membership/checks/call-back.ts";
+import { checkStartWithData } from "./membership/checks/check-local-machine.ts";
 import { checkStop } from "./membership/checks/check-stop.ts";
 import { findMovedPeers } from "./membership/find-moved-peers.ts";
 import { joinCluster, type MemberStart } from "./membership/join-cluster.ts";
@@ -47,22 +49,20 @@ import type { Readiness } from "./rules/readiness/assess-serving.ts";
 import type { RecoveryOrder } from "./rules/recovery-request.ts";
 import type { AgentContext, Upkeep } from "./state/agent-context.ts";
 import { LocalMachine } from "./state/local-machine.ts";
+import { type FailedStart, isCrash, type MemberFailures } from "./state/member-failures.ts";
 import { raceWithAbort } from "./support/race-with-abort.ts";
 import { createWaitLog, type JoinLogger, type WaitLog } from "./support/wait-log.ts";
 import { withScope } from "./support/with-scope.ts";
-import { Announcer } from "./token/announcer.ts";
 import type { TokenReader } from "./token/token-reader.ts";
-import { watchMachine } from "./watch-machine.ts";
+import { announceExit, watchMachine } from "./watch-machine.ts";
 
 /** The pause before a step that could not go on is tried again. */
 const RETRY_MS = 5000;
 /** Before a start and before an exit, the other agents get this long to answer. */
 const GREETING_MS = 2000;
 const FREEZE_POLL_MS = 25;
-/** Higher exit codes stand for signals. */
-const SIGNAL_CODES = 128;
 
-/** How the agent ends: with its member's exit code, or because the cluster does not need it. */
+/** How the agent ends: with an exit code, or because the cluster does not need it. */
 export type AgentOutcome =
   | { readonly type: "exit"; readonly code: number }
   | Extract<MemberStart, { type: "full" }>;
@@ -72,6 +72,7 @@ type StepResult = AgentOutcome | PeersVerdict | undefined;
 
 export class Supervisor implements AgentApi {
   readonly setFault: AgentContext["setFault"];
+  readonly failures: MemberFailures;
   readonly #machine: Machine;
   readonly #local: LocalMachine;
   readonly #greeter: Greeter;
@@ -96,6 +97,7 @@ export class Supervisor implements AgentApi {
     this.#greeter = new Greeter(local, signal);
     this.#upkeep = upkeep;
     this.setFault = local.setFault;
+    this.failures = local.failures;
     this.#joinLogger = {
       info: (msg, fields) => machine.logger.info(msg, fields),
       onWait: (reason) => (local.activity = { type: "waiting", reason }),
@@ -106,7 +108,7 @@ export class Supervisor implements AgentApi {
     token.onChange = () => this.#reviewStep();
   }
 
-  /** Runs until the member ends, or until the signal has shut it down. @throws RefusedError, EnvironmentError */
+  /** Runs until the signal has shut the member down, or the machine has no place in the cluster. @throws RefusedError, EnvironmentError */
   async run(stop: AbortSignal): Promise<AgentOutcome> {
     void watchMachine(this.#local, this.#greeter, () => this.#checkIntroduction(), {
       signal: this.#lifetime.signal,
@@ -120,7 +122,7 @@ export class Supervisor implements AgentApi {
       }
       return { type: "exit", code: 0 };
     } catch (error) {
-      if (error instanceof RefusedError) await this.#announceExit(error);
+      if (error instanceof RefusedError) await announceExit(this.#local, error, this.#lifetime.signal);
       throw error;
     } finally {
       this.#stopping.abort(
@@ -192,22 +194,6 @@ export class Supervisor implements AgentApi {
     this.#driving = this.#driving.then(() => driver.run(this.#stopping.signal));
   }
 
-  /**
-   * Announces that this machine has exited, because the token would otherwise show it as joining for minutes. The
-   * announcement is public, so it only quotes an `incompatible` error.
-   */
-  async #announceExit({ code, problem }: RefusedError): Promise<void> {
-    const local = this.#local;
-    if (local.activity.type !== "waiting" || local.data !== undefined) return;
-    const reason =
-      code === "incompatible" ? `it has exited: ${problem}` : "it has exited with an error; see its log";
-    local.activity = { type: "waiting", reason };
-    const clock = this.#machine.clock(this.#lifetime.signal);
-    const announcer = new Announcer(local.token, clock);
-    const announcing = announcer.update(this.#machine.contact, { kind: "waiting", reason });
-    await Promise.race([announcing.catch(() => undefined), clock.sleep(GREETING_MS)]);
-  }
-
   /** Cleans up whatever the previous agent process has left behind. */
   #resume(): void {
     const { store, data, token } = this.#local;
@@ -248,7 +234,12 @@ export class Supervisor implements AgentApi {
     return withScope(stop, async (signal, interrupt) => {
       this.#current = { step, interrupt };
       try {
-        const result = await this.#perform(step, signal, stop);
+        const result = await this.#perform(step, signal, stop).catch((error: unknown) => {
+          // A machine without data only gets here if it cannot join, which a person has to correct first.
+          const isFinal = step.type === "exit" || step.type === "bootstrap" || step.type === "join";
+          if (isFinal || signal.aborted || !isExpectedError(error)) throw error;
+          return this.#backOff(toProblem(error), signal);
+        });
         // Discard the result of an interrupted step. Its requests were aborted, so the result proves nothing.
         if (!signal.aborted || (stop.aborted && result?.type === "exit")) return result;
       } catch (error) {
@@ -268,6 +259,7 @@ export class Supervisor implements AgentApi {
       case "install":
         disk.install();
         local.readData();
+        local.failures.clear();
         local.store.update((state) => ({ ...state, founding: "start" }));
         return undefined;
       case "freeze":
@@ -288,6 +280,10 @@ export class Supervisor implements AgentApi {
         return this.#runMember(step, signal, stop);
       case "wait":
         return this.#pause(step.reason, signal);
+      case "fail":
+        await this.#backOff(step, signal);
+        if (local.data?.isUnreadable) local.readData();
+        return undefined;
       case "exit":
         throw new RefusedError(step.code, `cannot start from ${local.data?.path}: ${step.problem}`, {
           advice: step.advice,
@@ -300,6 +296,16 @@ export class Supervisor implements AgentApi {
   async #pause(reason: string, signal: AbortSignal): Promise<undefined> {
     this.#wait(reason);
     await this.#machine.clock(signal).sleep(RETRY_MS);
+    return undefined;
+  }
+
+  /** Reports a failure, and pauses. The failed step stays current, so a freeze or a recovery interrupts the pause. */
+  async #backOff(failed: FailedStart, signal: AbortSignal): Promise<undefined> {
+    const pauseMs = this.failures.record(failed);
+    const { problem: error, advice: hint, exitCode, attempts } = this.failures.current ?? {};
+    this.#local.activity = { type: "failed", reason: error };
+    this.#machine.logger.warn(MSG.memberFailed, { error, hint, "exit-code": exitCode, attempts });
+    await this.#machine.clock(signal).sleep(pauseMs);
     return undefined;
   }
 
@@ -317,7 +323,8 @@ export class Supervisor implements AgentApi {
     );
     signal.throwIfAborted();
     const { clusterId, memberId, members, generation } = data;
-    const removal = "removal" in decision ? decision.removal : undefined;
+    // Damaged data is checked against the token's report, which can be forged, so that answer must not last.
+    const removal = "removal" in decision && data.damage === undefined ? decision.removal : undefined;
     if (removal !== undefined && clusterId !== undefined && memberId !== undefined)
       this.#local.store.remember((state) => ({
         ...state,
@@ -366,7 +373,10 @@ export class Supervisor implements AgentApi {
       const step = this.#chooseStep();
       return step.type === "join" && step.target.clusterId === target.clusterId ? step.target : target;
     };
-    const isRecovering = this.#peers === undefined;
+    const hasData = this.#local.data !== undefined;
+    const mustStay = hasData || this.#peers === undefined;
+    // The failures of the member that this machine gives up say nothing about the next one, unless both are learners.
+    if (hasData && this.#local.countUnpromoted(target.clusterId) === 0) this.failures.clear();
     if (this.#local.activity.type !== "waiting")
       this.#joinLogger.onWait?.(`it is joining cluster ${target.clusterId}`);
     try {
@@ -374,9 +384,9 @@ export class Supervisor implements AgentApi {
       const start = await joinCluster(this.#local, getTarget, this.#joinLogger, signal);
       return start.type === "full" ? start : { ...start, clusterId: target.clusterId };
     } catch (error) {
-      // During a recovery, keep trying instead of exiting. The operator's command shows the error, and the next
-      // recovery may need this machine.
-      if (!isRecovering || !isExpectedError(error)) throw error;
+      // With data or during a recovery, keep trying instead of exiting. The operator's commands show the error, and the
+      // next recovery may need this machine.
+      if (!mustStay || !isExpectedError(error)) throw error;
       return this.#pause(error.message, signal);
     }
   }
@@ -387,7 +397,11 @@ export class Supervisor implements AgentApi {
     stop: AbortSignal,
   ): Promise<StepResult> {
     const local = this.#local;
-    const { disk, member } = this.#machine;
+    const { disk, member, logger } = this.#machine;
+    if (initial === undefined && local.data !== undefined)
+      for (const reason of await checkStartWithData(local, local.data, signal))
+        logger.warn("starting the member in spite of a problem", { reason });
+    signal.throwIfAborted();
     const old = initial && local.data;
     if (old !== undefined) {
       disk.moveAside(old.damage ?? "this machine has been added to the cluster as a new member");
@@ -405,11 +419,9 @@ export class Supervisor implements AgentApi {
     const clusterId = initial?.clusterId ?? local.data?.clusterId;
     const hasQuota = this.#machine.policy.quotaBytes < Number.MAX_SAFE_INTEGER;
     local.isQuotaLifted = hasQuota && local.store.current.liftsQuotaIn === clusterId;
-    const process = await member.start({
-      initial,
-      keepsLog: local.store.current.founding === "start",
-      liftsQuota: local.isQuotaLifted,
-    });
+    const process = await member.start({ initial, liftsQuota: local.isQuotaLifted });
+    const { now } = this.#machine.clock(signal);
+    const startedAtMs = now();
     local.setProcess(process);
     local.activity = { type: "running" };
     const exit = await withScope(signal, (scope, end) => {
@@ -431,45 +443,45 @@ export class Supervisor implements AgentApi {
     local.setProcess(undefined);
     local.activity = { type: "starting" };
     local.readData();
-    return exit && this.#afterExit(exit, stop);
+    return exit && this.#afterExit(exit, now() - startedAtMs, signal);
   }
 
-  /**
-   * Decides what follows the member's exit. The agent exits too, unless a recovery may need its status or the machine
-   * can rejoin.
-   */
-  async #afterExit({ code, log }: MemberExit, stop: AbortSignal): Promise<StepResult> {
+  /** Handles an exit that the agent did not ask for. That is a failure, unless the member has been removed. */
+  async #afterExit(exit: MemberExit, ranMs: number, signal: AbortSignal): Promise<StepResult> {
     const local = this.#local;
-    const outcome = { type: "exit", code } as const;
-    // Clear the current step. The checks below can change the next step, and an interruption would hide the exit code.
-    this.#current = undefined;
-    try {
-      if (local.store.current.founding === "start" && code !== 0) {
-        local.activity = { type: "failed", reason: log || `it has exited with code ${code}` };
-        await this.#machine.clock(stop).sleep(RETRY_MS);
-        return undefined;
-      }
-      // An exit by a signal says nothing about the data, so there is nothing to check.
-      if (local.data === undefined || code > SIGNAL_CODES) return outcome;
-      if (code !== 0) await local.inspectData(stop);
-      if (local.data.state === "damaged") return undefined;
-      const decision = await this.#check(true, stop);
-      const { members, memberId } = local.data;
-      const hasLoggedRemoval = code === 0 && members.length > 0 && !members.some(({ id }) => id === memberId);
-      // Wait instead of exiting. A removed member exits after every start, and each restart of its agent would
-      // invalidate a recovery's plan.
-      if (decision.type === "start" && (decision.isUnlisted || hasLoggedRemoval))
-        return {
-          type: "wait",
-          reason: "this member seems to have been removed, and its cluster has no quorum",
-        };
-      if (local.store.current.attempts.length > 0) return undefined;
-      if (decision.type === "reject")
-        this.#machine.logger.info("the member has stopped", { reason: decision.problem });
-      return decision.type === "rejoin" ? decision : outcome;
-    } catch (error) {
-      if (!stop.aborted && !isExpectedError(error)) throw error;
-      return outcome;
+    const failed = { problem: exit.error, exitCode: exit.code, ranMs };
+    if (exit.code !== 0 || local.data === undefined) {
+      // Look for damage that only a full read finds. If that fails too, the member's own error has to do.
+      const inspecting =
+        isCrash(exit) && local.data ? local.inspectData(signal).catch(ignoreExpected) : undefined;
+      await Promise.all([this.#backOff(failed, signal), inspecting]);
+      return undefined;
     }
+    // Clear the current step. The check can change the next step, and an interruption would hide its result.
+    const current = this.#current;
+    this.#current = undefined;
+    const decision = await this.#check(true, signal);
+    if (
+      decision.type === "reject" &&
+      decision.code === "member_removed" &&
+      local.store.current.attempts.length === 0
+    ) {
+      this.#machine.logger.info("the member has stopped", { reason: decision.problem });
+      return { type: "exit", code: 0 };
+    }
+    if (decision.type !== "start") return undefined;
+    const { members, memberId } = local.data;
+    if (decision.isUnlisted || (members.length > 0 && !members.some(({ id }) => id === memberId)))
+      return {
+        type: "wait",
+        reason: "this member seems to have been removed, and its cluster has no quorum",
+      };
+    this.#current = current;
+    this.#reviewStep();
+    return this.#backOff(failed, signal);
   }
+}
+
+function ignoreExpected(error: unknown): void {
+  if (!isExpectedError(error)) throw error;
 }

@@ -2,7 +2,7 @@
  * The background loop that runs during every step of the supervisor. It polls the member, reads the token, greets the
  * other agents and posts announcements.
  */
-import { isExpectedError } from "#lib/errors.ts";
+import { isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Greeter } from "./recovery/greeter.ts";
 import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "./rules/choose-announcement.ts";
@@ -17,6 +17,8 @@ const ROUND_MS = { min: 1000, max: 5000 };
 const TOKEN_AGE_MS = { min: 2000, max: 30_000 };
 /** Without a leader, both values are the time since the machine's state last changed, divided by this number. */
 const SLOWDOWN = 30;
+/** Before an exit, the service gets this long to answer. */
+const EXIT_MS = 2000;
 /** One machine cannot tell a lost quorum from its own isolation, so it never advises a recovery. */
 const LEADERLESS =
   "the cluster has no quorum, or this machine is cut off from it; run `quorate status` to see which, and what to do";
@@ -96,6 +98,25 @@ export async function watchMachine(
     await launch("watch this machine", runRound);
     await clock.sleep(scalePause(ROUND_MS)).catch(() => undefined);
   }
+}
+
+/**
+ * Announces that this machine has exited, because the token would otherwise show it as joining for minutes. The
+ * announcement is public, so it only quotes an `incompatible` error.
+ */
+export async function announceExit(
+  local: LocalMachine,
+  { code, problem }: RefusedError,
+  signal: AbortSignal,
+): Promise<void> {
+  if (local.activity.type !== "waiting" || local.data !== undefined) return;
+  const reason =
+    code === "incompatible" ? `it has exited: ${problem}` : "it has exited with an error; see its log";
+  local.activity = { type: "waiting", reason };
+  const clock = local.machine.clock(signal);
+  const announcer = new Announcer(local.token, clock);
+  const announcing = announcer.update(local.machine.contact, { kind: "waiting", reason });
+  await Promise.race([announcing.catch(() => undefined), clock.sleep(EXIT_MS)]);
 }
 
 function describeExpiry({ member, time }: MachineStatus): string | undefined {

@@ -1,4 +1,4 @@
-/** An agent and its member live and die together, whatever happens to the agent or its log. */
+/** A member dies with its agent, whatever happens to the agent or its log. The agent outlives its member. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -59,13 +59,16 @@ test("an agent survives an exception and a second agent, and its member dies whe
   );
 });
 
-test("without setpriv, the next agent stops the orphan, and exits with its own member's code", async (context) => {
+test("without setpriv, the next agent stops the orphan, and SIGHUP ends that agent with its member", async (context) => {
   const [lab, plain] = openLab(context, etcd35);
   const etcd = await wrap(lab, plain, [plain.etcd]);
   const env = { PATH: shadowProgram(lab, "setpriv", "exit 1") };
   const first = await startMember(lab, etcd, { name: "a", flags: [], env });
   const orphan = await findChild(lab, first);
   context.onTestFinished(() => void (identifyProcess(orphan) && process.kill(orphan, "SIGKILL")));
+  // An orphan dies when it writes to its agent's pipe, so wait for the last line of its start.
+  await first.program.waitForOutput(/cluster version is updated/);
+  await waitUntilHealthy([first]);
   first.program.kill("SIGKILL");
   const second = await startMember(lab, etcd, { ...first, flags: [] });
   await second.program.waitForOutput(/stopping a member that has outlived its agent/);
@@ -116,7 +119,7 @@ test.for([
   { kind: "etcd", env: { QUORATE_WATCHDOG: "3s" } },
   { kind: "node", env: { WATCHDOG_USEC: "3000000" } },
 ])(
-  "the watchdog spares a member without a quorum and a suspended machine, and kills a hung $kind",
+  "the watchdog spares a member without a quorum and a suspended machine, and restarts a hung $kind",
   async ({ kind, env }, context) => {
     const [lab, plain] = openLab(context, etcd35);
     const etcd = await wrap(lab, plain, kind === "etcd" ? [plain.etcd] : ["quorate", "node"]);
@@ -142,7 +145,8 @@ test.for([
     expect(identifyProcess(child)).toBeDefined();
 
     process.kill(child, "SIGSTOP");
-    expect(await program.waitForExit()).toEqual({ code: 137, signal: null });
-    expect(program.output).toContain("the member has stopped answering its agent");
+    await program.waitForOutput(/so the watchdog killed it.*starting etcd with its data/s);
+    expect(identifyProcess(child)).toBeUndefined();
+    expect(await program.stop()).toEqual({ code: 0, signal: null });
   },
 );

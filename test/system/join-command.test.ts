@@ -1,6 +1,7 @@
 /** How `quorate join` starts a real etcd: its process, its settings and its credentials. */
 
 import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/process-identity.ts";
@@ -135,14 +136,16 @@ test("with TLS and auth, a restarted join finishes a promotion while the service
 
   // This script pauses the agent, so that it cannot promote its member.
   const script = join(lab.dir, "etcd-alone");
-  writeFileSync(script, `#!/bin/sh\n${PASS_TRIAL}\nkill -STOP $PPID\nexec ${plain.etcd} "$@"\n`, {
+  // A paused agent does not pass the log on.
+  const log = join(lab.dir, "etcd-alone.log");
+  writeFileSync(script, `#!/bin/sh\n${PASS_TRIAL}\nkill -STOP $PPID\nexec ${plain.etcd} "$@" 2> ${log}\n`, {
     mode: 0o755,
   });
   const learner = await startMember(lab, wrapInJoin({ ...plain, etcd: script }, url, ...tls), {
     ...options,
     name: "d",
   });
-  await learner.program.waitForOutput(READY);
+  await eventually("the learner serves", async () => READY.exec(await readFile(log, "utf8")) ?? undefined);
   await learner.program.stop("SIGKILL");
   const unreachable = url.replace(/:\d+/, `:${await getFreePort()}`);
   const d = await startMember(lab, wrapInJoin(plain, unreachable, ...tls), {

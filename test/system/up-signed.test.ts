@@ -214,6 +214,24 @@ test.for([
   },
 );
 
+test("up --signed quotes a member that fails to restart, instead of waiting for it", async (context) => {
+  const [lab, { etcd }] = openLab(context, etcd35);
+  const script = join(lab.dir, "etcd");
+  writeFileSync(script, `#!/bin/sh\nexec ${etcd} "$@"\n`, { mode: 0o755 });
+  const flags = [
+    "--signed",
+    "--size=1",
+    "--port=0",
+    `--etcd=${script}`,
+    `--data-dir=${join(lab.dir, "cluster")}`,
+  ];
+  expect(await lab.run(QUORATE, ["up", ...flags, "--exec=true"])).toMatchObject({ code: 0 });
+  writeFileSync(script, `#!/bin/sh\nexec ${etcd} --nope "$@"\n`);
+  const { code, output } = await lab.run(QUORATE, ["up", ...flags, "--exec=true"]);
+  expect(output).toMatch(/its member does not start.*not defined: -nope/);
+  expect(code).toBe(1);
+});
+
 test("up without --signed also hides a production cluster from --exec, and destroys no machine", async (context) => {
   const [lab] = openLab(context, ANY_SYSTEM);
   const place = await logIn(context, lab);

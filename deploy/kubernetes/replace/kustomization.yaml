@@ -63,7 +63,7 @@ patches:
                   - { name: agent, containerPort: 2384 }
                   - { name: status, containerPort: 2385 }
                 # The member does not run while its pod waits for a vacancy or takes part in a recovery, and a restart
-                # would interrupt both. So only the readiness probe depends on the member, and --watchdog ends a member that hangs.
+                # would interrupt both. So only the readiness probe depends on the member, and --watchdog restarts a member that hangs.
                 startupProbe:
                   httpGet: null
                   tcpSocket: { port: agent }

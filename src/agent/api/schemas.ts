@@ -209,10 +209,14 @@ const DATA_CONTENTS = defineObject<DataContents>({
 
 const DATA_STATUS = defineObject<DataStatus>({
   damage: v.optional(PROSE),
+  isUnreadable: v.optional(v.boolean()),
   clusterId: v.optional(ID),
   memberId: v.optional(ID),
   members: MEMBERS,
   lastWrite: v.optional(LAST_WRITE),
+  format: v.optional(
+    v.object({ clusterVersion: v.optional(NAME), hasV2Entries: v.boolean(), hasStaleLearners: v.boolean() }),
+  ),
   contents: v.optional(DATA_CONTENTS),
   folder: v.optional(ASIDE_FOLDER),
   path: NAME,
@@ -317,7 +321,9 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   managesSpace: v.optional(v.boolean()),
   secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),
   version: NAME,
-  programVersion: v.optional(v.object({ own: NAME, newest: v.optional(NAME) })),
+  programVersion: v.optional(
+    v.object({ own: NAME, newest: v.optional(NAME), isNode: v.optional(v.boolean()) }),
+  ),
   freeBytes: COUNT,
   freeWalBytes: v.optional(COUNT),
   time: TIME,

@@ -4,7 +4,7 @@ import { globSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import type { SignedToken } from "#client/signed/signed-token.ts";
-import { RefusedError, UsageError } from "#lib/errors.ts";
+import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { getAgentFolder } from "../member/agent-folder.ts";
@@ -93,8 +93,14 @@ async function locate(
 }
 
 function listStoredPeers({ member }: AgentSettings): readonly string[] {
-  const { members = [], memberId } = describeData(member) ?? {};
-  return members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+  try {
+    const { members = [], memberId } = describeData(member) ?? {};
+    return members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+  } catch (error) {
+    // The supervisor reports data that cannot be read.
+    if (isExpectedError(error)) return [];
+    throw error;
+  }
 }
 
 async function readReportedPeers(token: SignedToken): Promise<readonly string[]> {

@@ -11,10 +11,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
-import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { getErrorMessage, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -27,7 +29,7 @@ import { type DataLocation, listAside, locateAside, locateStaged } from "../memb
 import { withDiskErrors } from "../member/data/disk-errors.ts";
 import { installStaged } from "../member/data/install-staged.ts";
 import { clearData } from "../member/data/move-data-aside.ts";
-import { readData, readIdentity } from "../member/data/read-data.ts";
+import { hasUnusedLog, readData, readIdentity } from "../member/data/read-data.ts";
 import { statData } from "../member/data/stat-data.ts";
 import type { BuildOptions, Disk } from "../ports/disk.ts";
 import type { AgentState } from "../rules/agent-state.ts";
@@ -108,11 +110,21 @@ export class MachineDisk implements Disk {
   }
 
   readData(): StoredData | undefined {
-    return readData(this.#own);
+    try {
+      return this.#isUnstartedFounder() ? undefined : readData(this.#own);
+    } catch (error) {
+      if (!isExpectedError(error)) throw error;
+      // If the log says whose data this is, let the member try. It may be able to repair what the agent may only read,
+      // and otherwise its own error is the better one.
+      const identity = readIdentity(this.#own);
+      if (identity === undefined) return describeUnreadable(this.#own, error);
+      this.#options.logger.warn("cannot check the member's data before its start", { error });
+      return identity;
+    }
   }
 
   readIdentity(): ReturnType<Disk["readIdentity"]> {
-    return readIdentity(this.#own);
+    return this.#isUnstartedFounder() ? undefined : readIdentity(this.#own);
   }
 
   inspectData(signal: AbortSignal): Promise<StoredData | undefined> {
@@ -122,18 +134,7 @@ export class MachineDisk implements Disk {
   async inspectAside(signal: AbortSignal): Promise<readonly StoredData[]> {
     const found: StoredData[] = [];
     for (const folder of this.#listAside()) {
-      const location = locateAside(this.#own, folder);
-      const data = await this.#inspect(location, signal).catch((error: unknown) => {
-        signal.throwIfAborted();
-        // If the job's process has died, that does not mean that the data is damaged.
-        if (hasCode(error, "job_failed")) throw error;
-        return {
-          ...readIdentity(location),
-          members: [],
-          path: location.dataDir,
-          damage: toProblem(error).problem,
-        };
-      });
+      const data = await this.#inspect(locateAside(this.#own, folder), signal);
       if (data !== undefined) found.push({ ...data, folder });
     }
     return found;
@@ -150,6 +151,7 @@ export class MachineDisk implements Disk {
       if (dirname(wal) !== member) makeDirectory(dirname(wal));
       for (const folder of [dataDir, member, dirname(wal)])
         if (existsSync(folder)) accessSync(folder, constants.W_OK);
+      if (this.#isUnstartedFounder()) for (const path of listFilesWithSuffix(".wal", wal)) rmSync(path);
     });
     removeProxyFolder(dataDir);
   }
@@ -223,7 +225,26 @@ export class MachineDisk implements Disk {
     removeAll([dataDir, walDir, `${walDir}.tmp`, this.#workFolder]);
   }
 
+  /**
+   * Whether a founder was stopped after etcd had created its log, but before the first write to it. Such a log names no
+   * members, so etcd could never elect a leader from it. It is no data, and the founder has to start afresh.
+   */
+  #isUnstartedFounder(): boolean {
+    return this.mark.read() !== undefined && hasUnusedLog(this.#own);
+  }
+
   async #inspect(location: DataLocation, signal: AbortSignal): Promise<StoredData | undefined> {
+    try {
+      return await this.#inspectIfChanged(location, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      // If the job's process has died, or a member is writing, that says nothing about the files.
+      if (hasCode(error, "job_failed") || hasCode(error, "data_dir_in_use")) throw error;
+      return describeUnreadable(location, error);
+    }
+  }
+
+  async #inspectIfChanged(location: DataLocation, signal: AbortSignal): Promise<StoredData | undefined> {
     const { fingerprint, bytes } = statData(location);
     // Without files there is nothing heavy to read.
     if (fingerprint === "") return readData(location);
@@ -274,6 +295,16 @@ export class MachineDisk implements Disk {
         "quota-bytes": quotaBytes,
       },
     );
+  }
+}
+
+function describeUnreadable(location: DataLocation, error: unknown): StoredData {
+  const data = { ...readIdentity(location), members: [], path: location.dataDir, isUnreadable: true };
+  try {
+    checkDataOwner(location);
+    return { ...data, damage: toProblem(error).problem };
+  } catch (wrongOwner) {
+    return { ...data, damage: getErrorMessage(wrongOwner) };
   }
 }
 

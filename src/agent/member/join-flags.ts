@@ -65,7 +65,7 @@ export const JOIN_FLAGS = {
       parse: (given: string) => (given === "" ? undefined : parseHostPort(given)),
     },
     watchdog: duration(
-      "kill the member and exit if it hangs for this long; 0s disables the check. Without this flag, systemd's WatchdogSec= applies",
+      "restart the member if it hangs for this long, or exit if there is no join URL; 0s disables the check. Without this flag, systemd's WatchdogSec= applies",
       "0s",
       0,
       WEEK_MS,

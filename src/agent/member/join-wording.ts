@@ -1,4 +1,4 @@
-/** Rewords the log of `quorate join` for a terminal. etcd's own lines never pass through quorate. */
+/** Rewords the log of `quorate join` for a terminal. The member's own lines stay as they are. */
 import { MSG } from "#lib/log/log-messages.ts";
 import { formatFieldValue, type Wording } from "#lib/log/pretty-line.ts";
 import { createNodeWording } from "#node/node-wording.ts";

@@ -76,7 +76,7 @@ async function evaluateRestart(
   const clusterId = other?.clusterId ?? data.clusterId;
   const self = {
     ...toNewcomer(machine, token.size ?? 0),
-    data: toOwnData(data),
+    data: toOwnData(data, clusterId),
     clusterId: BigInt(`0x${clusterId ?? 0}`),
     // A learner's data is only a partial copy, so it may be moved aside without `--rejoin`.
     rejoin: machine.policy.rejoin || (isUnpromoted && clusterId === data.clusterId),
@@ -101,7 +101,9 @@ async function evaluateRestart(
   return withConnection(cluster, signal, () => new Restart(self, ports).decide(isDry));
 }
 
-function toOwnData({ damage, clusterId, memberId }: DataStatus): OwnData {
-  if (damage !== undefined) return { type: "damaged", reason: damage };
+function toOwnData({ damage, clusterId, memberId }: DataStatus, targetId: string | undefined): OwnData {
+  const isOwn = memberId !== undefined && clusterId === targetId;
+  if (damage !== undefined)
+    return { type: "damaged", reason: damage, nodeId: isOwn ? BigInt(`0x${memberId}`) : undefined };
   return { type: "member", clusterId: BigInt(`0x${clusterId}`), nodeId: BigInt(`0x${memberId}`) };
 }

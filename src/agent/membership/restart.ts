@@ -53,7 +53,7 @@ export class Restart {
     const self = this.#self;
     const { listMembers, isServing } = this.#ports;
     const { data } = self;
-    if (data.type === "damaged") return decideRestart(self, await this.#observe());
+    if (data.type === "damaged") return this.#decideBySurvey(await this.#observe(), data.nodeId);
     const members = await listMembers(data.clusterId);
     if (data.clusterId !== self.clusterId) {
       // The data is from another cluster than the token's. Start anyway if that cluster runs, because it may need this
@@ -73,8 +73,8 @@ export class Restart {
     return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock());
   }
 
-  async #decideBySurvey(seen: Observation | undefined, nodeId: bigint): Promise<RestartDecision> {
-    const isRemoved = seen?.members.every(({ id }) => id !== nodeId) === true;
+  async #decideBySurvey(seen: Observation | undefined, nodeId: bigint | undefined): Promise<RestartDecision> {
+    const isRemoved = nodeId !== undefined && seen?.members.every(({ id }) => id !== nodeId) === true;
     const hasLeft = isRemoved && (await this.#ports.cluster.hasLeft(nodeId));
     return decideRestart({ ...this.#self, hasLeft }, seen);
   }

@@ -21,7 +21,7 @@ export interface Disk {
 
   /**
    * Reads a stopped member's data. It checks the whole log, but only the head of the database. Returns undefined if
-   * there is no data.
+   * there is no data. If a file cannot be read, it returns only the IDs, or else sets `isUnreadable`. Never throws.
    */
   readData(): StoredData | undefined;
   /**
@@ -29,14 +29,19 @@ export interface Disk {
    * throws.
    */
   readIdentity(): (StoredData & { readonly clusterId: string; readonly memberId: string }) | undefined;
-  /** Reads all of the data, and fills in `contents`. The member may be running, as long as it has no leader. */
+  /**
+   * Reads all of the data, and fills in `contents`. The member may be running, as long as it has no leader. Unreadable
+   * data counts as damaged, with `isUnreadable`.
+   */
   inspectData(signal: AbortSignal): Promise<StoredData | undefined>;
   /**
    * Inspects every `aside-…` folder in the same way. Each folder is read only once, so later calls are cheap.
-   * Unreadable data counts as damaged.
    */
   inspectAside(signal: AbortSignal): Promise<readonly StoredData[]>;
-  /** Makes sure that a machine can store data before it changes the cluster, and forgets that it was a proxy. */
+  /**
+   * Makes sure that a machine can store data before it changes the cluster. It forgets that the machine was a proxy,
+   * and removes a founder's log that was never used.
+   */
   prepareToJoin(): void;
   /** Moves the member's data to an `aside-…` folder, and logs where it is now. */
   moveAside(reason: string): void;

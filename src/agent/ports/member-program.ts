@@ -11,6 +11,11 @@ export interface MemberProgram {
    */
   tryStart(signal: AbortSignal): Promise<ProgramVersion | undefined>;
   /**
+   * Asks the installed program for its version, without using the data directory.
+   * @returns undefined if the program does not say, or cannot be run.
+   */
+  readVersion(signal: AbortSignal): Promise<ProgramVersion | undefined>;
+  /**
    * Listens on the stopped member's peer ports while `work` runs.
    * @returns undefined, without running `work`, if only the member can open those ports, for example in a container.
    */
@@ -26,8 +31,6 @@ export interface MemberProgram {
 export interface MemberStartOptions {
   /** The values of `--initial-cluster-state` and `--initial-cluster`. Undefined for a member with data. */
   readonly initial?: { readonly type: "new" | "existing"; readonly cluster: InitialCluster } | undefined;
-  /** Whether to keep the end of the member's log for `MemberExit.log`. The whole log is passed on in either case. */
-  readonly keepsLog?: boolean;
   /** Whether to start the member with `--quota-backend-bytes=-1` instead of its own quota. */
   readonly liftsQuota?: boolean;
 }
@@ -44,7 +47,8 @@ export interface MemberProcess {
 }
 
 export interface MemberExit {
-  /** The code for the agent to exit with: 0 after a clean shutdown, and 128 plus the number of any other signal. */
+  /** 0 after a clean shutdown, and 128 plus the number of any other signal. */
   readonly code: number;
-  readonly log: string;
+  /** One line that says why the member has exited, in its own words if it has logged a reason. */
+  readonly error: string;
 }

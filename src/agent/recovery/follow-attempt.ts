@@ -75,11 +75,12 @@ export async function followGrowth(
   const showReasons = printOnce(ports);
   let progress = { count: 0, atMs: clock.now() };
   for (; ; await clock.sleep(POLL_MS)) {
-    const { member, activity, lineage, size = 0 } = await pollStatus(ports, first);
-    if (activity.type === "failed")
+    const { member, activity, failure, lineage, size = 0 } = await pollStatus(ports, first);
+    // A member that has failed only once, for example because it was killed, is about to start again.
+    if (activity.type === "failed" && failure?.attempts !== 1)
       throw new RefusedError(
         "not_recovered",
-        `the new cluster's member does not start on ${first.name}. Its log ends with:\n${activity.reason?.trim()}\n${first.name} keeps trying`,
+        `the new cluster's member does not start on ${first.name}: ${activity.reason?.trim()}; ${first.name} keeps trying`,
         {
           advice: `repair that, or stop \`quorate join\` there and run this command again with --gone ${first.name}`,
         },
@@ -130,8 +131,8 @@ async function explainAbsence(
   { name, address }: AnsweringMachine,
 ): Promise<string> {
   try {
-    const { activity, member } = await network.connect(address, signal).status();
-    return `${name} (${activity.reason ?? member?.fault?.problem ?? "its member has not caught up"})`;
+    const { activity, failure, member } = await network.connect(address, signal).status();
+    return `${name} (${activity.reason ?? failure?.problem ?? member?.fault?.problem ?? "its member has not caught up"})`;
   } catch (error) {
     if (!isExpectedError(error)) throw error;
     return `${name} (${error.problem})`;

@@ -1,4 +1,5 @@
 /** Decides what a machine says about itself at the discovery service. Pure. */
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import { hasMoved } from "./decide-restart.ts";
 import { isReplaced } from "./lineage.ts";
@@ -20,22 +21,26 @@ export function chooseAnnouncement(
   reportedId: string | undefined,
   leaderlessMs: number,
 ): AnnouncementContent | undefined {
-  const { activity, data, member, lineage, faults } = status;
+  const { activity, failure, data, member, lineage, faults } = status;
   const lost = listData(status).find(({ hasLostWrites }) => hasLostWrites);
   if (lost !== undefined)
     return {
       kind: "lost-writes",
       reason: `it has writes that the recovered cluster lacks, in ${lost.folder ?? "member"} in its data directory`,
     };
-  if (activity.type === "failed")
+  // A member that was killed once is back before anybody needs to know, and one that keeps running has another problem.
+  const isFailing =
+    member === undefined ? activity.type === "failed" : !hasLeader(member) && leaderlessMs < ELECTION_MS;
+  if (failure !== undefined && failure.forMs >= ELECTION_MS && isFailing)
     return {
-      kind: "no-quorum",
-      reason: "the first member of the recovered cluster does not start; see its log",
+      // Without data or a vote, the member is no loss to the cluster.
+      kind: data === undefined || status.isUnpromoted ? "waiting" : "no-quorum",
+      reason: `its member has failed: ${toPublicError(failure.problem)}`,
     };
   if (data?.state === "damaged" && member === undefined)
     return { kind: "waiting", reason: "its data is damaged" };
   if (member === undefined)
-    return activity.reason === undefined
+    return activity.reason === undefined || activity.type === "failed"
       ? undefined
       : { kind: "waiting", reason: hidePaths(activity.reason) };
 
@@ -64,6 +69,17 @@ export function chooseAnnouncement(
 export function isAtNewAddress(status: MachineStatus): boolean {
   const { data } = status;
   return data?.members.some((each) => each.id === data.memberId && hasMoved(each, status)) === true;
+}
+
+/**
+ * Makes a member's error fit for the token's page, which is public. We did not write that text, so this removes whatever
+ * could be a value: everything in quotes or after `=`, and each word that looks like a path, a key, a URL or a login.
+ */
+export function toPublicError(error: string): string {
+  return hideSecrets(error)
+    .replaceAll(/"(?:[^"\\]|\\.)*"?|(?<!\w)'[^']*'?|\{.*/g, "…")
+    .replaceAll(/=\S+/g, "=…")
+    .replaceAll(/[^\s(]*[/\\@]\S*?(?=[:,;)]*(?:\s|$))/g, "…");
 }
 
 /** Removes file paths from a text, because anybody with the token's URL can read an announcement. */

@@ -240,6 +240,7 @@ function compareMachines(a: RecoverySource, b: RecoverySource): number {
   return (
     prefer(hasDiskSpace, a, b) ||
     prefer(({ machine }) => machine.member?.role === "leader", a, b) ||
+    prefer(({ machine }) => machine.failure === undefined, a, b) ||
     prefer(({ machine }) => machine.data?.state === "intact", a, b)
   );
 }

@@ -11,7 +11,8 @@ import type { Observation } from "./liveness.ts";
 
 export type OwnData =
   | { readonly type: "member"; readonly clusterId: bigint; readonly nodeId: bigint }
-  | { readonly type: "damaged"; readonly reason: string };
+  /** `nodeId` is set if the data is known to belong to this member of the token's cluster. */
+  | { readonly type: "damaged"; readonly reason: string; readonly nodeId?: bigint | undefined };
 
 export interface ReturningMachine extends Newcomer {
   readonly data: OwnData;
@@ -47,12 +48,21 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     self.rejoin
       ? ({ type: "rejoin", reason: problem } as const)
       : ({ type: "reject", code, problem, advice } as const);
+  const decideAfterRemoval = (nodeId: bigint): RestartDecision => {
+    // A service manager may restart a member that has left on purpose. It must not join again, even with `--rejoin`.
+    if (self.hasLeft)
+      return { type: "reject", code: "member_removed", removal: "left", ...describeLeft(formatId(nodeId)) };
+    const problem = `the data belongs to member ${formatId(nodeId)}, which was removed from the cluster`;
+    return { ...rejoinOrReject("member_removed", problem), removal: "removed" };
+  };
   if (data.type === "damaged") {
+    if (data.nodeId !== undefined && seen?.members.every(({ id }) => id !== data.nodeId))
+      return decideAfterRemoval(data.nodeId);
     if (seen !== undefined) return rejoinOrReject("data_damaged", data.reason);
     // Wait instead of exiting, because a recovery needs this agent's status.
     return {
       type: "wait",
-      reason: `${data.reason}; it stays in place until the token's cluster has a quorum; run \`quorate status\` to see the other machines`,
+      reason: `${data.reason}; it stays in place until the token's cluster has a quorum`,
     };
   }
   // Without a survey, start anyway: the cluster may need this member's vote to regain its quorum.
@@ -69,18 +79,7 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     return { type: "reject", code: "other_cluster", problem, advice: CHECK_SETTINGS };
   }
   const own = seen.members.find(({ id }) => id === data.nodeId);
-  // A service manager may restart a member that has left on purpose. It must not join again, even with `--rejoin`.
-  if (own === undefined && self.hasLeft)
-    return {
-      type: "reject",
-      code: "member_removed",
-      removal: "left",
-      ...describeLeft(formatId(data.nodeId)),
-    };
-  if (own === undefined) {
-    const problem = `the data belongs to member ${formatId(data.nodeId)}, which was removed from the cluster`;
-    return { ...rejoinOrReject("member_removed", problem), removal: "removed" };
-  }
+  if (own === undefined) return decideAfterRemoval(data.nodeId);
   if (!hasMoved(own, self))
     // A learner without a log must join again. After a restart, etcd knows its peers only from its log, so it could not
     // dial them and would never learn of its removal.

@@ -10,7 +10,7 @@ import type { Contact } from "./contact.ts";
 import type { Lineage } from "./lineage.ts";
 import type { LogPosition } from "./log-position.ts";
 import type { SecretStatus } from "./status/secret-status.ts";
-import type { ProgramVersion } from "./turnover/check-version.ts";
+import type { DataFormat, ProgramVersion } from "./turnover/check-version.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
 export interface MachineStatus extends Contact {
@@ -65,7 +65,7 @@ export interface MachineStatus extends Contact {
 
   /** quorate's version. */
   readonly version: string;
-  /** The version of the member's program at its last trial start. */
+  /** The version of the member's program at its last start or trial start. */
   readonly programVersion?: ProgramVersion | undefined;
   readonly freeBytes: number;
   /** Set if `--wal-dir` is on another file system than the data directory. */
@@ -99,6 +99,8 @@ export interface MachineFault extends Problem {
 export interface StoredData {
   /** Why the data cannot be used, if it is damaged. */
   readonly damage?: string | undefined;
+  /** Set if `damage` only says that the files cannot be read. They may be intact, so they are never moved for that. */
+  readonly isUnreadable?: boolean | undefined;
   /** The IDs are undefined only if the log is damaged or missing. */
   readonly clusterId?: string | undefined;
   readonly memberId?: string | undefined;
@@ -106,6 +108,8 @@ export interface StoredData {
   readonly members: readonly ReportedMember[];
   /** The last write at the time when the files were last read. Undefined if they could not be read. */
   readonly lastWrite?: LastWrite | undefined;
+  /** As of the last time that the files were read, which is before the member's start. */
+  readonly format?: DataFormat | undefined;
   /** Only an inspection reads this, and only from intact data. */
   readonly contents?: DataContents | undefined;
   /** The name of the `aside-…` folder. Undefined for the member's current data. */

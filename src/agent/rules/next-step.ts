@@ -40,11 +40,21 @@ export type SupervisorStep =
   /** Run the member. If `initial` is set, any existing data is moved aside first. */
   | { readonly type: "run"; readonly initial?: Extract<PeersVerdict, { cluster: InitialCluster }> }
   | { readonly type: "wait"; readonly reason: string }
+  /** Report that the member may not start, and look again after a pause. */
+  | ({ readonly type: "fail" } & Problem)
   | ({ readonly type: "exit"; readonly code: ErrorCode } & Problem);
 
 export interface JoinTarget extends ClusterMembers {
   readonly size: number;
 }
+
+/**
+ * These rejections end the agent, because its machine is not, or is no longer, the member that the data and the join URL
+ * describe. After any other, the cluster still has this member, and its operator needs to hear from the agent.
+ */
+const FINAL_CODES: readonly ErrorCode[] = ["member_removed", "other_cluster", "token_unused", "id_taken"];
+const CHECK_FILES =
+  "check --data-dir and --wal-dir, the owner and the permissions of their files, and the disk";
 
 /** Chooses the next step. The conditions are checked in order, and the first match decides. */
 export function chooseNextStep({ state, data, report, peers }: MachineSituation): SupervisorStep {
@@ -60,6 +70,10 @@ export function chooseNextStep({ state, data, report, peers }: MachineSituation)
 
   if ((peers?.type === "new" || peers?.type === "existing") && !isReplaced(lineage, peers.clusterId))
     return { type: "run", initial: peers };
+
+  // Unreadable data may be intact, so only a recovery that has replaced its cluster can make the machine give it up.
+  if (data?.isUnreadable && !isReplaced(lineage, data.clusterId))
+    return { type: "fail", problem: `cannot read the data: ${data.damage}`, advice: CHECK_FILES };
 
   // Data that is too damaged to name its cluster counts as replaced.
   if (
@@ -79,7 +93,9 @@ export function chooseNextStep({ state, data, report, peers }: MachineSituation)
 
   // The only member of a recovered cluster has no peers to ask.
   if (founding === "start" && data.state === "intact") return { type: "run" };
-  if (peers?.type === "reject") return { ...peers, type: "exit" };
+  if (peers?.type === "reject") return { ...peers, type: FINAL_CODES.includes(peers.code) ? "exit" : "fail" };
+  if (peers?.type === "wait" && data.state === "damaged")
+    return { type: "fail", problem: peers.reason, advice: "run `quorate status` to see the other machines" };
   if (peers?.type === "wait") return peers;
   // The peers cannot tell from damaged data that its member has left on purpose, but the agent remembers it.
   if (peers?.type === "rejoin" && data.state === "left")

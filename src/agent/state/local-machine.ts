@@ -15,6 +15,7 @@ import {
   type ClusterMembers,
   type DataStatus,
   hasLeader,
+  isServing,
   type MachineActivity,
   type MachineFault,
   type MachineStatus,
@@ -26,6 +27,7 @@ import type { TokenReader } from "../token/token-reader.ts";
 import { AddressBook } from "./address-book.ts";
 import type { AgentContext } from "./agent-context.ts";
 import { MachineBackups } from "./machine-backups.ts";
+import { MemberFailures } from "./member-failures.ts";
 import { StateStore } from "./state-store.ts";
 
 /** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
@@ -37,6 +39,7 @@ export class LocalMachine implements AgentContext {
   readonly store: StateStore;
   readonly addresses: AddressBook;
   readonly backups = new MachineBackups(this);
+  readonly failures: MemberFailures;
   activity: MachineActivity = { type: "starting" };
   driving: MachineStatus["driving"];
   alarms: MachineStatus["alarms"];
@@ -66,6 +69,7 @@ export class LocalMachine implements AgentContext {
     this.token = token;
     this.store = new StateStore(machine);
     this.addresses = new AddressBook(machine, this.store, token);
+    this.failures = new MemberFailures(machine.clock(signal).now);
     this.#signal = signal;
     // Do not read the data during an interrupted installation, which leaves parts of two data directories.
     if (this.store.current.founding !== "install") this.readData();
@@ -131,10 +135,7 @@ export class LocalMachine implements AgentContext {
     return Promise.any(addresses.map(queryAgent)).catch(() => undefined);
   };
 
-  /**
-   * Reads the data again. Call it whenever the data has changed while no member runs.
-   * @throws the errors of `Disk`.
-   */
+  /** Reads the data again. Call it whenever the data has changed while no member runs. */
   readData(): void {
     this.#stored = this.machine.disk.readData();
   }
@@ -143,7 +144,7 @@ export class LocalMachine implements AgentContext {
   async inspectData(signal: AbortSignal): Promise<void> {
     const before = this.#stored;
     const found = await this.machine.disk.inspectData(signal);
-    if (this.#stored === before) this.#stored = found;
+    if (this.#stored === before && !found?.isUnreadable) this.#stored = found;
   }
 
   /**
@@ -224,6 +225,7 @@ export class LocalMachine implements AgentContext {
     const process = this.#process;
     const status = await process?.readStatus();
     if (status === undefined || process !== this.#process) return;
+    if (isServing(status)) this.failures.clear();
     const stored = this.#identify();
     const members = status.cluster?.members.map((member) => this.addresses.withPort(member)) ?? [];
     this.#member = {
@@ -262,6 +264,7 @@ export class LocalMachine implements AgentContext {
       ...toContact(contact),
       instance,
       activity: this.activity,
+      failure: this.failures.current,
       protection: this.machine.protection,
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
       aside: this.#aside.map((each) => toDataStatus(each, state)),

@@ -7,15 +7,17 @@ import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { createJoinWording } from "#agent/member/join-wording.ts";
 import { type JoinCommand, readJoinCommand, WATCHDOG_MS_MIN } from "#agent/member/read-join-command.ts";
+import type { MemberFailure } from "#agent/rules/machine-status.ts";
 import type { AgentOutcome } from "#agent/supervisor.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { RefusedError, UsageError } from "#lib/errors.ts";
+import { formatProblem, RefusedError, UsageError } from "#lib/errors.ts";
 import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
+import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal, waitForStopSignal } from "../support/stop-signal.ts";
@@ -38,27 +40,28 @@ compaction, and etcd's own settings override each of these. To get a join URL, r
 Use the same command on every machine and at every start. If the machine has usable data, etcd
 starts with it. If it has none, the machine helps to bootstrap the cluster, replaces a dead member,
 or fills a vacancy. The command keeps running as the member's agent and parent process, and passes
-signals on to it.
+signals on to it. If the member exits, the agent starts it again, and \`quorate status\` shows its
+last error.
 
-If a member comes back at a new address, the agent updates its peer URL. If its data is damaged, or
-belongs to another cluster or to a removed member, the command exits with an error. With --rejoin,
-it moves that data to \`DATA_DIR/aside-…\` and joins as a new member instead. It only does so while
-the cluster has a quorum without this machine, and never after \`quorate leave\`.
+If a member comes back at a new address, the agent updates its peer URL. It does not start a member
+whose data is damaged, or belongs to another cluster or to a removed member. With --rejoin, it moves
+that data to \`DATA_DIR/aside-…\` and joins as a new member instead. It only does so while the
+cluster has a quorum without this machine, and never after \`quorate leave\`.
 
-With an open token or etcd's --discovery-srv, the command only bootstraps and restarts the member.
-It looks up the SRV records itself, at --name-server if you set that flag.
+With an open token or etcd's --discovery-srv, the command only bootstraps and starts the member,
+and exits with the member's exit code. It looks up the SRV records itself, at --name-server if you
+set that flag.
 
 The flags under "Member API" use etcdctl's variables, such as ETCDCTL_USER. --log-format only
-applies to quorate's own log lines, because etcd writes its log directly.
+applies to quorate's own log lines, because etcd formats its log itself.
 
-Exit codes: once etcd runs, the command exits with etcd's code. Before that: 1 failure, 2 bad usage,
-${EXIT_FULL} the cluster is full, ${EXIT_REMOVED} the member has left or has been removed.
+Exit codes: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full, ${EXIT_REMOVED} the member has left or has been removed.
 `;
 
 /**
  * On a new machine, tell systemd that the unit has started after this long, even if it is still waiting as a founder or
- * a spare. Wrong settings make it fail before then. A member with data only counts as started once it serves, because a
- * rolling restart relies on that.
+ * a spare. Wrong settings make it fail before then. A member with data only counts as started once it serves or has
+ * failed, because a rolling restart relies on that.
  */
 const UNIT_START_MS_MAX = 10_000;
 
@@ -98,12 +101,18 @@ export const join: Command = defineCommand({
     const stopping = handleSignals(agent, logger);
     const systemd = new SystemdNotifier(process.env, logger);
     systemd.startWatchdog();
+    agent.onFailure = (failure) => systemd.notifyFailure(failure && describeFailure(failure));
     const isNew = !existsSync(getDataPaths(command.config).snapshots);
     if (command.hasJoinUrl && isNew) systemd.notifyReadyAfter(UNIT_START_MS_MAX);
     const outcome = await runAgent(agent, logger, stopping);
     return outcome.type === "exit" ? outcome.code : fallBack(agent.command, outcome, stopping);
   },
 });
+
+function describeFailure({ problem, advice, exitCode, attempts }: MemberFailure): string {
+  const code = exitCode === undefined ? "" : `, exit code ${exitCode}`;
+  return `the member has failed (${plural(attempts, "attempt")}${code}): ${formatProblem({ problem, advice })}`;
+}
 
 function readUnitWatchdogMs(): number {
   const unitMs = readWatchdogMs(process.env);
@@ -115,13 +124,16 @@ function handleSignals(agent: Agent, logger: Logger): AbortSignal {
   const stopping = new AbortController();
   const signalled = waitForStopSignal((second) => {
     logger.warn("received a second signal; exiting immediately", { signal: second });
-    agent.forward("SIGKILL");
+    void agent.forward("SIGKILL");
     endBySignal(second);
   });
   void signalled.then((signal) => stopping.abort(new Error(`stopped by ${signal}`)));
   for (const signal of FORWARDED_SIGNALS) {
     process.on(signal, () => {
-      if (!agent.forward(signal)) process.exit(128 + constants.signals[signal]);
+      // The signal was meant for the whole command, so the agent must not start the member again.
+      const exited = agent.forward(signal);
+      if (exited === undefined) process.exit(128 + constants.signals[signal]);
+      void exited.then(({ code }) => process.exit(code));
     });
   }
   return stopping.signal;

@@ -5,7 +5,9 @@
 import { execFile } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment } from "#lib/flags/parse.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 
 const TIMEOUT_MS = 5000;
 /** With three pings per watchdog period, it does not matter if one is lost or late. */
@@ -18,6 +20,8 @@ export class SystemdNotifier {
   readonly #program: string;
   /** `quorate join` sets MAINPID for its child, as systemd does for the other processes of a unit. */
   readonly #mainPid: number;
+  /** Keeps the changes of the status in order, although each one is a process of its own. */
+  #lastStatus: Promise<unknown> = Promise.resolve();
 
   constructor(environment: Environment, logger: Logger, program = "systemd-notify") {
     this.#environment = environment;
@@ -45,6 +49,16 @@ export class SystemdNotifier {
     if (this.#environment["NOTIFY_SOCKET"]) setTimeout(() => void this.#send("READY=1"), delayMs).unref();
   }
 
+  /**
+   * Shows a failure in `systemctl status`, or removes it. A failure also ends the unit's start, because the process
+   * stays, and `systemctl restart` would otherwise never return.
+   */
+  notifyFailure(text: string | undefined): void {
+    if (!this.#environment["NOTIFY_SOCKET"]) return;
+    const states = text === undefined ? ["STATUS="] : ["READY=1", `STATUS=${toPrintable(hideSecrets(text))}`];
+    this.#lastStatus = this.#lastStatus.then(() => this.#send(...states));
+  }
+
   /** Starts the pings without reporting readiness. Does nothing unless the unit has `WatchdogSec=`. */
   startWatchdog(): void {
     const watchdogMs = readWatchdogMs(this.#environment);
@@ -60,13 +74,13 @@ export class SystemdNotifier {
   }
 
   /** Resolves to true on success. */
-  #send(state: string): Promise<boolean> {
+  #send(...states: readonly string[]): Promise<boolean> {
     const options = { timeout: TIMEOUT_MS, env: { ...this.#environment } };
     return new Promise((resolve) => {
-      execFile(this.#program, [`--pid=${this.#mainPid}`, state], options, (error, _stdout, stderr) => {
+      execFile(this.#program, [`--pid=${this.#mainPid}`, ...states], options, (error, _stdout, stderr) => {
         if (error !== null) {
           this.#logger.error("failed to notify systemd for readiness", {
-            state,
+            state: states[0],
             error: stderr.trim() || error.message,
             hint: "systemd-notify must be installed, and the unit needs NotifyAccess=all",
           });

@@ -66,6 +66,7 @@ export const MSG = {
   waitingForPeers: "found peers from discovery server; waiting for more",
   etcdStarting: "starting etcd",
   etcdRestarting: "starting etcd with its data",
+  memberFailed: "the member has failed; the agent keeps trying",
   deadMemberRemoved: "removed a dead member",
   machineAdded: "added this machine to the cluster",
   waitingToJoin: "waiting to join the cluster",

@@ -5,11 +5,13 @@
 
 import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/local-socket.ts";
+import { describeData } from "#agent/member/data/read-data.ts";
 import { extractToken } from "#client/http/token-url.ts";
 import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
@@ -17,6 +19,7 @@ import { addAgentSection } from "./assess/agents.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
 import { assessAgreement, assessNetwork, assessOldData, assessProxy } from "./assess/founders.ts";
+import { assessStoredVersion } from "./assess/release.ts";
 import type { ExaminedMember } from "./assess/token.ts";
 import { queryAgents } from "./collect/agents.ts";
 import { type DiskFacts, inspectDisk } from "./collect/disk.ts";
@@ -40,7 +43,8 @@ import { tryJoiner } from "./dry-run/joiner.ts";
 import { type MemberState, tryListen } from "./dry-run/listen.ts";
 import { tryWildcard } from "./dry-run/wildcard.ts";
 import { type InspectedLaunch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
-import { type ReportSection, unchecked, warning } from "./finding.ts";
+import { findRelease } from "./find-release.ts";
+import { type Finding, type ReportSection, unchecked, warning } from "./finding.ts";
 import { getUrlHost, isLoopback, parseListedMembers } from "./hosts.ts";
 import type { InspectedSettings } from "./read-node.ts";
 
@@ -143,11 +147,12 @@ function hasRegistered(config: NodeConfig): boolean {
 
 function diagnoseDisk(
   config: NodeConfig,
-  { program, site }: InspectedLaunch,
+  launch: InspectedLaunch,
   disk: DiskFacts | undefined,
   found: FoundingPeers,
   isStopped: boolean,
 ): ReportSection {
+  const { program, site } = launch;
   if (disk === undefined)
     return describeInvisibleDisk(
       "not checked",
@@ -162,10 +167,26 @@ function diagnoseDisk(
     );
   const section = assessDisk(disk, config.electionMs);
   const database = isStopped && disk.kind === "member" ? tryDatabase(config, disk, program) : [];
+  const version = program === "etcd" && disk.kind === "member" ? diagnoseVersion(config, launch) : [];
   return {
     ...section,
-    findings: [...assessOldData(config, disk, found.peers.length), ...database, ...section.findings],
+    findings: [
+      ...assessOldData(config, disk, found.peers.length),
+      ...database,
+      ...version,
+      ...section.findings,
+    ],
   };
+}
+
+function diagnoseVersion(config: NodeConfig, launch: InspectedLaunch): readonly Finding[] {
+  try {
+    return assessStoredVersion(findRelease(launch), describeData(config)?.format);
+  } catch (failure) {
+    // Other findings explain data that cannot be read.
+    if (isExpectedError(failure)) return [];
+    throw failure;
+  }
 }
 
 function describeInvisibleDisk(seen: string, what: string, fix: string): ReportSection {

@@ -186,5 +186,6 @@ export type FindingCode =
   | "value_overruns"
   | "variable_unset"
   | "version_skew"
+  | "version_unfit"
   | "wrong_cluster"
   | "zone_not_delegated";

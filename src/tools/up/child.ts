@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync, readSync, statSync } from "node:fs";
+import { parseJsonObject } from "#lib/json-object.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { extractExitReason } from "./exit-reason.ts";
 import type { ProcessState } from "./process-state.ts";
@@ -62,6 +63,22 @@ export class Child {
     if (this.#state.type !== "running") return false;
     this.#ownsPorts ||= hasReadyLine(this.#readTail(Infinity));
     return this.#ownsPorts;
+  }
+
+  /**
+   * Stops an agent whose member has failed before it bound its ports. The agent would keep trying, and whoever waits for
+   * the start would only learn of the error from a timeout.
+   */
+  async endIfMemberFailed(): Promise<void> {
+    if (!this.#options.isAgent || this.#state.type !== "running" || this.isListening()) return;
+    const line = this.readLog()
+      .split("\n")
+      .findLast((each) => each.includes(MSG.memberFailed));
+    const { error, attempts } = parseJsonObject(line ?? "") ?? {};
+    // The first failure may have been a kill.
+    if (typeof error !== "string" || attempts === 1) return;
+    await this.end("SIGTERM");
+    this.#state = { type: "ended", reason: "its member does not start", errorLines: [error] };
   }
 
   /** Returns the last warnings and errors since the process started. */

@@ -92,6 +92,7 @@ export class LocalSupervisor {
     do {
       this.checkNotStopped();
       seen.clear();
+      await Promise.all(suspects.map((child) => child.endIfMemberFailed()));
       const result = await check((text) => seen.add(text));
       if (result !== undefined) return result;
       await pause(POLL_MS);

@@ -3,6 +3,9 @@ import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { createWal, walExists } from "#etcd/wal/wal.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./stored-machine.ts";
 
@@ -34,6 +37,43 @@ test("a machine that has registered but never started looks like neither a membe
   expect(disk.mark.create()).toBe(openDisk({ dataDir }).mark.read());
   disk.mark.remove();
   expect(readdirSync(dataDir)).toEqual(["agent"]);
+});
+
+test("a founder whose log was never written to has no data, keeps its registration, and starts afresh", async () => {
+  const location = { dataDir: createTemporaryFolder(), walDir: "" };
+  const directory = getDataPaths(location).wal;
+  const disk = openDisk(location);
+  const nonce = disk.mark.create();
+  const options = { directory, logger: silentLogger, unsafeNoFsync: true, segmentBytes: 8192 };
+  await (await createWal(options, { nodeId: 1n, clusterId: 2n })).close();
+  expect([disk.readData(), disk.readIdentity()]).toEqual([undefined, undefined]);
+  disk.prepareToJoin();
+  expect([walExists(directory), disk.mark.read()]).toEqual([false, nonce]);
+});
+
+test("a founder that has stored a term keeps its log, even if its registration mark is still there", async () => {
+  const { location } = await storeMember({});
+  const disk = openDisk(location);
+  disk.mark.create();
+  disk.prepareToJoin();
+  expect(disk.readData()?.members).toHaveLength(1);
+});
+
+test("a database that cannot be read does not keep a member from starting, but a log that cannot be found does", async () => {
+  const { location, snapshots } = await storeMember({ applied: [{}] });
+  mkdirSync(join(snapshots, "v3-0000000000000001.sqlite"));
+  expect(Object.keys(openDisk(location).readData() ?? {})).toEqual([
+    "clusterId",
+    "memberId",
+    "members",
+    "path",
+  ]);
+  rmSync(join(snapshots, "v3-0000000000000001.sqlite"), { recursive: true });
+  const misplaced = openDisk({ ...location, walDir: createTemporaryFolder() });
+  expect(misplaced.readData()).toMatchObject({
+    isUnreadable: true,
+    damage: expect.stringContaining("no log") as string,
+  });
 });
 
 test("the log's free space is measured only if its folder is on another file system", () => {

@@ -1,11 +1,13 @@
 import { expect, it } from "vitest";
-import { chooseAnnouncement } from "#agent/rules/choose-announcement.ts";
+import { chooseAnnouncement, toPublicError } from "#agent/rules/choose-announcement.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { DAMAGED, HOUR_MS, makeContact, makeData, makeLineage, makeSurvivor, serve } from "./builders.ts";
 
 const FOLLOWS = { member: { role: "follower" } } as const;
 const LEADERLESS = { member: { role: "no-leader" } } as const;
 const faults = [{ kind: "report", problem: "cannot read /etc/etcd/ca.pem" }] as const;
+const failure = { problem: "open /etc/key: denied", attempts: 4, forMs: 5000 };
+const FAILED = { activity: { type: "failed", reason: failure.problem }, failure } as const;
 const OTHER = { data: makeData(1, { clusterId: "c2" }) };
 
 function announce(more: Partial<MachineStatus>, leaderlessMs = 0): string | undefined {
@@ -16,6 +18,7 @@ function announce(more: Partial<MachineStatus>, leaderlessMs = 0): string | unde
 it.for<[string, Partial<MachineStatus>]>([
   ["is starting", {}],
   ["has a leader", FOLLOWS],
+  ["has only just failed", { ...FAILED, failure: { ...failure, forMs: 4999 } }],
   ["cannot ask its member", { member: { role: "unknown" } }],
   ["has a leader before its data is known", { ...FOLLOWS, data: undefined }],
   ["serves from damaged data", { ...FOLLOWS, data: makeData(1, DAMAGED) }],
@@ -37,10 +40,9 @@ it.for<[string, Partial<MachineStatus>]>([
     "lost-writes: it has writes that the recovered cluster lacks, in aside-1 in its data directory",
     { ...FOLLOWS, aside: [makeData(1, { hasLostWrites: true, folder: "aside-1" })] },
   ],
-  [
-    "no-quorum: the first member of the recovered cluster does not start; see its log",
-    { activity: { type: "failed", reason: "a private log" } },
-  ],
+  ["no-quorum: its member has failed: open …: denied", FAILED],
+  ["no-quorum: its member has failed: open …: denied", { failure, member: { role: "starting" } }],
+  ["waiting: its member has failed: open …: denied", { ...FAILED, isUnpromoted: true }],
   ["waiting: its data is damaged", { data: makeData(1, DAMAGED) }],
   [
     "waiting: the cluster is full",
@@ -62,6 +64,7 @@ it("a member without a leader stays quiet for as long as an election may take", 
   expect(announce(LEADERLESS, 4999)).toBeUndefined();
   expect(announce({ ...LEADERLESS, data: undefined }, 4999)).toBeUndefined();
   expect(announce(LEADERLESS, 5000)).toBe("no-quorum: it has no leader");
+  expect(announce({ ...LEADERLESS, failure }, 5000)).toBe("no-quorum: it has no leader");
 });
 
 it("a token without a report is no sign of a split", () => {
@@ -73,4 +76,20 @@ it("an announcement hides the paths of files, but not URLs", () => {
   expect(announce({ activity: { type: "waiting", reason } })).toBe(
     `waiting: …: see "…" (…), /metrics and https://example.com/a/b`,
   );
+});
+
+it.for([
+  [
+    'invalid value "hunter\\"2" for flag -auth-token: parse error',
+    "invalid value … for flag -auth-token: parse error",
+  ],
+  ['panic: cannot apply key:"a b', "panic: cannot apply key:…"],
+  ["panic: bad request {Key:password Value:hunter2}", "panic: bad request …"],
+  ["unknown option sign-key=hunter2 in 'a b'", "unknown option sign-key=… in …"],
+  ["open data/member/wal: no space left on device", "open …: no space left on device"],
+  ["cannot reach https://bob:hunter2@proxy/x?y (bob:hunter2@proxy)", "cannot reach … (…)"],
+  [`bad secret ${"0123456789abcdef".repeat(4)}`, "bad secret SECRET"],
+  ["the agent's listen tcp 10.0.1.1:2379: in use", "the agent's listen tcp 10.0.1.1:2379: in use"],
+])("the member's error %j is published as %j", ([error = "", expected]) => {
+  expect(toPublicError(error)).toBe(expected);
 });

@@ -50,6 +50,7 @@ const DISKS: Record<string, MachineSituation["data"]> = {
   "c1-left": makeData(1, { state: "left" }),
   c2: makeData(1, { clusterId: "c2" }),
   "c2-damaged": makeData(1, { ...DAMAGED, clusterId: "c2" }),
+  unreadable: makeData(1, { ...DAMAGED, isUnreadable: true }),
   nameless: makeData(1, { ...DAMAGED, clusterId: undefined }),
 };
 
@@ -60,7 +61,9 @@ const TABLE = `
   plain     c1          check      run        wait       join-c1    exit       check    anew     anew
   plain     c1-removed  check      wait       wait       join-c1    exit       check    anew     anew
   plain     c1-left     check      wait       wait       exit       exit       check    anew     anew
-  plain     nameless    check      wait       wait       join-c1    exit       check    anew     anew
+  plain     nameless    check      wait       fail       join-c1    exit       check    anew     anew
+  plain     unreadable  fail       fail       fail       fail       fail       fail     anew     anew
+  fenced    unreadable  join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
   fenced    empty       join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
   fenced    c1          join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
   fenced    c1-removed  join-c2    join-c2    join-c2    join-c2    join-c2    join-c2  join-c2  join-c2
@@ -68,7 +71,7 @@ const TABLE = `
   fenced    c1-left     check      wait       exit       exit       exit       wait     wait     wait
   fenced    c2          check      run        wait       join-c2    exit       check    check    check
   founding  c2          run        run        run        run        run        run      run      run
-  founding  c2-damaged  check      wait       wait       join-c2    exit       check    check    check
+  founding  c2-damaged  check      wait       fail       join-c2    exit       check    check    check
 `;
 const [HEADER = [], ...ROWS] = TABLE.trim()
   .split("\n")
@@ -108,6 +111,11 @@ it.for([
     verdicts.map((peers) => choose(state, disk, { peers }).type),
   );
   expect(new Set(steps)).toEqual(new Set([expected]));
+});
+
+it("an agent stays if its data is rejected as damaged", () => {
+  const peers = { ...PEERS.reject, code: "data_damaged" } as const;
+  expect(choose("plain", "nameless", { peers })).toMatchObject({ type: "fail", advice: peers.advice });
 });
 
 it("a frozen machine names the last attempt that it has recorded", () => {

@@ -38,6 +38,20 @@ test("systemd-notify receives the state and our PID", async () => {
   ]);
 });
 
+test("a failure ends the unit's start and becomes its status, until it is removed", async () => {
+  const { program, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
+  const daemon = new SystemdNotifier(
+    { NOTIFY_SOCKET: "/run/s", MAINPID: "7", PATH: process.env["PATH"] },
+    logger,
+    program,
+  );
+  daemon.notifyFailure("no space");
+  daemon.notifyFailure(undefined);
+  await expect
+    .poll(() => readFileSync(join(folder, "called"), "utf8"))
+    .toBe("--pid=7 READY=1 STATUS=no space\n--pid=7 STATUS=\n");
+});
+
 test("an agent's child reports readiness for the agent, and does not report its own stop", async () => {
   const { program, logger, folder } = setUp('echo "$*" >> "$(dirname "$0")/called"');
   const daemon = new SystemdNotifier(

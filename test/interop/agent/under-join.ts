@@ -10,7 +10,7 @@ import type { Lab } from "#test/support/lab/lab.ts";
 import type { Report, SignedState } from "#wire/signed/messages.ts";
 
 /** The first line of a script that stands in for etcd, and that must not act when `quorate join` only tries its settings. */
-export const PASS_TRIAL = "case $ETCD_DATA_DIR in */trial/data) exit 0;; esac";
+export const PASS_TRIAL = "case $ETCD_DATA_DIR in */trial/data|*/quorate-trial-*/data) exit 0;; esac";
 
 /** Returns a member program that passes its trial, and otherwise runs the shell commands in `body`. */
 export function writeStandIn(lab: Lab, etcd: EtcdBinaries, name: string, body: string): EtcdBinaries {

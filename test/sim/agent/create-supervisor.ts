@@ -6,6 +6,7 @@ import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep, type UpkeepPorts } from "#agent/upkeep/run-upkeep.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
 import { watchReports } from "./checkers/reports-advance.ts";
@@ -104,7 +105,11 @@ function createUpkeepPorts(
 /** Creates a logger that fails the run on any error, because the agent only logs an error for a bug. */
 function createLogger(host: Host, process: Process): Logger {
   const note: Logger["info"] = (msg, fields) => {
-    if (process.isAlive) host.note(`${msg}: ${Object.values(fields ?? {}).join(" ")}`);
+    if (!process.isAlive) return;
+    const text = Object.values(fields ?? {}).join(" ");
+    host.note(`${msg}: ${text}`);
+    if (msg === MSG.memberFailed || msg === MSG.waitingToJoin) host.advice = text;
+    if (msg === MSG.memberFailed && fields?.["attempts"] === 3) host.world.states.add("member keeps failing");
   };
   const error: Logger["error"] = (msg, fields) => {
     if (process.isAlive) host.world.fail(fields?.["error"] ?? msg);

@@ -1,5 +1,6 @@
 /** The phase of a run in which faults happen: events at random times, and operators who may be careless. */
 import { EVENTS, type Fault } from "./coverage.ts";
+import type { Data } from "./etcd/cluster.ts";
 import { followAdvice, isTrulyGone } from "./follow-advice.ts";
 import type { Condition, Host } from "./host.ts";
 import { type Command, Operator } from "./operator.ts";
@@ -28,6 +29,18 @@ function causeCondition(condition: Condition, spreads = false): (context: FaultC
       each.note(`suffers: ${condition}`);
       each.conditions.add(condition);
       later(() => each.conditions.delete(condition));
+    }
+  };
+}
+
+/** Returns a fault that spoils one machine with data, or all of them, and then makes their members exit. */
+function crashMembers(
+  spoil: (host: Host, later: FaultContext["later"], data: Data) => unknown,
+): (context: FaultContext) => void {
+  return ({ world, host, later }) => {
+    for (const each of world.random.chance(500) ? world.hosts : [host]) {
+      if (each.volume.data !== undefined) spoil(each, later, each.volume.data);
+      each.member?.exit(2);
     }
   };
 }
@@ -75,6 +88,18 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   // Certificates that were issued together expire together.
   unreadable: causeCondition("unreadable", true),
   crashLoop: causeCondition("crashLoop"),
+  // Like a bad flag, this lasts until somebody repairs it.
+  crashing: crashMembers((host, later) => {
+    host.conditions.add("crashLoop");
+    later(() => host.conditions.delete("crashLoop"));
+  }),
+  // Only a replacement or a recovery ends this.
+  crashingData: crashMembers((_, __, data) => (data.crashesEtcd = true)),
+  versionChanged: crashMembers((host, later) => {
+    const { version } = host;
+    host.version = host.world.random.pick(["3.4.23", "3.4.23", "3.7.1"]);
+    later(() => (host.version = version));
+  }),
   diskFull: causeCondition("diskFull"),
   fragmented({ world, some }) {
     const bytes = 0.8 * (world.settings.quotaBytes ?? 0);

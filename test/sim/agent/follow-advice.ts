@@ -29,7 +29,7 @@ export function followAdvice(
   return decision.type === "no-source" ? { machines: hosts } : { ...command, machines: hosts };
 }
 
-/** Follows the advice with which agents have exited. If two disks run the same member, it wipes one of them. */
+/** Follows the advice with which agents have exited or failed. If two disks run the same member, it wipes one of them. */
 export function repairMachines({ hosts }: World): void {
   for (const host of hosts) {
     const { rejection, flags, volume } = host;
@@ -39,6 +39,7 @@ export function repairMachines({ hosts }: World): void {
       host.repair = undefined;
     }
 
+    followFailureAdvice(host);
     const twin = host.member && hosts.find((other) => other !== host && other.member?.id === host.member?.id);
     twin?.powerOff().powerOn();
     if (twin !== undefined || rejection === "id_taken" || rejection === "token_unused") host.wipe().powerOn();
@@ -47,7 +48,17 @@ export function repairMachines({ hosts }: World): void {
   }
 }
 
-/** Starts new machines for those that are lost, have left, or belong to the other side of a split. */
+function followFailureAdvice(host: Host): void {
+  const { advice, flags } = host;
+  host.advice = "";
+  const [, minor] = /install etcd (3\.\d)/.exec(advice) ?? [];
+  if (minor !== undefined) host.version = `${minor}.30`;
+  if (!advice.includes("set --rejoin") || flags.rejoin) return;
+  flags.rejoin = true;
+  host.agent?.stop.abort();
+}
+
+/** Starts new machines for those that are lost or keep crashing, have left, or belong to the other side of a split. */
 export function addMachines(world: World, leader: EtcdMember | undefined): void {
   const isUsable = (host: Host): boolean => {
     const cluster = host.volume.data?.cluster;
@@ -56,7 +67,7 @@ export function addMachines(world: World, leader: EtcdMember | undefined): void 
       cluster !== undefined &&
       cluster !== leader.data.cluster &&
       !leader.data.cluster.recovery?.order.replaces.includes(cluster.id);
-    return !hasLeft(host) && !isRival && host.repair === undefined;
+    return !hasLeft(host) && !isRival && host.repair === undefined && !host.volume.data?.crashesEtcd;
   };
   const wanted = Math.max(world.size, leader === undefined ? 0 : listVoters(leader.data.last).length);
   for (let count = world.hosts.filter(isUsable).length; count < wanted; count++) world.addHost().powerOn();

@@ -8,6 +8,7 @@ import { isExpectedError } from "#lib/errors.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { Backup } from "./backups.ts";
+import { checkAgentStays } from "./checkers/agent-stays.ts";
 import { createSupervisor } from "./create-supervisor.ts";
 import type { Cluster, Data } from "./etcd/cluster.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
@@ -49,7 +50,7 @@ export class Host implements Computer {
   /** The agent reads it at its start. The scheme of `url` plays no part. */
   protection: Protection = { peer: "derived", client: "derived" };
   /** The version of the installed etcd, which a running member does not notice. */
-  version = "3.5.16";
+  version = "3.5.30";
   /** The agent that answers at the peer port before the member runs. */
   portHolder: Process | undefined;
   address = "";
@@ -78,6 +79,8 @@ export class Host implements Computer {
   member: EtcdMember | undefined;
   /** The error with which the agent last exited. */
   rejection: ErrorCode | undefined;
+  /** What the agent has last advised in its log or at its exit, until an operator has followed that advice. */
+  advice = "";
   /** The cluster that has added this machine, until its new member has data. */
   admittedTo: Cluster | undefined;
   /** When its member last ran, or had a good reason not to. */
@@ -189,12 +192,15 @@ export class Host implements Computer {
       const stop = new AbortController();
       this.agent = { process, api, stop, backupRequests: new Set() };
       const { type } = await api.run(stop.signal);
+      if (!stop.signal.aborted) checkAgentStays(this, undefined);
       if (type === "full") world.states.add("cluster full");
     } catch (error) {
       if (!process.isAlive) return;
       if (!isExpectedError(error)) return world.fail(error);
       this.note(`exits: ${error.message}`);
+      checkAgentStays(this, error.code);
       this.rejection = error.code;
+      this.advice = error.message;
       if (error.code === "less_protection") world.states.add("weaker machine rejected");
       if (error.code === "incompatible") world.states.add("wrong version rejected");
       if (error.code === "id_taken") world.states.add("copy rejected");

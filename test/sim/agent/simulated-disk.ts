@@ -266,6 +266,11 @@ export class SimulatedDisk implements Disk {
       clusterId: cluster.id,
       memberId,
       members: damage === "light" ? [] : last.members,
+      format: {
+        clusterVersion: `3.${cluster.minorVersion ?? 0}.0`,
+        hasV2Entries: true,
+        hasStaleLearners: false,
+      },
       damage: isDamaged ? "the database is damaged" : undefined,
       contents: isThorough && !isDamaged ? contents : undefined,
     };

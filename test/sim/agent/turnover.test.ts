@@ -123,7 +123,7 @@ describe("a machine with another version of etcd", () => {
       const recovery = operator.recover({ from: "m1" });
       await wait(40);
       expect((await m3.agent?.api.status())?.activity.reason).toContain("too new");
-      m3.version = "3.5.16";
+      m3.version = "3.5.30";
       await recovery;
     }),
   );
@@ -137,7 +137,7 @@ describe("a machine with another version of etcd", () => {
       await wait(10);
       expect(m3.rejection).toBe("incompatible");
       expect(world.clusters).toEqual([]);
-      m3.version = "3.5.16";
+      m3.version = "3.5.30";
     }),
   );
 });

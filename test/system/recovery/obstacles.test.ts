@@ -42,7 +42,7 @@ test("a cluster of one with a member that never started recovers, past a small d
     1,
     /does not start on a.*the binary is broken.*a keeps trying/s,
   );
-  expectExit(await cluster.operate("status"), 1, /its log ends with: the binary is broken/);
+  expectExit(await cluster.operate("status"), 1, /the binary is broken/);
   rmSync(broken);
 
   const { clusterId } = await awaitHealthy(cluster);

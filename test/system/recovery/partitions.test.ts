@@ -24,8 +24,13 @@ test("recover stops while a majority runs without its agents, even if the operat
     requireBoth(requireBoth(etcd35, findProgram("setpriv")), fleetsNeed),
   );
   const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
-  // These members outlive their agents, as on a system without setpriv.
-  const kind = writeStandIn(lab, etcd, "etcd", `exec ${setpriv} --pdeathsig clear ${etcd.etcd} "$@"`);
+  // These members outlive their agents, as on a system without setpriv, and do not die of writing to the agent's pipe.
+  const kind = writeStandIn(
+    lab,
+    etcd,
+    "etcd",
+    `exec ${setpriv} --pdeathsig clear ${etcd.etcd} "$@" 2> /dev/null`,
+  );
   const alone = await fleet.boot(etcd, "5m");
   const orphans = [await fleet.boot(kind, "5m"), await fleet.boot(kind, "5m")];
   for (const host of orphans) context.onTestFinished(() => host.crash());

@@ -15,6 +15,7 @@ import { explainDiskError } from "./disk-errors.ts";
 import { type MemberFiles, openMemberFiles } from "./member-files.ts";
 import { replayMembers } from "./replay-members.ts";
 import { statDatabase } from "./stat-database.ts";
+import { StoredLog } from "./stored-log.ts";
 
 /**
  * The codes that prove damage. The codes for an unreadable file are not among them, because its contents may be intact.
@@ -45,6 +46,18 @@ export function readIdentity(location: DataLocation): ReturnType<Disk["readIdent
   }
 }
 
+/** Whether the log exists, but its member has not stored a term yet, and so has neither voted nor accepted an entry. */
+export function hasUnusedLog(location: DataLocation): boolean {
+  const { wal } = getDataPaths(location);
+  try {
+    return walExists(wal) && new StoredLog(wal).isUnused;
+  } catch (error) {
+    // `readData` explains what is wrong with the log.
+    if (error instanceof EnvironmentError) return false;
+    throw error;
+  }
+}
+
 /**
  * Reads the files once and describes them. If it reports damage, the caller must rule out that a running member's
  * writes have caused it.
@@ -64,7 +77,7 @@ export function describeData(
       ...data,
       clusterId: formatId(clusterId),
       memberId: formatId(nodeId),
-      members: replayMembers(files),
+      ...replayMembers(files),
       lastWrite: { memberId: formatId(nodeId), entry: files.lastEntry, time: statDatabase(files).modifiedAt },
     };
     return { ...data, contents: readContents?.(files, nodeId) };

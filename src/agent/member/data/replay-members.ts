@@ -1,43 +1,51 @@
-/** Works out a cluster's members after every entry of one member's log, committed or not. */
+/** Works out a cluster's members and version after every entry of one member's log, committed or not. */
 import { existsSync, readFileSync } from "node:fs";
+import type { StoredData } from "#agent/rules/machine-status.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { RaftCluster } from "#node/membership/raft-cluster.ts";
-import { attributesKey } from "#node/membership/store-keys.ts";
+import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
 import { parseSnapshotMembership } from "#node/replica/replicated-state.ts";
 import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
+import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { MemberFiles } from "./member-files.ts";
 
 /**
- * Returns the members. The list is empty for a learner that has received nothing yet.
+ * Returns the members and the data's format. The list is empty for a learner that has received nothing yet.
  * @throws EnvironmentError, or a system error.
  */
-export function replayMembers(files: MemberFiles): ReportedMember[] {
+export function replayMembers(files: MemberFiles): Pick<StoredData, "members" | "format"> {
   const stored = files.database?.members ?? [];
   // Prefer the snapshot to the database, because some releases of etcd 3.5 never update a member in the database.
   const restored = files.snapshot.index === 0 ? createCluster([]) : readSnapshot(files.snapshot.path);
   const cluster = restored ?? createCluster(stored);
+  let hasV2Entries = false;
   for (const entry of files.readEntries(restored === undefined ? files.appliedIndex : files.snapshot.index)) {
     // Skip an unreadable entry, which cannot have changed a member: etcd stops at such an entry, and a node skips it.
-    catchRejection(() =>
-      entry.type === EntryType.normal ? applyAttributes(cluster, entry) : applyChange(cluster, entry, stored),
-    );
+    catchRejection(() => {
+      if (entry.type !== EntryType.normal) return applyChange(cluster, entry, stored);
+      const payload = decodePayload(entry.data);
+      hasV2Entries ||= payload.type === "v2";
+      applyPayload(cluster, payload);
+    });
   }
-  return cluster.members.map((member) => ({
+  const hasStaleLearners = cluster.members.some(
+    ({ id, isLearner }) => !isLearner && stored.some((each) => each.id === id && each.isLearner),
+  );
+  const members = cluster.members.map((member) => ({
     ...member,
     id: formatId(member.id),
     // A snapshot lacks the name of a founding member until that member starts.
     name: member.name || (stored.find(({ id }) => id === member.id)?.name ?? ""),
   }));
+  return { members, format: { clusterVersion: cluster.version, hasV2Entries, hasStaleLearners } };
 }
 
 function readSnapshot(path: string): RaftCluster | undefined {
@@ -66,15 +74,16 @@ function applyChange(cluster: RaftCluster, entry: Entry, stored: readonly Member
 }
 
 /**
- * Applies a member's name and client URLs. Up to etcd 3.5 a member publishes them with a v2 request, and since then
- * with a v3 request.
+ * Applies a member's name and client URLs, or the cluster version. Up to etcd 3.5 a member publishes them with a v2
+ * request, and since then with a v3 request.
  */
-function applyAttributes(cluster: RaftCluster, { data }: Entry): void {
-  const payload = decodePayload(data);
+function applyPayload(cluster: RaftCluster, payload: EntryPayload): void {
   if (payload.type === "v2") cluster.applyRequest(payload.request, 0n);
-  const published = payload.type === "v3" ? payload.request.clusterMemberAttrSet : undefined;
-  if (published?.memberAttributes === undefined) return;
-  const path = attributesKey(published.memberId);
-  const val = renderAttributes(published.memberAttributes);
-  cluster.applyRequest({ ...EMPTY_REQUEST, id: 0n, method: "PUT", path, val }, 0n);
+  if (payload.type !== "v3") return;
+  const put = (path: string, val: string): unknown =>
+    cluster.applyRequest({ ...EMPTY_REQUEST, id: 0n, method: "PUT", path, val }, 0n);
+  const { clusterMemberAttrSet: published, clusterVersionSet } = payload.request;
+  if (clusterVersionSet !== undefined) put(VERSION_KEY, clusterVersionSet.ver);
+  if (published?.memberAttributes !== undefined)
+    put(attributesKey(published.memberId), renderAttributes(published.memberAttributes));
 }

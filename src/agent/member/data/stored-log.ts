@@ -22,6 +22,8 @@ interface Run extends Pick<LocatedRecord, "path" | "offset"> {
 export class StoredLog {
   /** The snapshots that a member could start from, the newest first. */
   readonly marks: readonly LogPosition[];
+  /** Whether the log has neither a term nor a snapshot. Any entries are then the torn half of its first write. */
+  readonly isUnused: boolean;
   readonly #directory: string;
   readonly #runs: Run[] = [];
 
@@ -35,6 +37,7 @@ export class StoredLog {
       else if (record.type === RecordType.snapshot) marks.push(decodeRecordData(record, decodeMark));
       else if (record.type === RecordType.state) state = decodeNextState(state, record);
     }
+    this.isUnused = state.term === 0 && marks.every(({ index }) => index === 0);
     this.marks = marks.filter(({ index }) => index <= state.commit).toSorted((a, b) => b.index - a.index);
   }
 

@@ -3,6 +3,7 @@
 import type { ChildProcess } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { constants } from "node:os";
+import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberExit, MemberProcess } from "#agent/ports/member-program.ts";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
@@ -10,12 +11,13 @@ import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { AgentSettings, MemberSettings } from "../agent-settings.ts";
 import { readMemberStatus } from "../member-status.ts";
+import { ExitErrorFinder, NO_ERROR } from "./exit-error.ts";
 import { measureSnapshots } from "./measure-snapshots.ts";
 import { stopProcesses } from "./orphan.ts";
 import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
 
-/** Only this much of the member's latest output is kept. */
-const LOG_CHARACTERS_MAX = 8192;
+/** A longer line of the member's output is passed on in pieces. */
+const LINE_CHARACTERS_MAX = 65_536;
 /**
  * How long to wait for the rest of the log after the exit. A process that the member has started may hold the pipe
  * open.
@@ -39,7 +41,8 @@ export class ChildMember implements MemberProcess {
    * and signals to the child do not reach it.
    */
   #descendants: readonly ProcessIdentity[] = [];
-  #log = "";
+  readonly #errors = new ExitErrorFinder();
+  #killReason: string | undefined;
   #isStopping = false;
 
   /** `onDescendants` is called when the child turns out to have started other processes. */
@@ -47,17 +50,16 @@ export class ChildMember implements MemberProcess {
     this.#child = child;
     this.#settings = settings;
     this.#onDescendants = onDescendants;
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      this.#log = (this.#log + text).slice(-LOG_CHARACTERS_MAX);
-      process.stderr.write(text);
-    });
+    if (child.stdout) this.#passOn(child.stdout, process.stdout);
+    if (child.stderr) this.#passOn(child.stderr, process.stderr);
     const ended = new Promise<MemberExit>((resolve) => {
-      const finish = (): void => resolve({ code: toExitCode(child), log: this.#log });
+      const finish = (): void => resolve({ code: toExitCode(child), error: this.#explainExit() });
       child.once("close", finish);
       child.once("exit", () => setTimeout(finish, LOG_DRAIN_MS).unref());
     });
     this.exited = ended.then(async (exit) => {
-      if (this.#isStopping) await stopProcesses(this.#descendants);
+      // A script may have died without its program, which would keep the next member from its ports and its data.
+      await stopProcesses(this.#descendants);
       return exit;
     });
   }
@@ -92,11 +94,37 @@ export class ChildMember implements MemberProcess {
     return [this.#child, ...this.#descendants].reduce((sum, { pid }) => sum + readWrittenBytes(pid), 0);
   }
 
-  /** Kills the member without a SIGTERM first, so the exit counts as a failure. */
-  killAtOnce(): void {
+  /** Kills the member without a SIGTERM first, so the exit counts as a failure. @param reason The exit's error. */
+  killAtOnce(reason?: string): void {
+    this.#killReason = reason;
     this.#findDescendants();
     this.#child.kill("SIGKILL");
     for (const each of this.#descendants) signalProcess(each, "SIGKILL");
+  }
+
+  /** Copies the output in whole lines, so that the agent's own lines never land in the middle of one. */
+  #passOn(from: Readable, to: Writable): void {
+    let pending = "";
+    const flush = (length: number): void => {
+      const text = pending.slice(0, length);
+      pending = pending.slice(length);
+      if (text === "") return;
+      for (const line of text.trimEnd().split("\n")) this.#errors.add(line);
+      to.write(text);
+    };
+    from.setEncoding("utf8").on("data", (text: string) => {
+      pending += text;
+      flush(pending.length > LINE_CHARACTERS_MAX ? pending.length : pending.lastIndexOf("\n") + 1);
+    });
+    from.once("end", () => flush(pending.length));
+  }
+
+  #explainExit(): string {
+    if (this.#killReason !== undefined) return this.#killReason;
+    const { signalCode } = this.#child;
+    if (toExitCode(this.#child) === 0) return "it has shut down, although its agent did not ask it to";
+    if (signalCode === null) return this.#errors.find() ?? NO_ERROR;
+    return this.#errors.find(true) ?? `it was killed by ${signalCode}`;
   }
 
   #findDescendants(): void {

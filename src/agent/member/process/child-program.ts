@@ -1,14 +1,20 @@
 /** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
 
 import type { ChildProcess } from "node:child_process";
-import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
+import type {
+  MemberExit,
+  MemberProcess,
+  MemberProgram,
+  MemberStartOptions,
+} from "#agent/ports/member-program.ts";
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
+import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { getAgentFolder } from "../agent-folder.ts";
-import { type MemberLaunch, NO_QUOTA, type SuppliedSettings } from "../etcd-command.ts";
+import { type EtcdCommand, type MemberLaunch, NO_QUOTA, type SuppliedSettings } from "../etcd-command.ts";
 import { openPeerPort } from "../member-status.ts";
 import type { JoinCommand } from "../read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
@@ -17,12 +23,12 @@ import { findProxyVariable } from "./find-proxy-variable.ts";
 import { holdPorts } from "./hold-ports.ts";
 import { recordMember } from "./orphan.ts";
 import { spawnMember } from "./spawn-member.ts";
-import { tryEtcd } from "./try-etcd.ts";
+import { readProgramVersion, tryEtcd } from "./try-etcd.ts";
 
 export class ChildProgram implements MemberProgram {
   readonly #command: JoinCommand;
   readonly #logger: Logger;
-  #child: ChildProcess | undefined;
+  #running: { readonly child: ChildProcess; readonly member: ChildMember } | undefined;
 
   constructor(command: JoinCommand, logger: Logger) {
     this.#command = command;
@@ -33,6 +39,10 @@ export class ChildProgram implements MemberProgram {
     return tryEtcd(this.#command.etcd, signal);
   }
 
+  readVersion(signal: AbortSignal): Promise<ProgramVersion | undefined> {
+    return readProgramVersion(this.#command.etcd, signal);
+  }
+
   holdPeerPorts<T>(work: () => Promise<T>): Promise<T | undefined> {
     return holdPorts(this.#command.settings.member.listenPeerUrls, work);
   }
@@ -41,14 +51,14 @@ export class ChildProgram implements MemberProgram {
     return findProxyVariable(this.#command.etcd.memberSettings, peerUrl);
   }
 
-  start({ initial, keepsLog, liftsQuota }: MemberStartOptions): Promise<MemberProcess> {
+  start({ initial, liftsQuota }: MemberStartOptions): Promise<MemberProcess> {
     const flags = initial && {
       "initial-cluster-state": initial.type,
       "initial-cluster": initial.cluster.text,
       "initial-cluster-token": initial.cluster.token,
       "initial-advertise-peer-urls": this.#command.settings.member.advertisePeerUrls.join(","),
     };
-    return this.startWith(flags, keepsLog, liftsQuota ? NO_QUOTA : {});
+    return this.startWith(flags, liftsQuota ? NO_QUOTA : {});
   }
 
   /**
@@ -58,12 +68,12 @@ export class ChildProgram implements MemberProgram {
    */
   async startWith(
     flags: Readonly<Record<string, string>> | undefined,
-    keepsLog = false,
     overrides: SuppliedSettings = {},
   ): Promise<MemberProcess> {
     const { etcd, settings, hasJoinUrl } = this.#command;
     const { dataDir } = settings.member;
     const folder = getAgentFolder(dataDir);
+    checkDataOwner(settings.member);
     // The machine may have been a proxy since it last used this data, and etcd rejects a directory with both folders.
     if (hasJoinUrl) removeProxyFolder(dataDir);
     if (flags === undefined) {
@@ -76,25 +86,24 @@ export class ChildProgram implements MemberProgram {
       flags === undefined
         ? etcd.toRestartLaunch(folder, overrides)
         : etcd.withSettings({ ...flags, ...overrides }, folder);
-    // Standard input is not passed on, because it may hold the secret.
-    const child = await spawnMember(adaptToSystemd(launch), [
+    // Only an agent that outlives its member needs to read its errors. Standard input is never passed on, because it
+    // may hold the secret.
+    const output = hasJoinUrl ? "pipe" : "inherit";
+    const child = await spawnMember(adaptToSystemd(hasJoinUrl ? adaptToTerminal(launch, etcd) : launch), [
       "ignore",
-      "inherit",
-      keepsLog ? "pipe" : "inherit",
+      output,
+      output,
     ]);
-    this.#child = child;
     const pid = must(child.pid, () => "a spawned process has no ID");
     const record = (): void => recordMember(folder, pid, this.#logger);
     record();
     const member = new ChildMember(child, settings, record);
+    this.#running = { child, member };
     if (this.#command.watchdogMs > 0) void this.#killIfHung(member);
     return member;
   }
 
-  /**
-   * Kills the member if it hangs. systemd and Kubernetes only watch the agent, but the agent exits with its member, and
-   * they then restart both.
-   */
+  /** Kills the member if it hangs, because systemd and Kubernetes only watch the agent. */
   async #killIfHung(member: ChildMember): Promise<void> {
     const { settings, watchdogMs } = this.#command;
     const exited = new AbortController();
@@ -106,13 +115,20 @@ export class ChildProgram implements MemberProgram {
     this.#logger.error("the member has stopped answering its agent; killing it", {
       watchdog: `${watchdogMs / 1000}s`,
     });
-    member.killAtOnce();
+    member.killAtOnce(`it did not answer its agent for ${watchdogMs / 1000}s, so the watchdog killed it`);
   }
 
-  /** Passes a signal on to the member. Returns false if no member is running. */
-  forward(signal: NodeJS.Signals): boolean {
-    return this.#child?.kill(signal) ?? false;
+  /** Passes a signal on to the member, and returns its exit. Returns undefined if no member is running. */
+  forward(signal: NodeJS.Signals): Promise<MemberExit> | undefined {
+    return this.#running?.child.kill(signal) ? this.#running.member.exited : undefined;
   }
+}
+
+/** Keeps a node's log readable on a terminal, which the node cannot see through the agent's pipe. */
+function adaptToTerminal(launch: MemberLaunch, etcd: EtcdCommand): MemberLaunch {
+  const isPretty =
+    process.stderr.isTTY && launch.argv[0] === "quorate" && etcd.readSetting("log-format") === "";
+  return isPretty ? { ...launch, environment: { ...launch.environment, ETCD_LOG_FORMAT: "pretty" } } : launch;
 }
 
 /**

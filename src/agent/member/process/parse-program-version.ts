@@ -14,15 +14,18 @@ export function parseProgramVersion(
   output: string,
   etcd: Pick<EtcdCommand, "readSetting">,
 ): ProgramVersion | undefined {
-  if (NODE_VERSION.test(output)) {
-    const pinned = MINORS.find((minor) => minor === etcd.readSetting("cluster-version"));
-    const { version, newestVersion } = getVersionRange(pinned);
-    return { own: version, newest: newestVersion };
-  }
+  if (NODE_VERSION.test(output)) return getNodeVersion(etcd);
   const [, own] = ETCD_VERSION.exec(output) ?? [];
   if (own === undefined) return undefined;
   // Late releases of 3.4 have this flag for a downgrade. With any other release, the trial start would have failed on
   // it.
   const followsNext = /^(?:1|t|true)$/i.test(etcd.readSetting("next-cluster-version-compatible"));
   return { own, newest: followsNext ? ETCD_RELEASES["3.5"] : undefined };
+}
+
+/** Returns the versions of etcd that `quorate node` can act as. */
+export function getNodeVersion(etcd: Pick<EtcdCommand, "readSetting">): ProgramVersion {
+  const pinned = MINORS.find((minor) => minor === etcd.readSetting("cluster-version"));
+  const { version, newestVersion } = getVersionRange(pinned);
+  return { own: version, newest: newestVersion, isNode: true };
 }

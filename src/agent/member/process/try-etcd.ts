@@ -1,23 +1,23 @@
 /** Lets etcd check its own flags, certificates and ports, before a machine changes the cluster for it. */
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import { formatMemberValue } from "#client/registration/initial-cluster.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
-import { RefusedError } from "#lib/errors.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
+import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { getAgentFolder } from "../agent-folder.ts";
 import { type EtcdCommand, NO_QUOTA } from "../etcd-command.ts";
-import { parseProgramVersion } from "./parse-program-version.ts";
+import { ExitErrorFinder, NO_ERROR } from "./exit-error.ts";
+import { getNodeVersion, parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
 
 /** A program passes the trial if it has neither failed nor contacted our fake peer within this time. */
 const TRIAL_MS = 30_000;
 const OUTPUT_CHARACTERS_MAX = 65_536;
-const LINE_CHARACTERS_MAX = 600;
 /**
  * This error means that etcd got far enough, but could not reach our fake peer from its network, for example in a
  * container.
@@ -34,26 +34,28 @@ export async function tryEtcd(etcd: EtcdCommand, signal: AbortSignal): Promise<P
   const folder = join(getAgentFolder(etcd.config.dataDir), "trial");
   const logged = parseProgramVersion(await runTrial(etcd, [], folder, signal), etcd);
   // The output has no version if etcd writes its log elsewhere.
-  return logged ?? readProgramVersion(etcd, folder, signal);
+  return logged ?? readProgramVersion(etcd, signal);
 }
 
 /**
- * Runs the program with `--version`. A wrapper script may drop that flag and start etcd, so this needs the same
+ * Implements `MemberProgram.readVersion`. A wrapper script may drop `--version` and start etcd, so this needs the same
  * precautions as a trial.
- * @param folder A temporary folder, which this function creates and removes.
- * @throws EnvironmentError, or the signal's reason.
+ * @throws the signal's reason.
  */
 export async function readProgramVersion(
   etcd: EtcdCommand,
-  folder: string,
   signal: AbortSignal,
 ): Promise<ProgramVersion | undefined> {
-  const output = await runTrial(etcd, ["--version"], folder, signal).catch((error: unknown) => {
-    if (!(error instanceof RefusedError)) throw error;
-    return "";
-  });
-  signal.throwIfAborted();
-  return parseProgramVersion(output, etcd);
+  // `quorate` always means this installation, and asking it would delay every start.
+  if (etcd.memberSettings.argv[0] === "quorate") return getNodeVersion(etcd);
+  try {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-trial-"));
+    return parseProgramVersion(await runTrial(etcd, ["--version"], folder, signal), etcd);
+  } catch (error) {
+    signal.throwIfAborted();
+    if (getErrorCode(error) === "") throw error;
+    return undefined;
+  }
 }
 
 /**
@@ -114,13 +116,8 @@ async function runTrial(
   }
 }
 
-/**
- * Finds the reason in a failed start's output. That is the last line, unless etcd has gone on to print its usage after
- * a bad flag, or a stack trace after a panic.
- */
 function findFailureReason(output: string): string {
-  const lines = output.trim().split("\n");
-  const line = lines.find((each) => /^(?:flag |invalid |panic: )/.test(each)) ?? lines.at(-1) ?? "";
-  const reason = /"error":"((?:[^"\\]|\\.)+)"/.exec(line)?.[1] ?? line;
-  return toPrintable(reason.slice(0, LINE_CHARACTERS_MAX)) || "it printed nothing; see its --log-outputs";
+  const finder = new ExitErrorFinder();
+  for (const line of output.split("\n")) finder.add(line);
+  return finder.find() ?? NO_ERROR;
 }

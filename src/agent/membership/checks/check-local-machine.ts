@@ -1,8 +1,10 @@
-/** The checks that founders and newcomers can run locally, without asking another machine. */
+/** The checks that a machine can run locally, without asking another machine. */
 import type { Machine } from "#agent/ports/machine.ts";
 import type { Contact } from "#agent/rules/contact.ts";
+import type { DataStatus } from "#agent/rules/machine-status.ts";
+import { checkStoredVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { catchRejection, formatProblem, RefusedError } from "#lib/errors.ts";
 
 /**
  * Checks that this machine could run a member.
@@ -28,6 +30,27 @@ export async function checkLocalMachine(context: AgentContext, signal: AbortSign
  */
 export async function tryProgram(context: AgentContext, signal: AbortSignal): Promise<void> {
   context.programVersion = await context.machine.member.tryStart(signal);
+}
+
+/**
+ * Checks a start with data, and records the program's version. Only that version can prevent the start, because a check
+ * that fails on all machines must not stop the cluster.
+ * @returns the other findings, as warnings.
+ * @throws RefusedError incompatible
+ */
+export async function checkStartWithData(
+  context: AgentContext,
+  { format, members }: DataStatus,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { machine } = context;
+  // A package manager may have replaced the program since the last start.
+  context.programVersion = await machine.member.readVersion(signal);
+  const findings = [
+    checkStoredVersion(context.programVersion, format),
+    catchRejection(() => checkNoProxy(machine, members)),
+  ];
+  return findings.flatMap((finding) => (finding ? formatProblem(finding) : []));
 }
 
 /** @throws RefusedError peers_proxied if the member would call one of these machines through an HTTP proxy. */

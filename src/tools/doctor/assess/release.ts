@@ -1,7 +1,9 @@
 /** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
 
+import { checkStoredVersion, type DataFormat } from "#agent/rules/turnover/check-version.ts";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
@@ -51,6 +53,14 @@ export function* assessRelease(
         "check the version with `etcd --version`",
       );
   }
+}
+
+/** Reports an etcd that cannot run on the member's data, or that would crash the other members. */
+export function assessStoredVersion(release: string | undefined, format: DataFormat | undefined): Finding[] {
+  const program = release === undefined ? undefined : { own: `${release}.x` };
+  const found = catchRejection(() => checkStoredVersion(program, format));
+  const report = found instanceof RefusedError ? error : warning;
+  return found === undefined ? [] : [report("version_unfit", found.problem, found.advice ?? "")];
 }
 
 const isAdded = (flag: string): boolean =>

@@ -84,6 +84,16 @@ test("a wrong --wal-dir and files that are in use do not count as damage", async
   lock.release();
 });
 
+test("the cluster version is the last one in the log", async () => {
+  const pending = ["3.6.0", "3.5.0"].map((ver) => ({ clusterVersionSet: { ver } }));
+  const { location } = await storeMember({ pending });
+  expect(readData(location)?.format).toEqual({
+    clusterVersion: "3.5.0",
+    hasV2Entries: false,
+    hasStaleLearners: false,
+  });
+});
+
 test("the members include uncommitted changes, but not rejected or overwritten ones", async () => {
   const { location } = await storeMember({
     pending: [

@@ -38,11 +38,16 @@ describe.runIf(process.platform === "linux")("a member that a script has started
     expect(isRunning(inner)).toBe(false);
   });
 
-  test("is stopped by the next agent if only the script has died", async () => {
-    const { folder, program, member, inner } = await startWrapped();
+  test("ends before its exit is reported, if only the script has died", async () => {
+    const { program, member, inner } = await startWrapped();
     await member.readStatus();
-    program.forward("SIGKILL");
-    await member.exited;
+    expect(await program.forward("SIGKILL")).toEqual({ code: 137, error: "it was killed by SIGKILL" });
+    expect(isRunning(inner)).toBe(false);
+  });
+
+  test("is stopped by the next agent", async () => {
+    const { folder, member, inner } = await startWrapped();
+    await member.readStatus();
     await stopOrphan(folder, silentLogger);
     expect(isRunning(inner)).toBe(false);
   });

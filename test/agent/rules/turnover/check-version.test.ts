@@ -1,9 +1,13 @@
 import { expect, test } from "vitest";
 import { parseProgramVersion } from "#agent/member/process/parse-program-version.ts";
-import { checkFounderVersions, checkVersion } from "#agent/rules/turnover/check-version.ts";
+import {
+  checkFounderVersions,
+  checkStoredVersion,
+  checkVersion,
+} from "#agent/rules/turnover/check-version.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 
-const NODE = { own: "3.5.16", newest: "3.7.1" };
+const NODE = { own: "3.5.16", newest: "3.7.1", isNode: true };
 
 function describeResult(check: () => void): string {
   try {
@@ -16,7 +20,8 @@ function describeResult(check: () => void): string {
 
 test.for([
   ["3.5.16", "3.5.0", "3.5.2 3.5.30", "passes"],
-  ["3.6.1", "3.5.0", "3.5.16", "passes"],
+  ["3.6.1", "3.5.0", "3.5.26 3.6.1", "passes"],
+  ["3.6.1", "3.5.0", "3.5.30 3.5.16", "update every member to 3.5.26 or later first"],
   ["3.7.1", "3.5.0", "3.5.16 3.6.1", "too new for the cluster, which runs version 3.5"],
   ["3.4.23", "3.5.0", "3.5.16", "too old for the cluster, which runs version 3.5"],
   ["3.4.23", "3.4.0", "3.4.23 3.5.16", "passes"],
@@ -41,6 +46,30 @@ test.for(["3.4.0", "3.5.0", "3.7.0"])(
   },
 );
 
+const FORMAT = { clusterVersion: "3.5.0", hasV2Entries: true, hasStaleLearners: false };
+
+test.for([
+  [{ own: "3.5.2" }, {}, "passes"],
+  [{ own: "3.6.1" }, {}, "passes"],
+  [{ own: "3.4.23" }, {}, "too old for its data, which has cluster version 3.5; install etcd 3.5"],
+  [{ own: "3.4.37", newest: "3.5.16" }, {}, "passes"],
+  [{ own: "3.7.1" }, {}, "too new for its data, which has cluster version 3.5; install etcd 3.5 or 3.6"],
+  [{ own: "3.7.1" }, { hasV2Entries: false }, "passes"],
+  [{ own: "3.7.1", isNode: true }, {}, "passes"],
+  [{ own: "3.6.1" }, { clusterVersion: "3.4.0", hasV2Entries: false }, "too new"],
+  [{ own: "3.6.1" }, { clusterVersion: "3.0.0" }, "passes"],
+  [{ own: "3.4.23" }, { clusterVersion: undefined }, "passes"],
+  [undefined, {}, "passes"],
+] as const)("the program %j on data of etcd 3.5 with %j: %s", ([program, format, result]) => {
+  expect(describeResult(() => checkStoredVersion(program, { ...FORMAT, ...format }))).toContain(result);
+});
+
+test("promotions that the database lacks are only a warning, and only for etcd 3.6", () => {
+  const format = { ...FORMAT, hasStaleLearners: true };
+  expect(checkStoredVersion({ own: "3.6.1" }, format)?.advice).toContain("3.5.26");
+  expect(checkStoredVersion({ own: "3.5.16" }, format)).toBeUndefined();
+});
+
 test("a newcomer waits during a downgrade", () => {
   const voters = [{ server: "3.6.1", cluster: "3.5.0" }];
   expect(() => checkVersion({ own: "3.5.16" }, { voters, isDowngrading: true })).toThrow("being downgraded");
@@ -62,7 +91,11 @@ test.for([
 
 test.for([
   ["etcd Version: 3.5.16\nquorate Version: 0.3.0", {}, NODE],
-  ["etcd Version: 3.5.16\nquorate Version: 0.3.0", { "cluster-version": "3.4" }, { own: "3.4.23" }],
+  [
+    "etcd Version: 3.5.16\nquorate Version: 0.3.0",
+    { "cluster-version": "3.4" },
+    { own: "3.4.23", isNode: true },
+  ],
   [
     "etcd Version: 3.4.45",
     { "next-cluster-version-compatible": "true" },

@@ -2,7 +2,9 @@
  * A joining machine changes the membership only under the lock, after a fresh survey, and one member at a time. It
  * removes only dead members and stalled learners.
  */
+
 import { SURVEY_VALID_MS } from "#agent/membership/replacement.ts";
+import { parseMinor } from "#agent/rules/turnover/check-version.ts";
 import { getStallLimitMs } from "#agent/rules/turnover/watch-learner.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
@@ -60,10 +62,12 @@ export function checkChange({ process, cluster, atMs }: SurveyTruth, needsLock =
   );
 }
 
-/** Members run 3.5 or 3.6. A broken image has 3.4 or 3.7. */
+/** Members run 3.5 or 3.6. A broken image has 3.4 or 3.7, and so has a cluster that was recovered with it. */
 function checkOwnVersion({ process: { world, place }, running }: SurveyTruth): void {
   const host = world.host(place.name);
-  const fits = running.some(({ version }) => version === host.version) || /^3\.[56]\./.test(host.version);
+  const fits =
+    running.some(({ version }) => parseMinor(version) === parseMinor(host.version)) ||
+    /^3\.[56]\./.test(host.version);
   world.check(
     fits || host.has("hidesVersion"),
     "version-first",

@@ -5,6 +5,7 @@
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { listVoters } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
+import { getVersionLead } from "./agent-stays.ts";
 
 const NAME = "no-report-stops";
 /**
@@ -33,6 +34,8 @@ export function checkNotHeldBack(host: Host): void {
     host.member !== undefined ||
     !host.isOn ||
     host.conditions.size > 0 ||
+    host.volume.data?.crashesEtcd ||
+    ![0, 1].includes(getVersionLead(host)) ||
     now < host.pausedUntilMs ||
     mayBeDown(host)
   )

@@ -58,7 +58,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       }
       const voters = this.#surveyTruth.running
         .filter(({ id }) => listVoters(last).some((voter) => voter.id === id))
-        .map(({ version }) => ({ server: version, cluster: "3.5.0" }));
+        .map(({ version }) => ({ server: version, cluster: `3.${cluster.minorVersion}.0` }));
       const versions = { voters, isDowngrading: false };
       const alarm = describeAlarm(leader);
       return {

@@ -14,6 +14,8 @@ export class Cluster {
   committed: Entry;
   /** Undefined for a cluster that the token's founders have started. */
   recovery: Recovery | undefined;
+  /** The 5 in 3.5. The oldest founder sets it, and it never rises. */
+  minorVersion: number | undefined;
   /** The machines that have ever had its data. */
   readonly hosts = new Set<Host>();
   /** When a leader last heard from each member. */
@@ -84,6 +86,8 @@ export interface Data {
    * `deep` damage is only found by an inspection or a start. With `log` damage, even the member's ID cannot be read.
    */
   damage: "light" | "deep" | "log" | undefined;
+  /** Whether etcd crashes at every start on this data, although no inspection finds damage. */
+  crashesEtcd?: boolean;
   isCopy: boolean;
 }
 

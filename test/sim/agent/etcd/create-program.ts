@@ -1,8 +1,10 @@
 /** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
 
 import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
+import { parseMinor } from "#agent/rules/turnover/check-version.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { checkNotTooNew } from "../checkers/agent-stays.ts";
 import { checkFounder } from "../checkers/founding-is-safe.ts";
 import { checkStart } from "../checkers/frozen-stays-down.ts";
 import { checkProtectionKept } from "../checkers/protection-is-kept.ts";
@@ -16,12 +18,14 @@ type Initial = NonNullable<MemberStartOptions["initial"]>["cluster"];
 
 export function createProgram(host: Host, process: Process): MemberProgram {
   const { world, volume } = host;
+  const getVersion = () => (host.has("hidesVersion") ? undefined : { own: host.version });
   return {
     async tryStart(signal) {
       await process.sleep(200, signal);
       if (host.has("brokenProgram")) throw new EnvironmentError("job_failed", "cannot run etcd");
-      return host.has("hidesVersion") ? undefined : { own: host.version };
+      return getVersion();
     },
+    readVersion: (signal) => process.sleep(30, signal).then(getVersion),
     holdPeerPorts(work) {
       if (process.isAlive) host.portHolder = process;
       return work().finally(() => {
@@ -36,7 +40,9 @@ export function createProgram(host: Host, process: Process): MemberProgram {
         `the agent of ${host.name} holds the peer port`,
       );
       if (process.isAlive) checkStart(host, initial !== undefined);
+      if (process.isAlive && initial === undefined) checkNotTooNew(host);
       if (process.isAlive && initial?.type === "existing") checkProtectionKept(host);
+      const { version } = host;
       const founded =
         initial?.type === "new" && process.isAlive ? startAsFounder(host, initial.cluster) : undefined;
       const freezes = countFreezes(host);
@@ -47,6 +53,12 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       const { data } = volume;
       if (data === undefined || data.damage !== undefined || !process.isAlive)
         return failToStart(process, "no usable data");
+      if (data.crashesEtcd) return failToStart(process, "panic: tocommit is out of range");
+      const minor = parseMinor(version) ?? 0;
+      if (initial?.type === "new")
+        data.cluster.minorVersion = Math.min(data.cluster.minorVersion ?? minor, minor);
+      data.cluster.minorVersion ??= minor;
+      if (minor < data.cluster.minorVersion) return failToStart(process, "cluster cannot be downgraded");
       host.note(`etcd starts as ${data.memberId} of ${data.cluster.id}`);
       data.cluster.hasRunCopy ||= data.isCopy;
       const member = new EtcdMember(host, process, data);
@@ -89,8 +101,8 @@ function join(host: Host, { members }: Initial): Data | undefined {
   return undefined;
 }
 
-function failToStart(process: Process, log: string): MemberProcess {
-  const exited = process.sleep(100).then(() => ({ code: 1, log }));
+function failToStart(process: Process, error: string): MemberProcess {
+  const exited = process.sleep(100).then(() => ({ code: 1, error }));
   return {
     exited,
     readStatus: () => Promise.resolve({ role: "starting" }),

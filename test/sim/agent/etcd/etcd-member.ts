@@ -129,7 +129,7 @@ export class EtcdMember implements MemberProcess {
     if (this.host.member !== this) return;
     this.host.member = undefined;
     this.host.note(`etcd exits with ${code}`);
-    this.#agent.after(1, () => this.#onExit({ code, log: "" }));
+    this.#agent.after(1, () => this.#onExit({ code, error: `it has exited with code ${code}` }));
   }
 
   tick(): void {
