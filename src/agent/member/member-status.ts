@@ -6,6 +6,7 @@ import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
 import { listSegments } from "#etcd/wal/log-reader.ts";
 import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
+import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { formatHostHeader, parseDialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
@@ -41,14 +42,21 @@ const ownMembers = new WeakMap<AgentSettings, OwnMember>();
 
 /**
  * Reads the member's status. It takes about a second at most, and never rejects. Pass the same `settings` object each
- * time, so that the connections are reused.
+ * time, so that the connections are reused. It sets `serves` only if that is false without a read (`ReadProbe`).
  */
 export async function readMemberStatus(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
   const status = await queryMember(settings, signal).catch(
     (error: unknown): MemberStatus => ({ role: "unknown", fault: toProblem(error) }),
   );
   const fault = hasLeader(status) ? undefined : (findInvalidCertificate(settings) ?? status.fault);
-  return { ...status, fault, certificate: findFirstExpiry(settings.member) };
+  // A member that rejects its agent's certificate may still serve its clients.
+  const mayServe = hasLeader(status) || (status.role === "unknown" && status.fault !== STALLED);
+  return {
+    ...status,
+    serves: mayServe ? undefined : false,
+    fault,
+    certificate: findFirstExpiry(settings.member),
+  };
 }
 
 async function queryMember(settings: AgentSettings, signal: AbortSignal): Promise<MemberStatus> {
@@ -107,19 +115,24 @@ function findOwnMember(settings: AgentSettings): OwnMember | undefined {
   return own;
 }
 
-function openPorts({ member, credentials }: AgentSettings): Pick<OwnMember, "client" | "peer"> {
-  const { listenMetricsUrls, listenClientHttpUrls, listenClientUrls } = member;
+function openPorts(settings: AgentSettings): Pick<OwnMember, "client" | "peer"> {
+  const { listenMetricsUrls, listenClientHttpUrls, listenClientUrls } = settings.member;
   // With --listen-client-http-urls, the client URLs serve only gRPC.
   const httpUrls = listenClientHttpUrls.length > 0 ? listenClientHttpUrls : listenClientUrls;
+  return {
+    client: openClientPort(settings, [...listenMetricsUrls, ...httpUrls]),
+    peer: openPeerPort(settings.member),
+  };
+}
+
+/** Returns a client for these of the member's URLs, which tries each certificate that the machine has. */
+export function openClientPort({ member, credentials }: AgentSettings, urls: readonly ListenUrl[]): OwnPort {
   const clientPairs = [
     { certFile: credentials.cert, keyFile: credentials.key },
     toKeyPair(member.clientTls),
     toKeyPair(member.peerTls),
   ];
-  return {
-    client: new OwnPort([...listenMetricsUrls, ...httpUrls], member.advertiseClientUrls, clientPairs),
-    peer: openPeerPort(member),
-  };
+  return new OwnPort(urls, member.advertiseClientUrls, clientPairs);
 }
 
 /** Returns a client for the member's peer port, which presents the member's own peer certificate. */

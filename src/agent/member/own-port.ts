@@ -1,4 +1,4 @@
-/** Sends HTTP requests to the client port or the peer port of this machine's member, and never to another machine. */
+/** Sends requests to the client port or the peer port of this machine's member, and never to another machine. */
 import { networkInterfaces } from "node:os";
 import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";

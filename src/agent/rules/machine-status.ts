@@ -147,8 +147,8 @@ export interface MemberStatus {
   /** `starting` means that it serves no clients yet. etcd stays like that if it is restarted without a quorum. */
   readonly role: "leader" | "follower" | "no-leader" | "starting" | "unknown";
   /**
-   * Whether it has just answered a linearizable read over gRPC, even with a permission error. An agent of version 0.4
-   * does not say.
+   * Whether it has just answered a linearizable read over gRPC, even with a permission error. Undefined if the agent
+   * cannot connect to its member, for example because of a certificate, and if it has version 0.4.
    */
   readonly serves?: boolean | undefined;
   /** Whether it does not serve, but has lately applied entries, received a snapshot or worked on its start. */

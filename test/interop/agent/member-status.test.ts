@@ -1,8 +1,9 @@
 /** The status that an agent reads from its own member. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { readMemberStatus } from "#agent/member/member-status.ts";
+import { ReadProbe } from "#agent/member/read-probe.ts";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import {
@@ -65,6 +66,13 @@ function awaitStatus(settings: AgentSettings, expected: object): Promise<MemberS
   });
 }
 
+/** Returns a function that asks whether the member serves, as its agent does. */
+function openProbe(settings: AgentSettings): () => Promise<boolean | undefined> {
+  const probe = new ReadProbe(settings);
+  onTestFinished(() => probe.close());
+  return async () => probe.check(await readMemberStatus(settings, signal), 10_000);
+}
+
 function createTlsFlags(days: number) {
   const authority = makeAuthority();
   const { certFile, keyFile } = authority.issue("member", days);
@@ -74,7 +82,8 @@ function createTlsFlags(days: number) {
     `trusted-ca-file=${authority.caFile}`,
     "client-cert-auth",
   ];
-  return { certFile, flags: side.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]) };
+  const client = [`--cert=${certFile}`, `--key=${keyFile}`, `--cacert=${authority.caFile}`];
+  return { certFile, client, flags: side.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]) };
 }
 
 test.for(SERVERS)(
@@ -89,7 +98,7 @@ test.for(SERVERS)(
       "http",
       `--listen-metrics-urls=http://127.0.0.1:${await getFreePort()}`,
     );
-    expect(await readMemberStatus(voter.settings, signal)).toEqual({ role: "starting" });
+    expect(await readMemberStatus(voter.settings, signal)).toEqual({ role: "starting", serves: false });
     await voter.start().waitForOutput(READY);
     await etcdctl(
       lab,
@@ -114,6 +123,8 @@ test.for(SERVERS)(
       appliedIndex: number,
       traffic: { receivedBytes: { [id]: number } },
     });
+    expect(await openProbe(voter.settings)()).toBe(true);
+    expect(await openProbe(learner.settings)()).toBe(false);
     const member = { ...voter.settings.member, dataDir: learner.settings.member.dataDir };
     const mistaken = await readMemberStatus({ ...voter.settings, member }, signal);
     expect(mistaken).toMatchObject({ role: "unknown", cluster: undefined });
@@ -139,6 +150,7 @@ test("an expired certificate is named, and does not look like a lost quorum", as
   await start().waitForOutput(READY);
   const { fault } = await awaitStatus(settings, { role: "unknown" });
   expect(fault?.problem).toContain(`${certFile} expired`);
+  expect(await openProbe(settings)()).toBeUndefined();
 });
 
 test("a member with a separate HTTP port is read there, with its own certificate", async (context) => {
@@ -147,4 +159,23 @@ test("a member with a separate HTTP port is read there, with its own certificate
   const { settings, start } = await planMember(lab, etcd, "a", "https", http, ...createTlsFlags(2).flags);
   start();
   expect((await awaitStatus(settings, { role: "leader" })).traffic).toBeDefined();
+  expect(await openProbe(settings)()).toBe(true);
 });
+
+test.for(SERVERS.flatMap(([name, found]) => ["http", "https"].map((scheme) => ({ name, scheme, found }))))(
+  "$name with users serves a read over $scheme that it denies, and does not log each of them",
+  async ({ scheme, found }, context) => {
+    const [lab, [server]] = openLab(context, requireBoth(found, findProgram("openssl")));
+    const { flags, client } = scheme === "https" ? createTlsFlags(2) : { flags: [], client: [] };
+    const { settings, start, clientUrl } = await planMember(lab, server, "a", scheme, ...flags);
+    const member = start();
+    await awaitStatus(settings, { role: "leader" });
+    const run = (...words: string[]) => etcdctl(lab, server, [clientUrl], "3", ...client, ...words);
+    await run("user", "add", "root", "--no-password");
+    await run("user", "grant-role", "root", "root");
+    await run("auth", "enable");
+    const check = openProbe(settings);
+    for (let count = 0; count < 5; count++) expect(await check()).toBe(true);
+    expect(member.output.match(/for permission check/g)?.length ?? 0).toBeLessThan(2);
+  },
+);

@@ -1,7 +1,6 @@
 /** A running member, as its parent sees it. */
 
 import type { ChildProcess } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberExit, MemberProcess } from "#agent/ports/member-program.ts";
@@ -10,7 +9,8 @@ import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { hasCode } from "#lib/errors.ts";
 import type { AgentSettings, MemberSettings } from "../agent-settings.ts";
 import { readMemberStatus } from "../member-status.ts";
-import { measureSnapshots } from "./measure-snapshots.ts";
+import { ReadProbe } from "../read-probe.ts";
+import { MemberProgress, measureSnapshots, measureWork, type ProcessWork } from "./member-progress.ts";
 import { stopProcesses } from "./orphan.ts";
 import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
 
@@ -28,12 +28,16 @@ const GRACE_MS = 300;
 /** How long to wait for a killed member to release its files. */
 const RELEASE_MS = 3000;
 const POLL_MS = 50;
+/** A status waits for its read until this time is over, but gives the read at least the shorter time. */
+const STATUS_MS = { max: 900, readMin: 100 };
 
 export class ChildMember implements MemberProcess {
   readonly exited: Promise<MemberExit>;
   readonly #child: ChildProcess;
   readonly #settings: AgentSettings;
   readonly #onDescendants: () => void;
+  readonly #probe: ReadProbe;
+  readonly #progress = new MemberProgress(performance.now());
   /**
    * The processes that the child has started. If the child is a script without `exec`, the real member is one of them,
    * and signals to the child do not reach it.
@@ -47,6 +51,8 @@ export class ChildMember implements MemberProcess {
     this.#child = child;
     this.#settings = settings;
     this.#onDescendants = onDescendants;
+    this.#probe = new ReadProbe(settings);
+    child.once("exit", () => this.#probe.close());
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#log = (this.#log + text).slice(-LOG_CHARACTERS_MAX);
       process.stderr.write(text);
@@ -64,8 +70,15 @@ export class ChildMember implements MemberProcess {
 
   async readStatus(): Promise<MemberStatus> {
     this.#findDescendants();
-    const status = await readMemberStatus(this.#settings, new AbortController().signal);
-    return { ...status, snapshotBytes: measureSnapshots(this.#settings.member) };
+    const deadline = performance.now() + STATUS_MS.max;
+    const claimed = await readMemberStatus(this.#settings, new AbortController().signal);
+    const serves = await this.#probe.check(
+      claimed,
+      Math.max(STATUS_MS.readMin, deadline - performance.now()),
+    );
+    const status = { ...claimed, serves, snapshotBytes: measureSnapshots(this.#settings.member) };
+    const isAdvancing = this.#progress.update(status, () => this.#measureWork(), performance.now());
+    return { ...status, isAdvancing };
   }
 
   /**
@@ -87,9 +100,9 @@ export class ChildMember implements MemberProcess {
     await waitUntilUnused(this.#settings.member);
   }
 
-  /** Returns how many bytes the member has written to disk so far, or 0 if the system does not report that. */
+  /** Returns how many bytes the member has read from and written to disk, or 0 if the system does not report that. */
   countDiskBytes(): number {
-    return [this.#child, ...this.#descendants].reduce((sum, { pid }) => sum + readWrittenBytes(pid), 0);
+    return this.#measureWork().diskBytes;
   }
 
   /** Kills the member without a SIGTERM first, so the exit counts as a failure. */
@@ -99,6 +112,10 @@ export class ChildMember implements MemberProcess {
     for (const each of this.#descendants) signalProcess(each, "SIGKILL");
   }
 
+  #measureWork(): ProcessWork {
+    return measureWork([this.#child, ...this.#descendants].map(({ pid }) => pid));
+  }
+
   #findDescendants(): void {
     const { pid, exitCode, signalCode } = this.#child;
     if (pid === undefined || exitCode !== null || signalCode !== null) return;
@@ -106,14 +123,6 @@ export class ChildMember implements MemberProcess {
     if (found.every((each) => this.#descendants.some((known) => known.pid === each.pid))) return;
     this.#descendants = found;
     this.#onDescendants();
-  }
-}
-
-function readWrittenBytes(pid: number | undefined): number {
-  try {
-    return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1] ?? 0);
-  } catch {
-    return 0;
   }
 }
 
