@@ -54,6 +54,12 @@ const INFLIGHT_MESSAGES_MAX = 512;
 const INFLIGHT_BYTES_MAX = 2 ** 24;
 const UNCOMMITTED_BYTES_MAX = 2 ** 28;
 const APPLYING_BYTES_MAX = 2 ** 26;
+/**
+ * A member sends no messages while one write to its log has taken this many election timeouts. It can neither vote nor
+ * acknowledge an entry then, but its heartbeats would keep it the leader, and keep its peers from seeing that it is gone.
+ * etcd falls silent at once, because it writes and sends in one loop.
+ */
+const STALL_ELECTIONS = 5;
 
 export class Replica {
   /** The entry point for proposals and linearizable reads. */
@@ -78,6 +84,8 @@ export class Replica {
    * Unfinished writes, oldest first. A write without `mustSync` is only listed if it has to wait for an earlier write.
    */
   #writes: DiskWrite[] = [];
+  /** For how many ticks the oldest write has been unfinished. */
+  #writeTicks = 0;
   /** When this member last became the leader, in monotonic milliseconds. */
   #electedAt: number | undefined = undefined;
   #reportedLeader: NodeId = NONE;
@@ -198,6 +206,10 @@ export class Replica {
 
   /** Call once per heartbeat interval. */
   tick(): void {
+    // Installing a snapshot may take minutes on a healthy disk.
+    if (this.#writes.length > 0 && this.#writes[0]?.snapshot === undefined) this.#writeTicks += 1;
+    if (this.#writeTicks === this.#stallTicks)
+      this.#options.logger.warn(() => "a write to the log hangs, so this member stays silent until it ends");
     this.#core.tick();
     this.#log.tick();
     this.#snapshots.compact();
@@ -257,6 +269,7 @@ export class Replica {
    */
   onWritten(write: DiskWrite, v3?: V3Machine): void {
     assert(this.#writes[0] === write, () => "a disk write completed out of order, or twice");
+    this.#writeTicks = 0;
     let done = this.#writes.shift();
     while (done !== undefined) {
       this.#complete(done, v3);
@@ -305,6 +318,10 @@ export class Replica {
 
   get #electionMs(): number {
     return this.#options.electionTicks * this.#options.heartbeatMs;
+  }
+
+  get #stallTicks(): number {
+    return STALL_ELECTIONS * this.#options.electionTicks;
   }
 
   #advance(): void {
@@ -397,7 +414,7 @@ export class Replica {
     if (this.cluster.isRemoved(m.to)) return;
     if (m.type === MessageType.snap && m.snapshot !== undefined)
       this.#effects.add({ type: "sendSnapshot", message: m, index: m.snapshot.index });
-    else if (!this.#withholdIfFatal(m)) this.#effects.send(m);
+    else if (this.#writeTicks < this.#stallTicks && !this.#withholdIfFatal(m)) this.#effects.send(m);
   }
 
   /**

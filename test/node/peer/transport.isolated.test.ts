@@ -86,6 +86,20 @@ test("streams outlast a pause of the process that is longer than the read and wr
   expect(before.map(({ destroyed }) => destroyed)).toEqual([false, false, false, false]);
 });
 
+test("link heartbeats do not count as bytes from a peer, because a member that hangs still sends them", async () => {
+  const [one, two] = await openPair({ readTimeoutMs: 300, writeTimeoutMs: 300 });
+  one.transport.send([heartbeat(one, two, 77), append(one, two, 9)]);
+  await two.sink.waitUntil("the append", () => two.sink.delivered.some(({ index }) => index === 9));
+  const countWritten = (): number =>
+    one.streams.reduce((sum, { socket }) => sum + (socket?.bytesWritten ?? 0), 0);
+  const awaitHeartbeat = (): Promise<void> => expect.poll(countWritten).toBeGreaterThan(countWritten());
+  await awaitHeartbeat();
+  const { receivedBytes } = two.stats.getCounters(1n);
+  await awaitHeartbeat();
+  await awaitHeartbeat();
+  expect(two.stats.getCounters(1n).receivedBytes).toBe(receivedBytes);
+});
+
 test("a stream that stays silent is closed and requested again", async () => {
   const one = await openWire(1n, { readTimeoutMs: 40 });
   const closed: unknown[] = [];

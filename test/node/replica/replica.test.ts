@@ -492,6 +492,25 @@ describe("leadership", () => {
     expect(next.listEffects("leader").at(-1)).toMatchObject({ leader: next.id, isSelf: true });
   });
 
+  test("outlasts a short stall of the disk, but a member whose disk hangs falls silent until it goes on", () => {
+    const group = new Group();
+    const old = group.runUntilReady();
+    old.isDiskFast = false;
+    old.replica.requests.proposeV2(put("/1/a", "1"));
+    group.tick(40);
+    expect(group.leader).toBe(old);
+    group.tick(20);
+    const senders = new Set<bigint>();
+    group.loses = ({ from }) => !senders.add(from);
+    group.tick(40);
+    expect(group.leader).not.toBe(old);
+    expect(senders).not.toContain(old.id);
+    old.isDiskFast = true;
+    old.finishWrites();
+    group.tick(5);
+    expectEqualTrees(group);
+  });
+
   test("requests that arrive during a transfer are not lost", () => {
     const group = new Group();
     const old = group.runUntilReady();

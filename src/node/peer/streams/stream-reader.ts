@@ -122,16 +122,22 @@ export class StreamReader {
     this.#link.activate();
     this.#log("info", MSG.streamEstablished, this.#logFields);
     const counters = this.#link.counters;
+    // Bytes only count once a message for Raft has arrived, because a member that hangs still sends link heartbeats.
+    // etcd does not count those for the peer either, and agents take the counter for a sign of life.
+    let uncountedBytes = 0;
     await new Promise<void>((resolve, reject) => {
       response.on("data", (chunk: Buffer) => {
-        counters.receivedBytes += chunk.length;
+        uncountedBytes += chunk.length;
         // Any data marks the peer as active again. In etcd, one failed request can leave a connected peer marked as
         // inactive, which blocks membership changes.
         this.#link.activate();
         decoder.push(toPlainBytes(chunk));
         try {
-          for (let m = decoder.next(); m !== undefined; m = decoder.next())
+          for (let m = decoder.next(); m !== undefined; m = decoder.next()) {
+            counters.receivedBytes += uncountedBytes;
+            uncountedBytes = 0;
             if (!this.#isStopped) this.#deliver(m);
+          }
         } catch (error) {
           // A bug in our message handling must not be treated as a connection failure.
           if (!(error instanceof RefusedError)) throw error;
