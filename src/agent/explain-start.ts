@@ -19,11 +19,15 @@ import {
   type JoinDecision,
   sharesUrl,
 } from "./rules/decide-join.ts";
+import { hasUnheardMember } from "./rules/liveness.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
 import { checkVersion, type ProgramVersion } from "./rules/turnover/check-version.ts";
 import { LocalMachine } from "./state/local-machine.ts";
 import { withConnection } from "./support/with-connection.ts";
 import type { TokenReader } from "./token/token-reader.ts";
+
+/** A dry run needs several surveys to see that a voter hangs. It gives up after this many if the leader keeps changing. */
+const SURVEYS_MAX = 10;
 
 export interface Explanation {
   readonly type: JoinDecision["type"] | "bootstrap" | "start" | "exit" | "rejoin";
@@ -114,8 +118,11 @@ async function explainJoin(
   const seen = await withConnection(cluster, signal, async () => {
     const replacement = new Replacement(cluster, clock, machine.logger);
     await replacement.observe();
-    await clock.sleep(POLL_MS);
-    return replacement.observe();
+    for (let surveys = 2; ; surveys++) {
+      await clock.sleep(POLL_MS);
+      const last = await replacement.observe();
+      if (!hasUnheardMember(last) || surveys === SURVEYS_MAX) return last;
+    }
   }).catch(async (error: unknown) => {
     await checks.diagnose(listTargetMembers(target));
     throw error;

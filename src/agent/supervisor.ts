@@ -98,7 +98,7 @@ export class Supervisor implements AgentApi {
     this.setFault = local.setFault;
     this.#joinLogger = {
       info: (msg, fields) => machine.logger.info(msg, fields),
-      onWait: (reason) => (local.activity = { type: "waiting", reason }),
+      onWait: (reason, leftMs) => (local.activity = { type: "waiting", reason, leftMs }),
     };
     this.#wait = createWaitLog(this.#joinLogger, machine.clock(signal).now);
     this.#resume();

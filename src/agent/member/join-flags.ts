@@ -32,7 +32,7 @@ export const JOIN_FLAGS = {
     ),
     ...SECRET_FLAGS,
     "replace-after": duration(
-      "how long a member must be silent, or a learner make no progress, before it is replaced",
+      "how long a member must be silent or keep exiting, or a learner make no progress, before it is replaced",
       "5m",
       1000,
       WEEK_MS,

@@ -10,7 +10,7 @@ import { type MemberRequestOptions, requestMember } from "#wire/client/http-clie
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import type { AskAgent } from "../ports/network.ts";
 import type { AccessFailure } from "../rules/explain-access-failure.ts";
-import type { MemberStatus } from "../rules/machine-status.ts";
+import type { MachineStatus, MemberStatus } from "../rules/machine-status.ts";
 import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/peer-traffic.ts";
 import { type ClusterVersions, parseMinor } from "../rules/turnover/check-version.ts";
 import { createAbortableClock } from "../support/abortable-clock.ts";
@@ -124,23 +124,40 @@ export class PeerProbe {
     return { voters: answers, isDowngrading: answers.some(({ isDowngrading }) => isDowngrading) };
   }
 
-  /** Returns the traffic counters by member ID, leaving out members whose counters cannot be read. */
-  async readTraffic(members: readonly Member[]): Promise<ReadonlyMap<bigint, PeerTraffic>> {
+  /** Returns what the members' agents say, by member ID, leaving out those that do not respond. */
+  async readAgents(members: readonly Member[]): Promise<ReadonlyMap<bigint, MachineStatus>> {
+    const all = await Promise.all(
+      members.map(async (member) => [member.id, await this.#askAgent?.(member)] as const),
+    );
+    return new Map(all.flatMap(([id, status]) => (status === undefined ? [] : [[id, status]])));
+  }
+
+  /**
+   * Returns the traffic counters by member ID, leaving out members whose counters cannot be read.
+   * @param known The result of `readAgents`, if the caller has just asked them.
+   */
+  async readTraffic(
+    members: readonly Member[],
+    known?: ReadonlyMap<bigint, MachineStatus>,
+  ): Promise<ReadonlyMap<bigint, PeerTraffic>> {
     // A member that has not published its client URLs serves no metrics yet, not even to its agent.
     const started = members.filter(({ clientUrls }) => clientUrls.length > 0);
+    const agents = known ?? (await this.readAgents(started));
     const all = await Promise.all(
-      started.map(async (member) => [member.id, toPeerTraffic(await this.#readStatus(member))] as const),
+      started.map(async (member) => {
+        const status = await this.#completeStatus(member, agents.get(member.id)?.member);
+        return [member.id, toPeerTraffic(status)] as const;
+      }),
     );
     return new Map(all.flatMap(([id, traffic]) => (traffic === undefined ? [] : [[id, traffic]])));
   }
 
   /** Whether this particular member is running, according to its agent or its own metrics. */
   async isServing(member: Member): Promise<boolean> {
-    return (await this.#readStatus(member)) !== undefined;
+    return (await this.#completeStatus(member, (await this.#askAgent?.(member))?.member)) !== undefined;
   }
 
-  async #readStatus(member: Member): Promise<MemberStatus | undefined> {
-    const status = (await this.#askAgent?.(member))?.member;
+  async #completeStatus(member: Member, status: MemberStatus | undefined): Promise<MemberStatus | undefined> {
     if (status !== undefined && status.role !== "unknown") return status;
     // The members of an adopted cluster may have no agents yet.
     return (await this.#readMetrics(member)) ?? status;

@@ -4,7 +4,7 @@ import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
@@ -12,7 +12,6 @@ import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 const TIMEOUT_MS = 5000;
 /** Further alarms are dropped, because removed members can leave any number of them behind. */
 const ALARMS_MAX = 16;
-const ANY_KEY = rpc.newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
 
 /**
  * Reads the members, the leader and the alarms.

@@ -8,7 +8,8 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { UnprocessedError } from "#wire/client/grpc-client-stream.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
-import { Cluster, KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { ANY_KEY } from "#wire/etcd/member-connection.ts";
+import { Cluster, KV } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import type { AgentSettings } from "./agent-settings.ts";
@@ -21,7 +22,6 @@ const ANSWER_MS = 2000;
 const TIMEOUT_MS = 30_000;
 /** The pause after a read that has cost a line in the member's log, and that would do so again. */
 const PAUSE_MS = 30_000;
-const ANY_KEY = newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
 
 /** One probe belongs to one run of the member. */
 export class ReadProbe {

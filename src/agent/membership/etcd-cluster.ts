@@ -29,7 +29,8 @@ export class EtcdCluster implements OpenCluster {
   /** The attempts to connect since the last survey. */
   #attempts = 0;
   #members: readonly Member[] = [];
-  #answering: ReadonlySet<bigint> = new Set();
+  /** The members that answered the last survey, except those whose agents say that they do not serve. */
+  #serving: ReadonlySet<bigint> = new Set();
   readonly #stuck = new StuckLeader(() => performance.now());
   #leaderId: bigint | undefined;
   #isClosed = false;
@@ -43,15 +44,18 @@ export class EtcdCluster implements OpenCluster {
   async survey(): Promise<Survey> {
     const { members, record, alarm } = await this.#read(await this.#connect());
     const probe = this.#probe;
-    const reach = await Promise.all(members.map((member) => probe.probeMember(member, this.#location.id)));
+    const [reach, agents] = await Promise.all([
+      Promise.all(members.map((member) => probe.probeMember(member, this.#location.id))),
+      probe.readAgents(members),
+    ]);
     const answering = members.filter((_, at) => reach[at]?.state === "answering");
-    this.#answering = toIdSet(answering);
+    this.#serving = toIdSet(answering.filter(({ id }) => agents.get(id)?.member?.serves !== false));
     const agreeing = members.filter((_, at) =>
       reach[at]?.views.some((view) => isSameMemberList(view.members, members)),
     );
     const [versions, counted] = await Promise.all([
       probe.readVersions(listVoters({ members: agreeing })),
-      probe.readTraffic(agreeing),
+      probe.readTraffic(agreeing, agents),
     ]);
     // Drop the metrics of a member that claims to lead, unless the verified member names it as the leader.
     const traffic = [...counted].filter(([id, { isLeader }]) => !isLeader || id === this.#leaderId);
@@ -60,9 +64,10 @@ export class EtcdCluster implements OpenCluster {
       members,
       record,
       alarm,
-      answering: this.#answering,
+      answering: toIdSet(answering),
       listening: toIdSet(members.filter((_, at) => reach[at]?.state === "listening")),
       traffic: new Map(traffic),
+      agents,
       hasLearners: !versions.voters.some(({ server }) => /^3\.[0-3]\./.test(server)),
       versions,
     };
@@ -80,7 +85,7 @@ export class EtcdCluster implements OpenCluster {
         { peerUrls, isLearner },
         timeoutMs,
       ),
-      this.#surveyedLink.describeLeadership(this.#members, this.#answering),
+      this.#surveyedLink.describeLeadership(this.#members, this.#serving),
     );
     if (member === undefined)
       throw new EnvironmentError("peer_answer", "the cluster did not return the added member");

@@ -158,7 +158,7 @@ export class LeaderCluster implements ShrinkingCluster {
   }
 
   /**
-   * Connects to a member, and verifies that the server has that member's IDs and a leader. It does not send the
+   * Connects to a member, and verifies that the server has that member's IDs and serves. It does not send the
    * password.
    */
   async #connectAndVerify({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
@@ -170,6 +170,7 @@ export class LeaderCluster implements ShrinkingCluster {
       this.#open.add(connection);
       try {
         await connection.verify();
+        await connection.checkServing();
         return connection;
       } catch (error) {
         this.#drop(connection);

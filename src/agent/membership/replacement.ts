@@ -21,7 +21,7 @@ import {
   sharesUrl,
 } from "../rules/decide-join.ts";
 import type { JoinRecord } from "../rules/join-record.ts";
-import { type Observation, toObservation } from "../rules/liveness.ts";
+import { hasUnheardMember, type Observation, toObservation } from "../rules/liveness.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/survey.ts";
 import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/turnover/watch-learner.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-log.ts";
@@ -101,7 +101,8 @@ export class Replacement {
       const decision = this.#decide(self, seen);
       const { type, reason } = decision;
       await checks?.beforeStep(seen, type);
-      if (type === "full") return { type, reason, members: seen.members };
+      if (type === "full")
+        return hasUnheardMember(seen) ? undefined : { type, reason, members: seen.members };
       if (type === "wait") {
         wait(reason, decision.leftMs);
         if (!(await this.#sleepUntilReplaceable(seen, decision.leftMs))) return undefined;

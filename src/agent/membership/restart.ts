@@ -115,7 +115,9 @@ export class Restart {
             (id) => data.type !== "member" || id !== data.nodeId || survey.traffic.has(id),
           ),
         );
-        return toObservation(previous, { ...survey, answering, startMs, endMs: clock.now() });
+        // Leave out the agents' word, because an original that keeps exiting is no less dangerous while it runs.
+        const evidence = { ...survey, answering, agents: undefined };
+        return toObservation(previous, { ...evidence, startMs, endMs: clock.now() });
       }
       if (clock.now() >= untilMs) return undefined;
     }

@@ -48,7 +48,7 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
     peerUrls.some((url) => isSameMemberList(views.get(url), current)),
   );
   const failures: AccessFailure[] = [];
-  for (const { id: memberId, clientUrls } of await listCandidates(agreeing, search)) {
+  for (const { id: memberId, clientUrls } of await listCandidates(agreeing, current, views, search)) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
         failures.push({
@@ -128,40 +128,57 @@ async function findAgreedMembers(
 /**
  * Returns the voters to try, in order. An impostor can copy the member list and claim to lead. So if other members
  * expose their traffic counters, at least one of them must be receiving messages from a candidate.
+ * @param members Those of the `current` members that answer with that list.
  */
-async function listCandidates(members: readonly Member[], search: MemberSearch): Promise<readonly Member[]> {
+async function listCandidates(
+  members: readonly Member[],
+  current: readonly Member[],
+  views: Views,
+  search: MemberSearch,
+): Promise<readonly Member[]> {
   const first = await search.probe.readTraffic(members);
   const rank = ({ id }: Member): number => {
     if (id === search.failedId) return -1;
-    if (first.get(id)?.isLeader) return 2;
-    return id === search.leaderId ? 1 : 0;
+    // If the agent of a leader that hangs does not answer, two members claim to lead.
+    return (first.get(id)?.isLeader ? 2 : 0) + (id === search.leaderId ? 1 : 0);
   };
   const voters = listVoters({ members }).toSorted((a, b) => rank(b) - rank(a));
   let now = first;
+  const isHeard = ({ id }: Member): boolean => {
+    const observers = [...first].filter(([observerId]) => observerId !== id);
+    return (
+      observers.length === 0 ||
+      observers.some(
+        ([observerId, { receivedBytes }]) =>
+          (now.get(observerId)?.receivedBytes.get(id) ?? 0) > (receivedBytes.get(id) ?? 0),
+      )
+    );
+  };
   for (let poll = 0; ; poll++) {
-    const heard = voters.filter(({ id }) => {
-      const observers = [...first].filter(([observerId]) => observerId !== id);
-      const counted = observers.map(([observerId, { receivedBytes }]) => [
-        now.get(observerId)?.receivedBytes,
-        receivedBytes,
-      ]);
-      return (
-        counted.length === 0 ||
-        counted.some(([after, before]) => (after?.get(id) ?? 0) > (before?.get(id) ?? 0))
-      );
-    });
+    const heard = voters.filter(isHeard);
     const isOver = poll === TRAFFIC_POLLING.polls;
     if (heard[0] === voters[0] || (isOver && heard.length > 0)) return heard;
-    // Followers hear only from the leader, so they cannot vouch for each other.
-    if (isOver && ![...now.values()].some(({ isLeader }) => isLeader))
-      fail(
-        `the leader's /metrics are unavailable, so this machine cannot verify ${voters.map(formatMemberLabel).join(" or ")}`,
-        "open the agent's port between the machines, or the client port if the leader has no agent",
-      );
-    if (isOver) fail(`no other member hears from ${voters.map(formatMemberLabel).join(" or ")}`);
+    if (isOver) {
+      // Followers hear only from the leader, so they cannot vouch for each other, but they do show who leads.
+      const leader = listVoters({ members: current }).find(isHeard);
+      if (leader !== undefined) throw explainUnreachableLeader(leader, views);
+      fail(`no other member hears from ${voters.map(formatMemberLabel).join(" or ")}`);
+    }
     await sleep(TRAFFIC_POLLING.pauseMs);
     now = await search.probe.readTraffic(members);
   }
+}
+
+function explainUnreachableLeader(leader: Member, views: Views): EnvironmentError {
+  const label = `the leader, ${formatMemberLabel(leader)}`;
+  const failures = listFailures(new Map([...views].filter(([url]) => leader.peerUrls.includes(url))));
+  if (failures.length === 0) fail(`${label}, lists other members than its followers do`);
+  if (failures.some(({ cause }) => cause !== "unreachable")) return explainAccessFailure(failures);
+  return new EnvironmentError(
+    "unavailable",
+    `this machine cannot reach the peer port of ${label}, although the other members hear from it: ${failures.map(({ text }) => text).join("; ")}`,
+    { advice: `allow connections from this machine to ${leader.peerUrls.join(",")}` },
+  );
 }
 
 /** Whether a peer's answer is this list of members, in any order. */

@@ -3,8 +3,8 @@ import { Registry } from "@prometheus-io/client";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
 import { isBackupOverdue } from "../rules/backups/backup-status.ts";
-import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
-import { assessServing, type Readiness } from "../rules/readiness/assess-serving.ts";
+import { hasLeader, isKeepingUp, type MachineStatus } from "../rules/machine-status.ts";
+import { assessServing, judgeOwnMember, type Readiness } from "../rules/readiness/assess-serving.ts";
 import { findShortage } from "../rules/required-space.ts";
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
@@ -35,16 +35,26 @@ export function formatMetrics(machine: MachineStatus | undefined, stop: Readines
   return registry.metrics();
 }
 
-function addCluster(gauges: Gauges, { member, data, size, alarms }: MachineStatus): void {
-  // A member without a leader may have an outdated member list.
-  const members = hasLeader(member) ? member?.cluster?.members : undefined;
+function addCluster(gauges: Gauges, machine: MachineStatus): void {
+  const { member, data, failure, size, alarms } = machine;
+  // A member that does not keep up may have an outdated member list.
+  const members = isKeepingUp(machine) ? member?.cluster?.members : undefined;
   const isLearner = members?.some((each) => each.id === data?.memberId && each.isLearner);
-  const role = isLearner ? "learner" : (member?.role ?? "none");
+  // A leader whose disk hangs would otherwise be a second leader.
+  const claim = hasLeader(member) && !isKeepingUp(machine) ? "unknown" : member?.role;
+  const role = isLearner ? "learner" : (claim ?? "none");
+  const hasMember = member !== undefined || failure !== undefined;
   const voters = members?.filter((each) => !each.isLearner);
   const raised =
     alarms &&
     ALARM_TYPES.map((type): MetricSample => [type, Number(alarms.some((each) => each.type === type))]);
   gauges.addLabelled("member_role", "The role of this machine's member.", "role", [[role, 1]]);
+  gauges.addLabelled(
+    "member_condition",
+    "The condition of this machine's member, as far as this machine can tell.",
+    "condition",
+    hasMember ? [[judgeOwnMember(machine), 1]] : [],
+  );
   gauges.add("voters", "Voting members of the cluster, whether or not they run.", voters?.length);
   gauges.add("wanted_voters", "The number of voting members that the token asks for.", size);
   gauges.addLabelled("alarm", "1 if the cluster has raised this alarm.", "type", raised ?? []);

@@ -1,10 +1,10 @@
 /** Decides from the agents' answers which cluster a join URL stands for. Pure. */
 import type { Report } from "#wire/signed/messages.ts";
 import { isReplaced } from "../rules/lineage.ts";
-import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
+import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 
 /**
- * Returns a machine whose member belongs to the join URL's cluster, preferably one with a leader. Returns undefined if
+ * Returns a machine whose member belongs to the join URL's cluster, preferably one that serves. Returns undefined if
  * no member has published a client URL yet, or if two clusters qualify.
  */
 export function chooseCluster(
@@ -23,5 +23,5 @@ export function chooseCluster(
     );
   });
   if (new Set(current.map(({ member }) => member?.cluster?.clusterId)).size > 1) return undefined;
-  return current.find(({ member }) => hasLeader(member)) ?? current[0];
+  return current.find(({ member }) => isServing(member)) ?? current[0];
 }

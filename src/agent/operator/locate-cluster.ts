@@ -7,7 +7,7 @@ import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import { findMachines, type MachineHints, readHints } from "../recovery/find-machines.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";
-import { type ClusterMembers, hasLeader, type MachineStatus } from "../rules/machine-status.ts";
+import { type ClusterMembers, isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
 import type { AgentAccess } from "./agent-access.ts";
 import { chooseCluster } from "./choose-cluster.ts";
@@ -89,14 +89,14 @@ function describeMachine(machine: MachineStatus | undefined): LocatedCluster | u
 }
 
 /**
- * Returns the local agent's status, but only if its member has a leader. Otherwise the member may have missed changes.
+ * Returns the local agent's status, but only if its member serves. Otherwise the member may have missed changes.
  */
 async function queryLocalAgent({ agents, signal }: ClusterSearch): Promise<readonly MachineStatus[]> {
   const path = agents.local?.socketPath;
   if (path === undefined) return [];
   try {
     const status = await agents.network.connect(path, signal).status();
-    return hasLeader(status.member) ? [status] : [];
+    return isServing(status.member) ? [status] : [];
   } catch (error) {
     if (!isExpectedError(error)) throw error;
     return [];

@@ -8,7 +8,7 @@ import type { Clock } from "../ports/machine.ts";
 import type { AgentNetwork } from "../ports/network.ts";
 import type { Attempt, AttemptStep } from "../rules/attempt.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
-import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
+import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
 import { joinNames } from "./format-plan.ts";
 
@@ -85,7 +85,7 @@ export async function followGrowth(
         },
       );
     const cluster =
-      hasLeader(member) && member?.cluster?.clusterId === lineage?.clusterId ? member?.cluster : undefined;
+      isServing(member) && member?.cluster?.clusterId === lineage?.clusterId ? member?.cluster : undefined;
     const voters =
       cluster?.members.filter(({ isLearner, clientUrls }) => !isLearner && clientUrls.length > 0) ?? [];
     const hasLeft = ({ data }: AnsweringMachine): boolean =>

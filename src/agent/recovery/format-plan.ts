@@ -7,7 +7,7 @@ import { nameSource } from "../rules/choose-source.ts";
 import { type FullPlan, listLeftIds } from "../rules/confirm-plan.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
-import { type DataStatus, hasLeader } from "../rules/machine-status.ts";
+import { type DataStatus, isServing } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
 import type { RecoveryDecision } from "../rules/plan-recovery.ts";
 import { formatTime, type RecoveryRequest } from "../rules/recovery-request.ts";
@@ -104,7 +104,7 @@ function describeData(
     isReplaced(lineage, data.clusterId) && "from before the last recovery",
     data.hasLostWrites && "with writes that the recovery missed",
     folder === undefined && attempts.length > 0 && "frozen",
-    folder === undefined && hasLeader(member) && `serving as ${member?.role}`,
+    folder === undefined && isServing(member) && `serving as ${member?.role}`,
   ];
   const text = notes.filter(Boolean).join(", ");
   if (contents === undefined) return [`${generation}/-/${member?.appliedIndex ?? "-"}`, "current", text];
@@ -146,7 +146,7 @@ export function listPlanWarnings(
   if (
     health?.hasQuorum &&
     now - health.time < SILENT_AFTER_MS &&
-    !machines.some(({ member }) => hasLeader(member))
+    !machines.some(({ member }) => isServing(member))
   )
     warnings.push(
       `${author} reported a quorum ${formatAge(now - health.time)} ago. Make sure that the cluster was lost after that.`,

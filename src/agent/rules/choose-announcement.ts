@@ -67,6 +67,6 @@ export function isAtNewAddress(status: MachineStatus): boolean {
 }
 
 /** Removes file paths from a text, because anybody with the token's URL can read an announcement. */
-function hidePaths(text: string): string {
+export function hidePaths(text: string): string {
   return text.replaceAll(/(?<=^|[\s("'])(?:\/[^\s/,;:)"']+){2,}/g, "…");
 }

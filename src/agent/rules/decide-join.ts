@@ -4,14 +4,14 @@ import type { Registrant } from "#client/registration/rules.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { Observation } from "./liveness.ts";
+import { isReachable, type Observation } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
 import { getStallLimitMs } from "./turnover/watch-learner.ts";
 
 export interface Newcomer extends Registrant {
   /** The token's size. */
   readonly size: number;
-  /** How long a member must be silent before this machine replaces it. */
+  /** How long a member must be silent, or keep exiting, before this machine replaces it. */
   readonly replaceAfterMs: number;
   /** Whether the machine waits for a vacancy if the cluster is full, instead of giving up. */
   readonly isSpare?: boolean;
@@ -19,7 +19,7 @@ export interface Newcomer extends Registrant {
   readonly stepBackMs?: number;
 }
 
-/** `leftMs` is the time until a silent member may be replaced. It is absent for any other wait. */
+/** `leftMs` is the time until a silent or failed member may be replaced. It is absent for any other wait. */
 export type JoinDecision = { readonly reason: string } & (
   | { readonly type: "wait"; readonly leftMs?: number }
   | { readonly type: "full" }
@@ -35,7 +35,10 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
   const isAlive = ({ id }: Member): boolean => seen.liveness.get(id)?.type === "alive";
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
   const full = self.isSpare ? "wait" : "full";
-  const duplicate = own.find(isAlive);
+  // This machine could not use its peer URL while something else listens there, even if that is a member that hangs.
+  const duplicate = own.find(
+    (each) => isAlive(each) || (sharesUrl(each, self) && isReachable(each.id, seen)),
+  );
   if (duplicate !== undefined) return { type: full, reason: describeDuplicate(duplicate, self, seen) };
 
   const voters = listVoters(seen);
@@ -58,7 +61,10 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
   if (own[0] !== undefined) return decideDeadRemoval(own[0], self, seen);
   // Before etcd 3.4, a new member is added as a voter and raises the quorum before it runs, so dead voters must be
   // removed first.
-  const mayAdd = hasVacancy && !isAddRejected && seen.hasLearners;
+  // The same goes for a voter that hangs. It would answer a new member with the old member list, which makes etcd exit.
+  const isHung = (member: Member): boolean =>
+    getSilenceMs(member, seen) >= 0 && seen.answering.has(member.id);
+  const mayAdd = hasVacancy && !isAddRejected && seen.hasLearners && !voters.some(isHung);
   if (missing !== undefined && !mayAdd) return decideDeadRemoval(missing, self, seen);
   return { type: "add", reason: `the cluster has ${count}` };
 }
@@ -77,15 +83,19 @@ function describeDuplicate(duplicate: Member, self: Newcomer, seen: Observation)
  * Decides whether to promote a learner or to wait. Any machine may promote the learner that the join record names, in
  * case the learner's own machine fails to.
  */
-export function decidePromotion(member: Member, { record, answering, learner }: Observation): JoinDecision {
+export function decidePromotion(member: Member, seen: Observation): JoinDecision {
+  const { record, answering, learner } = seen;
   const label = `learner ${formatMemberLabel(member)}`;
   if (findJoiningLearner({ members: [member], record }) === undefined)
     return {
       type: "wait",
       reason: `${label} was added by hand; promote or remove it with \`etcdctl member\``,
     };
-  // Require the learner to respond, because etcd would also promote one that has caught up and then died.
-  if (member.name === "" || !answering.has(member.id) || learner?.id !== member.id)
+  // Require the learner to respond and to be heard, because etcd would also promote one that has caught up, and has
+  // then died or begun to hang.
+  const state = seen.liveness.get(member.id);
+  const isHeard = state?.type === "alive" && state.sinceMs === undefined;
+  if (member.name === "" || !answering.has(member.id) || !isHeard || learner?.id !== member.id)
     return { type: "wait", reason: `${label} is joining` };
   if (learner.unreached !== undefined)
     return {
@@ -129,17 +139,18 @@ function decideDeadRemoval(member: Member, self: Newcomer, seen: Observation): J
   const reason = describeLiveness(member, seen);
   const silentMs = getSilenceMs(member, seen);
   if (silentMs >= neededMs) return { type: "remove", member, reason };
+  const cause = seen.agents?.get(member.id)?.failure === undefined ? "of silence" : "without serving";
   return {
     type: "wait",
-    reason: `${reason}; it is replaced after ${formatDuration(neededMs)} of silence`,
+    reason: `${reason}; it is replaced after ${formatDuration(neededMs)} ${cause}`,
     ...(silentMs >= 0 && { leftMs: neededMs - silentMs }),
   };
 }
 
-/** Returns how long the member has been silent, or -1 if it is not silent. */
+/** Returns how long the member has been silent or has kept exiting, or -1 if it does neither. */
 function getSilenceMs({ id }: Member, { liveness, startMs }: Observation): number {
   const state = liveness.get(id);
-  return state?.type === "silent" ? startMs - state.sinceMs : -1;
+  return state?.type === "silent" || state?.type === "failed" ? Math.max(0, startMs - state.sinceMs) : -1;
 }
 
 /**
@@ -157,10 +168,14 @@ function compareAbsence(a: Member, b: Member, seen: Observation): number {
 }
 
 /** Returns a sentence about a member's liveness, such as `member infra1 (8e9e05c52164694d) answers this machine`. */
-export function describeLiveness(member: Member, { liveness }: Observation): string {
-  const state = liveness.get(member.id);
-  const reason = state?.type === "silent" ? "does not answer, and no member hears from it" : state?.reason;
-  return `${member.isLearner ? "learner" : "member"} ${formatMemberLabel(member)} ${reason}`;
+export function describeLiveness(member: Member, seen: Observation): string {
+  const label = `${member.isLearner ? "learner" : "member"} ${formatMemberLabel(member)}`;
+  const state = seen.liveness.get(member.id);
+  if (state?.type === "failed") return `${label} keeps exiting, as its agent says`;
+  if (state?.type !== "silent") return `${label} ${state?.reason}`;
+  return isReachable(member.id, seen)
+    ? `${label} is stuck: its peer port is open, but no member hears from it`
+    : `${label} does not answer, and no member hears from it`;
 }
 
 /** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs are used instead. */

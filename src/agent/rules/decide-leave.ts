@@ -11,7 +11,7 @@ export interface Roster {
   /** Describes an alarm that blocks writes, and how to clear it. */
   readonly alarm?: string | undefined;
   readonly leaderId: bigint;
-  /** The members that answered this machine. A voter must also have a leader. */
+  /** The members that answered this machine. A voter must have answered a linearizable read. */
   readonly healthy: ReadonlySet<bigint>;
   /** The leader's count of bytes from each peer. It is read only while a voter is not healthy, and may be unavailable. */
   readonly receivedBytes?: ReadonlyMap<bigint, number> | undefined;

@@ -7,7 +7,7 @@ import type { Problem } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Descriptor } from "#wire/signed/messages.ts";
 import { decideJoin, formatMemberLabel, type Newcomer, sharesUrl } from "./decide-join.ts";
-import type { Observation } from "./liveness.ts";
+import { isReachable, type Observation } from "./liveness.ts";
 
 export type OwnData =
   | { readonly type: "member"; readonly clusterId: bigint; readonly nodeId: bigint }
@@ -87,7 +87,8 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     return self.lacksLog && own.isLearner
       ? { type: "rejoin", reason: `learner ${formatMemberLabel(own)} stopped before it had received the log` }
       : START;
-  if (seen.liveness.get(own.id)?.type === "alive") return rejectCopiedDisk(own);
+  // An original that only hangs may go on at any time.
+  if (seen.liveness.get(own.id)?.type === "alive" || isReachable(own.id, seen)) return rejectCopiedDisk(own);
   // A learner cannot move, because in some etcd releases an update of the peer URLs also makes it look like a voter.
   if (own.isLearner)
     return rejoinOrReject(

@@ -78,6 +78,11 @@ export interface MachineActivity {
   readonly type: "starting" | "running" | "waiting" | "frozen" | "failed" | "stopping";
   /** The reason for waiting. For `failed`, the member's last error. */
   readonly reason?: string | undefined;
+  /**
+   * A waiting machine's countdown: the time until it replaces the member that `reason` names, as of its last survey.
+   * Undefined if it waits for anything else, and from an agent of version 0.4.
+   */
+  readonly leftMs?: number | undefined;
 }
 
 /** The failed starts since the member last served. It stays set during the next start, until the member serves. */
@@ -216,7 +221,8 @@ export interface ListedBackup {
 }
 
 /**
- * Whether the member leads or follows a leader. If so, it was part of a quorum within the last two election timeouts.
+ * Whether the member claims to lead or to follow a leader. A member whose disk hangs never takes that back, so prefer
+ * `isServing` or `isKeepingUp` wherever the answer is taken for health.
  */
 export function hasLeader(member: MemberStatus | undefined): boolean {
   return member?.role === "leader" || member?.role === "follower";
@@ -227,16 +233,33 @@ export function isServing(member: MemberStatus | undefined): boolean {
   return member?.serves ?? hasLeader(member);
 }
 
+/** Whether the member serves, or follows a leader as a learner or while it catches up. Its cluster then has a quorum. */
+export function isKeepingUp({ data, member }: OwnMember): boolean {
+  const isOnItsWay = member?.isAdvancing === true || isLearnerMachine({ data, member });
+  return isServing(member) || (hasLeader(member) && isOnItsWay);
+}
+
+/** Whether the member's own list shows it as a learner. */
+export function isLearnerMachine({ data, member }: OwnMember): boolean {
+  return member?.cluster?.members.some(({ id, isLearner }) => id === data?.memberId && isLearner) === true;
+}
+
+interface OwnMember extends Pick<MachineStatus, "member"> {
+  readonly data?: Pick<StoredData, "memberId"> | undefined;
+}
+
 /** Returns what an agent's answer shows about its member, for `judgeMember`. */
 export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
   const { activity, failure, data, member, alarms = [] } = machine;
-  const isLearner = member?.cluster?.members.some(({ id, isLearner }) => id === data?.memberId && isLearner);
-  const serves = isServing(member) && isLearner !== true;
+  const isLearner = isLearnerMachine(machine);
+  const serves = isServing(member) && !isLearner;
+  // An agent of version 0.4 does not follow the progress of a start.
+  const isAdvancing = member?.isAdvancing ?? member?.role === "starting";
   return {
     answers: true,
     hasFailed: activity.type === "failed" || (failure !== undefined && !serves),
     serves,
-    isAdvancing: isLearner === true || machine.isDefragmenting === true || member?.isAdvancing === true,
+    isAdvancing: isLearner || machine.isDefragmenting === true || isAdvancing,
     isCorrupt: alarms.some(({ type, member: id }) => type === "CORRUPT" && id === data?.memberId),
   };
 }

@@ -3,13 +3,14 @@
  * docs/internals/replacement.md explains why `etcd_network_active_peers` is not used.
  * Source: etcd `server/etcdserver/api/rafthttp/metrics.go`.
  */
-import type { MemberStatus } from "./machine-status.ts";
+import { isServing, type MemberStatus } from "./machine-status.ts";
 
 /** Extracts all lines of interest in one pass, because a page has up to 200 KB and is read every few seconds. */
 const WANTED_LINES =
   /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_mvcc_(?:current|compact)|network_peer_(?:received|sent|round_trip_time_seconds_sum)).*/g;
 
 export interface PeerTraffic {
+  /** Whether it claims to lead, and serves. A leader whose disk hangs never takes its claim back. */
   readonly isLeader: boolean;
   /** Counted since the member started. A peer that has sent nothing is absent. */
   readonly receivedBytes: ReadonlyMap<bigint, number>;
@@ -48,7 +49,7 @@ export function parseMemberMetrics(page: string, id: bigint): MemberStatus | und
 export function toPeerTraffic(status: MemberStatus | undefined): PeerTraffic | undefined {
   if (status?.traffic === undefined) return undefined;
   return {
-    isLeader: status.role === "leader",
+    isLeader: status.role === "leader" && isServing(status),
     receivedBytes: toCounters(status.traffic.receivedBytes),
     sendFailures: toCounters(status.traffic.sendFailures),
     roundTripSeconds: status.traffic.roundTripSeconds && toCounters(status.traffic.roundTripSeconds),

@@ -14,6 +14,7 @@ import {
   uniqueBy,
 } from "./known-clusters.ts";
 import { REPORTED_GENERATION_MAX, toGeneration } from "./lineage.ts";
+import { hasLeader } from "./machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "./machine-survey.ts";
 import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
 import {
@@ -177,11 +178,17 @@ function checkQuorum(
 
 /**
  * Blocks the recovery if a majority of the members is running but an agent cannot query its member, because the cluster
- * may well be serving.
+ * may well be serving. The same goes for a stuck member that says it has a leader.
  */
 function checkHealthIsKnown(machines: readonly AnsweringMachine[]): RecoveryObstacle | undefined {
   const running = machines.filter(({ member }) => member !== undefined);
   for (const { name, member, data } of running) {
+    if (hasLeader(member))
+      return {
+        type: "unknown-health",
+        problem: `${name} says that its cluster has a leader, but it answers no reads`,
+        advice: `check the disk of ${name}, and restart \`quorate join\` there; to recover anyway, choose the data with --from`,
+      };
     const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
     const up = voters.filter(({ id }) => running.some((each) => each.data?.memberId === id));
     if (member?.role !== "unknown" || up.length <= voters.length / 2) continue;

@@ -1,6 +1,6 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
 import { comparePositions, type LogPosition } from "./log-position.ts";
-import { type DataStatus, hasLeader, type ListedBackup } from "./machine-status.ts";
+import { type DataStatus, isKeepingUp, type ListedBackup } from "./machine-status.ts";
 import type { AnsweringMachine } from "./machine-survey.ts";
 import type { SourceId } from "./recovery-request.ts";
 import { findShortage } from "./required-space.ts";
@@ -90,7 +90,7 @@ export function isInactive({ data }: RecoverySource): boolean {
 
 /** Whether a member with a quorum is running on this data. */
 export function isBeingServed({ machine, data }: Pick<RecoverySource, "machine" | "data">): boolean {
-  return data !== undefined && data === machine.data && hasLeader(machine.member);
+  return data !== undefined && data === machine.data && isKeepingUp(machine);
 }
 
 export function hasDiskSpace({ machine, bytes }: RecoverySource): boolean {

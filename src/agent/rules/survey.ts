@@ -1,6 +1,7 @@
 /** One observation of a running cluster, and the operations that a joining machine performs on it. Pure. */
 import type { Member } from "#etcd/members/member.ts";
 import type { JoinRecord } from "./join-record.ts";
+import type { MachineStatus } from "./machine-status.ts";
 import type { PeerTraffic } from "./peer-traffic.ts";
 import type { ClusterVersions } from "./turnover/check-version.ts";
 
@@ -16,6 +17,8 @@ export interface Survey {
   readonly listening: ReadonlySet<bigint>;
   /** The traffic counters, by the ID of the member that reported them. */
   readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
+  /** What the members' agents have said, by member ID. */
+  readonly agents?: ReadonlyMap<bigint, Pick<MachineStatus, "member" | "failure">> | undefined;
   /** False if a member is older than etcd 3.4. */
   readonly hasLearners: boolean;
   readonly versions?: ClusterVersions;

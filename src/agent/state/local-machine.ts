@@ -15,6 +15,7 @@ import {
   type ClusterMembers,
   type DataStatus,
   hasLeader,
+  isKeepingUp,
   type MachineActivity,
   type MachineFault,
   type MachineStatus,
@@ -75,9 +76,9 @@ export class LocalMachine implements AgentContext {
     return this.#stored && toDataStatus(this.#stored, this.store.current);
   }
 
-  /** The member's cluster, if the member had a leader when it was last asked. */
+  /** The member's cluster, if the member kept up with it when it was last asked. */
   get serving(): ClusterMembers | undefined {
-    return hasLeader(this.#member) ? this.#member?.cluster : undefined;
+    return isKeepingUp({ data: this.#stored, member: this.#member }) ? this.#member?.cluster : undefined;
   }
 
   readonly lineage: AgentContext["lineage"] = () => {
@@ -193,13 +194,13 @@ export class LocalMachine implements AgentContext {
     return { ...this.#describe(isCurrent ? found : this.#stored), member, backups };
   }
 
-  /** Inspects the data unless the member has a leader, in which case its files change too quickly to be read. */
+  /** Inspects the data unless the member keeps up with a leader, in which case its files change too quickly to be read. */
   async #inspectUnlessServing(): Promise<{
     member: MemberStatus | undefined;
     found?: StoredData | undefined;
   }> {
-    const { member } = await this.readStatus();
-    if (hasLeader(member)) return { member };
+    const { data, member } = await this.readStatus();
+    if (isKeepingUp({ data, member })) return { member };
     const found = await this.machine.disk.inspectData(this.#signal);
     return { member: this.#member, found };
   }

@@ -20,7 +20,7 @@ export interface JoinClock {
 export interface JoinLogger {
   info(msg: string, fields: Readonly<Record<string, unknown>>): void;
   /** Receives every reason to wait, including repeats that are not logged. */
-  readonly onWait?: (reason: string) => void;
+  readonly onWait?: (reason: string, leftMs?: number) => void;
 }
 
 /** @param leftMs The time until the wait ends, if that is known. */
@@ -38,7 +38,7 @@ export function createWaitLog(
 ): WaitLog {
   let last = { key: "", sinceMs: 0, nextMs: 0 };
   return (reason, leftMs) => {
-    logger.onWait?.(reason);
+    logger.onWait?.(reason, leftMs && Math.ceil(leftMs));
     const key = `${leftMs === undefined} ${reason}`;
     const nowMs = now();
     if (key === last.key && nowMs < last.nextMs) return;

@@ -52,10 +52,10 @@ export function reportCluster(
   const { token, readCluster, memory, watch, lineage, date } = reporter;
   return repeatIfStale(async () => {
     const state = await readIfKnown(token).catch((error: unknown) => {
-      if (hasCode(error, "token_deleted")) memory.keep("deleted");
+      if (hasCode(error, "token_deleted")) void memory.keep("deleted");
       throw error;
     });
-    if (state !== undefined) memory.keep(state.report);
+    if (state !== undefined) void memory.keep(state.report);
     if (memory.isDeleted)
       throw new RefusedError("token_deleted", "the token was deleted", {
         advice: 'to bring it back, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL`',
@@ -87,7 +87,7 @@ export function reportCluster(
     if (!maySend && takeover === undefined) return hasChanged ? "needed" : "due";
     const content = { ...next, ...(await watch?.collectFindings(cluster, next)), time: date() };
     const { report } = await token.post(content).catch((error: unknown) => explainLoss(error, next));
-    memory.keep(report);
+    void memory.keep(report);
     return "sent";
   });
 }

@@ -1,10 +1,11 @@
 /** Keeps a token's newest report on a member's disk, so that the service cannot take the member back to an older one. */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { chooseTrustedReport } from "#client/signed/next-report.ts";
 import { type Verified, verifyAs } from "#client/signed/verify-state.ts";
-import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncDirectory } from "#lib/files/sync-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Report } from "#wire/signed/messages.ts";
 
@@ -15,8 +16,12 @@ export interface ReportMemory {
    * must not create the token again when it does.
    */
   readonly isDeleted: boolean;
-  /** Keeps what the service has shown, unless the kept report is newer. */
-  keep(shown: Verified<Report> | "deleted" | undefined): void;
+  /**
+   * Keeps what the service has shown, unless the kept report is newer. The change takes effect at once.
+   * @returns a promise that resolves when the write has ended, and never rejects. An agent does not wait for it, so that
+   * it goes on answering while its disk hangs.
+   */
+  keep(shown: Verified<Report> | "deleted" | undefined): Promise<void>;
 }
 
 /** The file's name in the agent's folder. */
@@ -28,8 +33,8 @@ const PREVIOUS_REPORT_FILE = "previous-report.json";
  * @param directory The agent's folder, which is created when needed. If it is omitted, nothing is stored.
  * @param options A read-only memory loads the file but never writes it, as a dry run requires. The previous token,
  * whose secret is being replaced, has a file of its own.
- * @returns a memory whose `keep` may throw EnvironmentError disk_error, but then still keeps the report in this
- * process.
+ * @returns a memory that keeps a report only in this process if it cannot write it, because a machine with a full disk
+ * must still be able to report.
  */
 export function openReportMemory(
   token: string,
@@ -44,6 +49,14 @@ export function openReportMemory(
   const stored = (isPrevious ? files.toReversed() : files).flatMap((each) => load(token, each) ?? []);
   const newest = chooseTrustedReport(stored[0]?.report, stored[1]?.report);
   let kept = stored.find(({ report }) => report === newest) ?? { report: undefined, isDeleted: false };
+  let saving: Promise<void> | undefined;
+  const saveNewest = async (path: string): Promise<void> => {
+    for (let saved: typeof kept | undefined; saved !== kept; ) {
+      saved = kept;
+      await save(path, { ...saved.report?.envelope, isDeleted: saved.isDeleted }).catch(() => undefined);
+    }
+    saving = undefined;
+  };
   return {
     get report() {
       return kept.report;
@@ -54,10 +67,11 @@ export function openReportMemory(
     keep(shown) {
       const isDeleted = shown === "deleted";
       const report = isDeleted ? kept.report : chooseTrustedReport(kept.report, shown);
-      if (report === kept.report && isDeleted === kept.isDeleted) return;
-      kept = { report, isDeleted };
-      if (!isReadOnly && file !== undefined && report !== undefined)
-        save(file, { ...report.envelope, isDeleted });
+      if (report !== kept.report || isDeleted !== kept.isDeleted) {
+        kept = { report, isDeleted };
+        if (!isReadOnly && file !== undefined && report !== undefined) saving ??= saveNewest(file);
+      }
+      return saving ?? Promise.resolve();
     },
   };
 }
@@ -71,14 +85,10 @@ function load(token: string, file: string): Omit<ReportMemory, "keep"> | undefin
   }
 }
 
-function save(file: string, content: object): void {
-  try {
-    makeDirectory(dirname(file));
-    writeFileSync(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
-    renameSync(`${file}.tmp`, file);
-  } catch (cause) {
-    throw new EnvironmentError("disk_error", `cannot keep the token's report: ${getErrorMessage(cause)}`, {
-      cause,
-    });
-  }
+async function save(file: string, content: object): Promise<void> {
+  // Look first, because even creating a folder that exists waits for a frozen file system.
+  if (!existsSync(dirname(file))) makeDirectory(dirname(file));
+  await writeFile(`${file}.tmp`, JSON.stringify(content), { mode: 0o600, flush: true });
+  await rename(`${file}.tmp`, file);
+  await syncDirectory(dirname(file));
 }

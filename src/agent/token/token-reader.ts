@@ -1,7 +1,7 @@
 /** The one object through which an agent reads and changes its token. It never goes back to an older report. */
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
-import { hasCode, isExpectedError } from "#lib/errors.ts";
+import { isExpectedError } from "#lib/errors.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentState } from "../rules/agent-state.ts";
@@ -123,12 +123,7 @@ export class TokenReader implements TokenPort {
     this.#askedAtMs = this.#now();
     const state = await send();
     this.#shown = state;
-    try {
-      this.memory.keep(state.report);
-    } catch (error) {
-      // Ignore a disk error: the report stays in memory, and a machine with a full disk must still be able to report.
-      if (!hasCode(error, "disk_error")) throw error;
-    }
+    void this.memory.keep(state.report);
     this.onChange();
     return state;
   }

@@ -5,6 +5,7 @@
 
 import { countReportedVoters, type ObservedCluster, type ReportContent } from "#client/signed/next-report.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
+import { judgeMember, type MemberEvidence } from "#wire/health/member-health.ts";
 import { REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
 import {
   type Health,
@@ -36,12 +37,17 @@ const REFILL_MS = REPORT_INTERVAL_MS / 2;
 /** A report has room for this many characters of a problem, so that its advice still fits. */
 const PROBLEM_LENGTH_MAX = 110;
 
-export interface MemberCheck extends Omit<MemberHealth, "state"> {
+export interface MemberCheck extends Omit<MemberHealth, "state" | "condition"> {
   /**
-   * The first three values come from the member's agent. If the agent cannot tell, `answers` and `down` say whether the
-   * peer port responds.
+   * - `has-leader`: it serves, or is a learner that follows a leader.
+   * - `no-leader`: it says that it has no leader.
+   * - `not-serving`: it starts or is stuck, so it cannot tell whether there is a leader.
+   * - `answers`: its peer port responds, and nothing more is known.
+   * - `down`: it does not run, or cannot be reached.
    */
-  readonly result: "has-leader" | "no-leader" | "starting" | "answers" | "down";
+  readonly result: "has-leader" | "no-leader" | "not-serving" | "answers" | "down";
+  /** Undefined if the result is `answers`. */
+  readonly evidence?: MemberEvidence | undefined;
   readonly agentPort?: number | undefined;
   readonly backups?: MemberBackups | undefined;
 }
@@ -113,13 +119,13 @@ export class HealthWatch {
     const { seen } = await this.#checkMembers(members, CHECK_MS);
     const own = seen.find((each) => each.id === id);
     if (seen.some(({ result }) => result === "has-leader")) return undefined;
-    // A member that is still starting cannot tell whether there is a leader. It may only report an outage if the
+    // A member that starts or is stuck cannot tell whether there is a leader. It may only report an outage if the
     // members whose role is unknown are too few to form a quorum.
     const unknown = members.filter((member) =>
       seen.some((each) => each.id === member.id && each.result === "answers"),
     );
     const isMinority = countReportedVoters({ members: unknown }) <= countReportedVoters({ members }) / 2;
-    return own?.result === "no-leader" || (own?.result === "starting" && isMinority)
+    return own?.result === "no-leader" || (own?.result === "not-serving" && isMinority)
       ? { clusterId, members, isLeader: false, isOutage: true }
       : undefined;
   }
@@ -197,8 +203,9 @@ export class HealthWatch {
       hasQuorum: !isOutage,
       leader,
       members: seen.map((check) => {
-        const { result, agentPort: _, backups: __, ...facts } = check;
-        return { ...facts, state: toState(result, isOutage) };
+        const { result, evidence, agentPort: _, backups: __, ...facts } = check;
+        const condition = evidence && judgeMember(evidence, !isOutage);
+        return { ...facts, state: toState(result, isOutage), condition };
       }),
       alarms,
       healingFault: fault && summarizeFault(fault),
@@ -224,10 +231,11 @@ export class HealthWatch {
   }
 }
 
+/** Only a member that is `up` stays in DNS, also at a service of version 0.4, which knows no other field. */
 function toState(result: MemberCheck["result"], isOutage = false): MemberHealth["state"] {
   if (result === "down") return "unreachable";
   if (isOutage || result === "no-leader") return "no-leader";
-  return result === "starting" ? "unreachable" : "up";
+  return result === "not-serving" ? "unreachable" : "up";
 }
 
 function summarizeFault({ problem, advice }: Problem): string {
@@ -242,7 +250,7 @@ function listProblems({ health }: Findings): readonly string[] {
   const { hasQuorum = true, members = [], alarms = [], healingFault, backupFault } = health ?? {};
   return [
     ...(hasQuorum ? alarms.map(({ member, type }) => `${member} ${type}`) : ["quorum"]),
-    ...members.flatMap(({ id, state }) => (state === "up" ? [] : [`${id} ${state}`])),
+    ...members.flatMap(({ id, state, condition }) => (state === "up" ? [] : [`${id} ${state} ${condition}`])),
     ...(healingFault === undefined ? [] : ["healing"]),
     ...(backupFault === undefined ? [] : [backupFault]),
   ];

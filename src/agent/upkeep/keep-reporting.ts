@@ -100,8 +100,7 @@ class FailureLog {
 
   add(error: RefusedError | EnvironmentError, now: number): void {
     this.#since ??= now;
-    const mayPass = error instanceof EnvironmentError && error.code !== "disk_error";
-    if (mayPass && now - this.#since < LOG_AFTER_MS) return;
+    if (error instanceof EnvironmentError && now - this.#since < LOG_AFTER_MS) return;
     this.#onFault?.({ code: error.code, problem: error.problem, advice: error.advice });
     if (this.#logged.has(error.code)) return;
     this.#logged.add(error.code);

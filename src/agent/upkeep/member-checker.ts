@@ -1,14 +1,34 @@
 /** Checks each member for a report: through its agent, or else at its peer port. */
+import { hideSecrets } from "#lib/hide-secrets.ts";
+import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { AskAgent, MemberNetwork } from "../ports/network.ts";
 import { toMemberBackups } from "../rules/backups/summarize-backups.ts";
+import { hidePaths } from "../rules/choose-announcement.ts";
+import {
+  hasLeader,
+  isLearnerMachine,
+  isServing,
+  type MachineStatus,
+  toMemberEvidence,
+} from "../rules/machine-status.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { skipSilentAgents } from "../support/skip-silent-agents.ts";
 import type { MemberCheck } from "./health-watch.ts";
 
 /** A member that was healthy gets a second chance after this pause, so that one lost packet does not change DNS. */
 const RECHECK_MS = 1000;
+/** A member whose agent says nothing counts as stuck once the leader has received nothing from it for this long. */
+const UNHEARD_MS = 5000;
+const UNREACHABLE: MemberEvidence = {
+  answers: false,
+  hasFailed: false,
+  serves: false,
+  isAdvancing: false,
+  isCorrupt: false,
+};
 
 export class MemberChecker {
   readonly #clusterId: bigint;
@@ -18,6 +38,10 @@ export class MemberChecker {
   readonly #network: MemberNetwork;
   /** By member ID. */
   #last: ReadonlyMap<string, MemberCheck> = new Map();
+  /** The serving leader's counters, as read during the present check. */
+  #leader: { readonly id: string; readonly receivedBytes: Readonly<Record<string, number>> } | undefined;
+  /** By member ID: the leader's counter for that member, and when it was first seen with that value. */
+  #heard: ReadonlyMap<string, { readonly counter: string; readonly atMs: number }> = new Map();
 
   /** @throws the errors of `Machine.openMembers`. */
   constructor({ machine, askAgent }: AgentContext, clusterId: bigint, signal: AbortSignal) {
@@ -30,6 +54,7 @@ export class MemberChecker {
 
   /** Checks all members in parallel. @throws the signal's reason. */
   async check(members: readonly ReportedMember[]): Promise<readonly MemberCheck[]> {
+    this.#leader = undefined;
     const checks = await Promise.all(
       members.map(async (member) => {
         const first = await this.#checkOne(member);
@@ -41,12 +66,35 @@ export class MemberChecker {
     // Discard the results if this member is stopping. Its requests fail then, which says nothing about the others.
     this.#signal.throwIfAborted();
     this.#last = new Map(checks.map((check) => [check.id, check]));
-    return checks;
+    const unheardIds = this.#findUnheard(members);
+    // A disk that hangs can block the agent too, and the member's peer port still answers then.
+    return checks.map((check) =>
+      check.result === "answers" && unheardIds.includes(check.id)
+        ? { ...check, result: "not-serving", evidence: { ...UNREACHABLE, answers: true } }
+        : check,
+    );
+  }
+
+  /** Takes note of the leader's counters, and returns the IDs of the members that it does not hear. */
+  #findUnheard(members: readonly ReportedMember[]): readonly string[] {
+    const leader = this.#leader;
+    const nowMs = this.#clock.now();
+    const others = leader === undefined ? [] : members.filter(({ id }) => id !== leader.id);
+    this.#heard = new Map(
+      others.map(({ id }) => {
+        const counter = `${leader?.id} ${leader?.receivedBytes[id]}`;
+        const last = this.#heard.get(id);
+        return [id, last?.counter === counter ? last : { counter, atMs: nowMs }];
+      }),
+    );
+    return [...this.#heard].flatMap(([id, { atMs }]) => (nowMs - atMs >= UNHEARD_MS ? [id] : []));
   }
 
   async #checkOne({ id, peerUrls }: ReportedMember): Promise<MemberCheck> {
     const status = await this.#askAgent({ id: BigInt(`0x${id}`), peerUrls });
-    const { role = "unknown", version, dbBytes, certificate } = status?.member ?? {};
+    const { role, serves, traffic, version, dbBytes, certificate } = status?.member ?? {};
+    if (role === "leader" && isServing(status?.member) && traffic !== undefined)
+      this.#leader = { id, receivedBytes: traffic.receivedBytes };
     const facts = {
       id,
       agentPort: status?.agentPort,
@@ -57,12 +105,33 @@ export class MemberChecker {
       // The file's name stays out of the public report.
       certificate: certificate && { from: certificate.from, until: certificate.until },
     };
-    if (role === "leader" || role === "follower") return { ...facts, result: "has-leader" };
-    if (role !== "unknown") return { ...facts, result: role };
+    const evidence = status && toMemberEvidence(status);
+    if (status !== undefined && evidence?.hasFailed)
+      return { ...facts, result: "down", evidence, error: describeFailure(status) };
+    if (status !== undefined && role !== undefined && (role !== "unknown" || serves === false))
+      return { ...facts, result: toResult(status), evidence };
     const views = await this.#network.readViews(peerUrls);
-    if (!views.some(({ clusterId }) => clusterId === this.#clusterId)) return { ...facts, result: "down" };
+    if (!views.some(({ clusterId }) => clusterId === this.#clusterId))
+      return { ...facts, result: "down", evidence: UNREACHABLE };
     return { ...facts, result: "answers", ...(status === undefined && { isAgentSilent: true }) };
   }
+}
+
+function toResult(status: MachineStatus): MemberCheck["result"] {
+  const { member } = status;
+  if (isServing(member) || (isLearnerMachine(status) && hasLeader(member))) return "has-leader";
+  return member?.role === "no-leader" ? "no-leader" : "not-serving";
+}
+
+/**
+ * Returns a failed member's error for the report, which anybody with the token's URL can read. It leaves out secrets,
+ * paths, the logins in URLs, and everything in double quotes, because that is how Go prints a flag's value or a key.
+ */
+function describeFailure({ failure }: MachineStatus): string | undefined {
+  if (failure === undefined) return undefined;
+  const [line = ""] = hideSecrets(failure.problem).split("\n");
+  const unquoted = line.replaceAll(/"(?:\\.|[^"\\])*"?/g, '"…"');
+  return toReportedText(hidePaths(unquoted.replaceAll(/(?<=:\/\/)\S*@/g, "")));
 }
 
 function isWorse({ result }: MemberCheck, last: MemberCheck | undefined): boolean {

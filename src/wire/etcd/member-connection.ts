@@ -12,7 +12,9 @@ import {
 import { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import {
   Auth,
+  KV,
   Maintenance,
+  newRangeRequest,
   newWatchCreateRequest,
   newWatchRequest,
   type ResponseHeader,
@@ -25,6 +27,9 @@ import { createUnavailableError, EtcdError, toEtcdError } from "./etcd-error.ts"
 export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user" | "ignoresHttpProxy">;
 
 export type MemberIdentity = Pick<ResponseHeader, "clusterId" | "memberId">;
+
+/** The cheapest linearizable read. etcd checks the permission afterwards, so even a denial shows that it serves. */
+export const ANY_KEY = newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
 
 const LOGIN_TIMEOUT_MS = 3000;
 /** A rejected password is not sent again for this long, because each attempt costs the member a bcrypt hash. */
@@ -99,6 +104,18 @@ export class MemberConnection {
     stream.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
     for await (const response of stream) return void this.#checkIdentity(response);
     throw createUnavailableError("the member ended the watch");
+  }
+
+  /**
+   * Checks, without logging in, that the member answers a linearizable read. A member that hangs can pass `verify`.
+   * @throws RpcError
+   */
+  async checkServing(): Promise<void> {
+    const options = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: REQUIRE_LEADER };
+    await this.#grpc.call(KV.Range, ANY_KEY, options).catch((error: unknown) => {
+      const failure = this.explain(error, true);
+      if (!failure.is("userEmpty") && !failure.is("permissionDenied")) throw error;
+    });
   }
 
   /**

@@ -46,6 +46,7 @@ function observation(states: readonly Liveness[], learner = -1): Observation {
     hasLearners: true,
     startMs: 0,
     endMs: 0,
+    quorumSinceMs: 0,
     liveness: new Map(states.map((state, at) => [BigInt(at), state])),
     learner: { ...REACHED, id: BigInt(learner) },
   };
@@ -149,15 +150,7 @@ test("a voter is removed only after the full silence, and while no learner is jo
   fc.assert(property, { numRuns: 300 });
 });
 
-const DOUBTS = [
-  "answers",
-  "listens",
-  "leaderHears",
-  "followerHears",
-  "noMetrics",
-  "noCounters",
-  "gap",
-] as const;
+const DOUBTS = ["advances", "leaderHears", "followerHears", "noMetrics", "noCounters", "gap"] as const;
 
 /**
  * Surveys a cluster once a second. Member 1 leads and member 0 is silent. Each entry of `doubts` adds a reason to doubt
@@ -185,10 +178,11 @@ function runSurveys(
     const traffic = new Map([[2n, makeTraffic(false, count("followerHears"))]]);
     if (doubt !== "noMetrics") traffic.set(1n, makeTraffic(true, count("leaderHears")));
     const startMs = clockMs + at * 1000 + count("gap") * 60_000;
-    const listening = new Set(doubt === "listens" ? [0n] : []);
     return {
-      ...observation([doubt === "answers" ? ALIVE : UNKNOWN, ALIVE, ALIVE]),
-      listening,
+      ...observation([UNKNOWN, ALIVE, ALIVE]),
+      agents: new Map(
+        doubt === "advances" ? [[0n, { member: { role: "starting", isAdvancing: true } }]] : [],
+      ),
       traffic,
       startMs,
       endMs: startMs,
@@ -218,15 +212,18 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
   fc.assert(property, { numRuns: 300 });
 });
 
-test.for(["answers", "listens"] as const)(
-  "the time since a member last %s does not count as silence, because it may have been paused until now",
-  (sign) => {
-    const twentySeconds = runSurveys([sign, ...Array.from({ length: 20 }, () => undefined)], 0);
-    const firstAndLast = twentySeconds.filter((_, at) => at % 20 === 0);
-    const seen = firstAndLast.reduce<Observation | undefined>(toObservation, undefined);
-    expect(seen && describeDecision(newcomer(), seen)).toBe("wait");
-  },
-);
+test("a voter that hangs is replaced although its port answers, and before a vacancy is filled", () => {
+  const seen = { ...observation([DEAD, ALIVE, ALIVE, ALIVE]), answering: new Set([0n, 1n, 2n, 3n]) };
+  expect(describeDecision(newcomer({ size: 5 }), seen)).toBe("remove m0");
+  expect(decideJoin(newcomer(), seen, false).reason).toContain("m0 (0) is stuck");
+  expect(describeDecision(newcomer({ peerUrls: ["url0"] }), seen)).toBe("full");
+});
+
+test("a voter that keeps exiting is replaced after the same time as a silent one", () => {
+  const failFor = (ms: number) => observation([{ type: "failed", sinceMs: -ms }, ALIVE, ALIVE]);
+  expect(decideJoin(newcomer(), failFor(500), false)).toMatchObject({ type: "wait", leftMs: 1500 });
+  expect(describeDecision(newcomer(), failFor(AFTER_MS))).toBe("remove m0");
+});
 
 test.for([
   ["NOSPACE", "quorate status"],

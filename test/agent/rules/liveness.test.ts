@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { type Observation, type TimedSurvey, toObservation } from "#agent/rules/liveness.ts";
+import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import type { PeerTraffic } from "#agent/rules/peer-traffic.ts";
 
 const MEMBERS = [1n, 2n, 3n, 4n].map((id) => ({
@@ -17,6 +18,14 @@ const UNCONFIRMED = {
 const SILENT = { type: "silent", sinceMs: 100 };
 
 type Changes = Partial<TimedSurvey>;
+
+const ANSWERS: Changes = { answering: new Set([1n, 2n, 3n]) };
+const FAILURE = { problem: "it has exited", attempts: 2, forMs: 1500 };
+const repeat = (length: number, make: (at: number) => Changes): Changes[] =>
+  Array.from({ length }, (_, at) => make(at));
+const say = (status: Pick<MachineStatus, "member" | "failure">): Changes => ({
+  agents: new Map([[3n, status]]),
+});
 
 /**
  * Builds the traffic counters of members 1 and 2.
@@ -58,6 +67,40 @@ it.for<[string, Changes[], object]>([
   ["is alive if it answers", [{ answering: new Set([3n]) }], { type: "alive" }],
   ["is alive if it accepts connections", [{ listening: new Set([3n]) }], { type: "alive" }],
   ["is alive if only a follower hears it", [{}, count([1n], [50, 51])], { type: "alive" }],
+  ["that answers is alive for five seconds without a message", repeat(6, () => ANSWERS), { type: "alive" }],
+  ["that answers is silent after that", repeat(7, () => ANSWERS), SILENT],
+  ["that is paused is silent too", repeat(7, () => ({ listening: new Set([3n]) })), SILENT],
+  [
+    "that answers is alive without the leader's counters",
+    repeat(9, () => ({ ...ANSWERS, ...count([]) })),
+    { type: "alive" },
+  ],
+  [
+    "that serves nothing is alive while the leader hears it",
+    repeat(9, (at) => ({ ...count([1n], [at, 0]), ...say({ member: { role: "follower", serves: false } }) })),
+    { type: "alive" },
+  ],
+  [
+    "is only silent from the end of a start that works",
+    [...repeat(9, () => say({ member: { role: "starting", isAdvancing: true } })), {}],
+    { type: "silent", sinceMs: 8100 },
+  ],
+  [
+    "has failed since its first exit, although it is heard between exits",
+    [...repeat(9, (at) => count([1n], [at, 0])), { ...count([1n], [8, 0]), ...say({ failure: FAILURE }) }],
+    { type: "failed", sinceMs: 7600 },
+  ],
+  [
+    "has not failed for longer than the cluster is known to have had a quorum",
+    [{}, say({ failure: { ...FAILURE, forMs: 600_000 } })],
+    { type: "failed", sinceMs: 100 },
+  ],
+  ["has not failed after a single exit", [say({ failure: { ...FAILURE, attempts: 1 } })], BEGUN],
+  [
+    "has not failed while its next start runs and is heard",
+    [{}, { ...count([1n], [51, 50]), ...say({ failure: FAILURE, member: { role: "starting" } }) }],
+    { type: "unknown" },
+  ],
   ["is not silent at first sight", [{}], BEGUN],
   ["is silent since the end of the first survey that missed it", [{}, {}, {}], SILENT],
   [

@@ -37,7 +37,10 @@ function makeEvidence(
 const OBSTACLES: readonly [string, Change][] = [
   ["m2 is stopping", { activity: { type: "stopping" } }],
   ["m2 takes part in a recovery", { attempts: [makeAttempt()] }],
-  ["m2 cannot start its member", { activity: { type: "failed", reason: SECRET_REASON }, member: undefined }],
+  [
+    "m2 has failed: it cannot start its member",
+    { activity: { type: "failed", reason: SECRET_REASON }, member: undefined },
+  ],
   ["m2 has damaged data", { data: makeData(2, DAMAGED), member: undefined }],
   ["m2 has left its cluster", { data: makeData(2, { state: "left" }), member: undefined }],
   [
@@ -47,8 +50,11 @@ const OBSTACLES: readonly [string, Change][] = [
   ["m2 is starting", { member: undefined }],
   ["m2 is starting", { member: { role: "starting" } }],
   ["m2 gets no answer from its member", { member: { role: "unknown", fault: { problem: SECRET_REASON } } }],
+  ["m2 is starting", { member: { serves: false, isAdvancing: true } }],
+  ["m2 is stuck: its member runs, but answers no reads", { member: { role: "leader", serves: false } }],
+  ["m2 is stuck: its member runs, but answers no reads", { member: { role: "unknown", serves: false } }],
   ["m2 is defragmenting its database", { isDefragmenting: true }],
-  ["m2 has no leader", { member: { role: "no-leader" } }],
+  ["m2 has no quorum", { member: { role: "no-leader" } }],
   [
     "m2 is not in its cluster's member list",
     { member: { cluster: { clusterId: "c1", members: makeMembers(1) } } },
@@ -104,7 +110,7 @@ describe("stopping one more machine", () => {
   const otherCluster = { cluster: { clusterId: "c2", members: makeMembers(3) } };
   const unknownSize = { size: undefined };
   it.for<[string, StopEvidence]>([
-    ["m1 has no leader", makeEvidence({ 1: { member: { role: "no-leader" } } })],
+    ["m1 has no quorum", makeEvidence({ 1: { member: { role: "no-leader" } } })],
     ["the agent of m5 does not answer", makeEvidence({ 5: null }, makeMembers(5), 5)],
     ["m4 is a learner", makeEvidence({}, WITH_LEARNER)],
     [

@@ -48,12 +48,12 @@ test("a token's remembered report follows it when it becomes the previous token,
   const folder = createTemporaryFolder();
   const old = await createToken();
   const fresh = await createToken();
-  openReportMemory(old.key.token, folder).keep(old.report);
+  await openReportMemory(old.key.token, folder).keep(old.report);
   const previous = openReportMemory(old.key.token, folder, { isPrevious: true });
   expect(previous.report?.sequence).toBe(1);
   await resizeToken(old, 7);
-  previous.keep(old.report);
+  await previous.keep(old.report);
   expect(openReportMemory(old.key.token, folder).report?.sequence).toBe(2);
-  openReportMemory(fresh.key.token, folder).keep(fresh.report);
+  await openReportMemory(fresh.key.token, folder).keep(fresh.report);
   expect(openReportMemory(old.key.token, folder).report?.sequence).toBe(2);
 });

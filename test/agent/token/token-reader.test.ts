@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { FOUNDING, makeVerifiedReport, stubToken } from "./stub-token.ts";
 
@@ -66,13 +66,5 @@ describe("the token reader", () => {
     await reader.read();
     await reader.read();
     expect(open).toHaveBeenCalledTimes(2);
-  });
-
-  it("works on a full disk", async () => {
-    const { reader } = stubToken();
-    vi.spyOn(reader.memory, "keep").mockImplementation(() => {
-      throw new EnvironmentError("disk_error", "no space left");
-    });
-    expect(await reader.read()).toEqual(FOUNDING);
   });
 });

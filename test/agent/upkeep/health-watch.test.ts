@@ -5,8 +5,9 @@ import { member } from "#test/discovery/support/signed-messages.ts";
 test.for([
   ["no-leader down down down", true],
   ["no-leader has-leader down down", undefined],
-  ["starting answers answers down", true],
-  ["starting answers answers answers", undefined],
+  ["not-serving answers answers down", true],
+  ["not-serving answers answers answers", undefined],
+  ["not-serving not-serving not-serving down", true],
   ["answers down down down", undefined],
   ["down down down down", undefined],
 ] as const)("the first of the members %j has evidence of a lost quorum: %s", async ([results, isOutage]) => {

@@ -99,10 +99,12 @@ test("the leader reports a change at once, and a follower only if the token stay
 
 test("a restarted member restores a lost token with its size, label and generation", async () => {
   const directory = createTemporaryFolder();
-  const { token, pass } = await start(false, undefined, directory);
+  const { token, pass, memory } = await start(false, undefined, directory);
   await adopt(token, makeView("abc"), true);
   await resizeToken(token, 5);
   await pass(20);
+  // This changes nothing, and only waits for the write.
+  await memory.keep(memory.report);
   token.report = undefined;
   await (await start(false, token, directory)).pass(10);
   expect(token.report).toMatchObject({ size: 5, label: "team-a", generation: 2, sequence: 3 });
@@ -147,6 +149,8 @@ test("a deleted token stays deleted after the service has forgotten it and the m
   const { token } = before;
   token.failure = new RefusedError("token_deleted", "deleted");
   await before.pass(20);
+  expect(before.memory.isDeleted).toBe(true);
+  await before.memory.keep("deleted");
   token.failure = undefined;
   token.report = undefined;
   const member = await start(true, token, directory);
@@ -225,15 +229,14 @@ test("a damaged or unwritable report file does not stop the reports", async () =
   member.view = makeView("abd");
   await member.pass(10);
   expect(joinReportedNames(member.token)).toBe("abd");
-  expect(member.lines[0]).toContain("cannot keep the token's report");
 });
 
 test("the report memory creates its folder, unless it is read-only", async () => {
   const { token } = await start();
   const folder = join(createTemporaryFolder(), "agent");
   const openReadOnly = () => openReportMemory(token.key.token, folder, { isReadOnly: true });
-  openReadOnly().keep(token.report);
+  await openReadOnly().keep(token.report);
   expect(existsSync(folder)).toBe(false);
-  openReportMemory(token.key.token, folder).keep(token.report);
+  await openReportMemory(token.key.token, folder).keep(token.report);
   expect(openReadOnly().report).toEqual(token.report);
 });

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Replacement } from "#agent/membership/replacement.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
+import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { raceWithAbort } from "#agent/support/race-with-abort.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
@@ -25,6 +26,7 @@ const readAs = (clusterId: string) => () => Promise.resolve({ clusterId, members
 function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
   const faults = new Map<string, unknown>();
   const silent = new Set<bigint>();
+  const changes = new Map<bigint, () => Partial<MachineStatus>>();
   const cluster = { survey: () => Promise.resolve({ members: [] }), close: () => undefined };
   const context = {
     machine: {
@@ -44,7 +46,12 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
     },
     token: new TokenReader(service.key.token, () => service, openReportMemory(service.key.token), Date.now),
     askAgent: ({ id }: { id: bigint }) => {
-      const status = { agentPort: Number(id), member: { role: "follower", cluster: { clusterId, members } } };
+      const status = {
+        agentPort: Number(id),
+        activity: { type: "running" },
+        member: { role: "follower", cluster: { clusterId, members } },
+        ...changes.get(id)?.(),
+      };
       return Promise.resolve(silent.has(id) ? undefined : status);
     },
     lineage: () => lineage,
@@ -67,7 +74,7 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   const running = runUpkeep(context as unknown as AgentContext, ports, stop.signal);
-  return { faults, silent, ports, stop, running };
+  return { faults, silent, changes, ports, stop, running };
 }
 
 function createLineage(clusterId: string, generation: number, replacedId: string): Lineage {
@@ -85,6 +92,52 @@ test("a member whose agent falls silent stays up and keeps its agent's port, als
   expect(service.report?.health?.members[1]).toMatchObject({ state: "up", isAgentSilent: true });
   await adoptCluster({ token: service, readCluster: readAs("c1") }, { supersedes: false });
   expect(service.report?.members.map(({ agentPort }) => agentPort)).toEqual([0xa1, 0xa2, 0xa3]);
+});
+
+test("a member that hangs is reported as stuck and leaves DNS, although it claims to lead", async () => {
+  const service = new FakeService();
+  const { changes } = start(service);
+  await pass(10);
+  changes.set(0xa2n, () => ({ member: { role: "leader", serves: false } }));
+  await pass(10);
+  expect(service.report?.health?.members.map(({ state, condition }) => `${state} ${condition}`)).toEqual([
+    "up healthy",
+    "unreachable stuck",
+    "up healthy",
+  ]);
+});
+
+test("a member whose agent is silent is stuck once the leader no longer hears it", async () => {
+  const service = new FakeService();
+  const { silent, changes } = start(service);
+  await pass(10);
+  silent.add(0xa2n).add(0xa3n);
+  changes.set(0xa1n, () => ({
+    member: { role: "leader", traffic: { receivedBytes: { a2: 7, a3: Date.now() }, sendFailures: {} } },
+  }));
+  await pass(20);
+  expect(service.report?.health?.members.slice(1)).toMatchObject([
+    { state: "unreachable", condition: "stuck" },
+    { state: "up", isAgentSilent: true },
+  ]);
+});
+
+test.for([
+  ["flag provided but not defined: -foo", "flag provided but not defined: -foo"],
+  ["open /etc/etcd/peer.key: permission denied", "open …: permission denied"],
+  ['invalid value "hun\\"ter2" for flag -x', 'invalid value "…" for flag -x'],
+  ['failed to apply key:"/a" value:"hunter2', 'failed to apply key:"…" value:"…"'],
+  ["cannot reach http://me:hunter2@proxy:80\ngoroutine 1", "cannot reach http://proxy:80"],
+] as const)("a report quotes the error %j of a failed member as %j", async ([problem, error]) => {
+  const service = new FakeService();
+  const failure = { problem, attempts: 3, forMs: 9000 };
+  start(service).changes.set(0xa2n, () => ({ activity: { type: "failed" }, member: undefined, failure }));
+  await pass(10);
+  expect(service.report?.health?.members[1]).toMatchObject({
+    state: "unreachable",
+    condition: "failed",
+    error,
+  });
 });
 
 test("lasting failures become faults with their codes, until they are over", async () => {

@@ -65,8 +65,8 @@ function createUpkeepPorts(
     readCluster() {
       if (host.has("noReporter"))
         return Promise.reject(new EnvironmentError("unavailable", "no reporter runs"));
-      const leader =
-        member?.isActive && member.isReady && !member.isDefragmenting ? member.leader : undefined;
+      const isAble = member?.takesPart && member.isReady && !member.isDefragmenting && !host.has("onlyVotes");
+      const leader = isAble ? member.leader : undefined;
       if (!leader?.confirm()) return Promise.reject(new EnvironmentError("cluster_unavailable", "no leader"));
       const { cluster, last } = leader.data;
       if (!listVoters(last).some(({ id }) => id === member?.id))

@@ -32,6 +32,21 @@ function causeCondition(condition: Condition, spreads = false): (context: FaultC
   };
 }
 
+/**
+ * Like `causeCondition`, but with a spare that could replace the sick member. The condition often outlasts the faults,
+ * which are over too soon for a replacement.
+ */
+function causeSickness(condition: Condition): (context: FaultContext) => void {
+  return (context) => {
+    const { time, random } = context.world;
+    const later = random.chance(500)
+      ? context.later
+      : (repair: () => unknown) => void time.after(40_000, repair);
+    causeCondition(condition)({ ...context, later });
+    ACTIONS.spare(context);
+  };
+}
+
 function reboot(change: (host: Host) => Host): (context: FaultContext) => void {
   return ({ world, host, some }) => {
     for (const each of world.random.chance(300) ? some : [host]) change(each).powerOn();
@@ -72,6 +87,8 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   stopped: ({ host }) => host.agent?.stop.abort(),
   paused: ({ world, host }) => (host.pausedUntilMs = world.time.now + world.random.between(1000, 20_000)),
   lagging: causeCondition("lagging"),
+  hangs: causeSickness("hangs"),
+  onlyVotes: causeSickness("onlyVotes"),
   // Certificates that were issued together expire together.
   unreadable: causeCondition("unreadable", true),
   crashLoop: causeCondition("crashLoop"),

@@ -19,9 +19,13 @@ import type { World } from "./world.ts";
  * `unreadable`: the agent cannot ask its member. `expired`: the certificate at the agent's port is rejected.
  * `crashesLater`: the member talks to its peers for some seconds, but applies nothing and then crashes.
  * `needsSnapshot`: it gets no entries, but a little more of a snapshot in each round in which the leader can dial it.
+ * `hangs`: it neither sends nor receives, but its ports answer, and it goes on claiming its last role.
+ * `onlyVotes`: it votes and stores entries, but applies none, and so serves nothing.
  */
 export type Condition =
   | "lagging"
+  | "hangs"
+  | "onlyVotes"
   | "unreadable"
   | "expired"
   | "crashLoop"

@@ -27,7 +27,8 @@ test(
   scenario(async ({ m2, m3, wait }) => {
     m3.conditions.add("lagging");
     await wait(1);
-    expect(await checkSafeToStop(m2)).toMatchObject({ isReady: false, reason: "m3 has not caught up" });
+    const reason = "m3 is stuck: its member runs, but answers no reads";
+    expect(await checkSafeToStop(m2)).toMatchObject({ isReady: false, reason });
     m3.conditions.clear();
     await wait(2);
     expect(await isSafe(m2)).toBe(true);

@@ -9,6 +9,7 @@ import { type Settings, World } from "./world.ts";
 
 /** Together, these faults make one recovery follow another, on both sides of a partition. */
 const STORM: readonly Fault[] = ["partition", "secondOperator", "carelessGone", "restore", "from"];
+const SICKNESS: readonly Fault[] = ["hangs", "onlyVotes"];
 
 /**
  * Runs the simulation for one seed.
@@ -21,7 +22,10 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
   const disturbsFounding = random.chance(hasSignatures ? 700 : 100);
   const world = new World(random, drawSettings(random, hasSignatures, disturbsFounding), keptLines);
   const { time, trace } = world;
-  const enabled = [...(isStormy ? STORM : []), ...drawFaults(random)];
+  const drawn = [...(isStormy ? STORM : []), ...drawFaults(random)];
+  // Most runs lose their quorum, and nobody is replaced without one. So some runs have sick members and no other event.
+  const isSickly = seed % 20 === 3;
+  const enabled = isSickly ? [...SICKNESS, ...ACCIDENTS.filter((each) => drawn.includes(each))] : drawn;
   if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
   const { stackTraceLimit } = Error;
   let failure: SimFailure | undefined;

@@ -224,7 +224,7 @@ describe("a healthy cluster", () => {
   test(
     "gets its token back with `quorate adopt` if the service has called it deleted and then lost it",
     scenario(async ({ world, operator, wait }, first) => {
-      for (const { volume } of world.hosts) volume.memory.keep("deleted");
+      for (const { volume } of world.hosts) void volume.memory.keep("deleted");
       world.service.reset();
       await wait(60);
       expect(world.service.report).toBeUndefined();
@@ -273,9 +273,9 @@ describe("a healthy cluster", () => {
   );
 
   test(
-    "does not replace a member that is only paused",
+    "does not replace a member that is paused for less than --replace-after",
     scenario(async ({ world, m3, wait }, first) => {
-      m3.pausedUntilMs = world.time.now + 60_000;
+      m3.pausedUntilMs = world.time.now + 14_000;
       world.addHost().powerOn();
       await wait(60);
       expect(first.committed.removedIds).toEqual([]);
@@ -455,7 +455,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
       async ({ world, operator, m1, m2, m3, wait, lose, fail, succeed }) => {
         m2.conditions.add("lagging");
         await wait(3);
-        await operator.leave("m4");
+        await operator.leave("m4", { force: true });
         await wait(10);
         await lose(m1, m3, world.host("m5"));
         m2.conditions.clear();

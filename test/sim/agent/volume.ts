@@ -24,7 +24,7 @@ export class Volume {
     copy.data = this.data && { ...this.data, isCopy: true };
     copy.staged = this.staged && { ...this.staged, isCopy: true };
     copy.aside = this.aside;
-    copy.memory.keep(this.memory.report);
+    void copy.memory.keep(this.memory.report);
     copy.hasTwin = true;
     this.hasTwin = true;
     return copy;

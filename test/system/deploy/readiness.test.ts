@@ -86,7 +86,7 @@ test.for([
     const mark = balancer.mark();
     await Promise.all(machines.slice(0, 2).map((machine) => machine.stop("SIGKILL")));
     await balancer.waitForOutput(/Server etcd\/infra2 is DOWN, reason: Layer7 wrong status, code: 503/, mark);
-    expect(await fetchCheck(lab, place, 3, "/readyz")).toBe("infra3 has no leader: 503");
+    expect(await fetchCheck(lab, place, 3, "/readyz")).toBe("infra3 has no quorum: 503");
   },
 );
 

@@ -246,7 +246,7 @@ export class Fleet {
       for (const records of [this.getSrvName("server"), this.getSrvName("client")])
         expectSame(
           records,
-          await this.#resolveAddresses(records),
+          await this.resolveAddresses(records),
           hosts.map(({ address }) => address),
         );
       await this.etcdctl(hosts, "endpoint", "health");
@@ -259,7 +259,7 @@ export class Fleet {
     );
   }
 
-  async #resolveAddresses(records: string): Promise<readonly string[]> {
+  async resolveAddresses(records: string): Promise<readonly string[]> {
     const dig = async (...args: string[]): Promise<string[]> =>
       (await this.#lab.ok("dig", ["+short", ...args], { place: this.hub })).split("\n");
     return dig(...(await dig("SRV", records)).flatMap((record) => record.split(" ").slice(3)));

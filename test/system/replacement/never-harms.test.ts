@@ -25,7 +25,7 @@ const CAREFUL = "10s";
 const FULL = { code: 3, signal: null };
 const COUNTING_DOWN = /no member hears from it; it is replaced after/;
 /** An election or a slow leader leaves doctor without proof that a member is silent. */
-const UNPROVEN = /the observation has just begun|metrics are unavailable|no leader|cannot reach the cluster/;
+const UNPROVEN = /the observation has just begun|metrics are unavailable|no leader|cannot reach the/;
 
 const cluster = shareAcrossTests(async (lab) => {
   if (etcd35.type === "missing") throw new Error(etcd35.reason);
@@ -48,12 +48,13 @@ async function open(context: TestContext) {
   return { lab, etcd, fleet, leader, victim, other, before, settleWith };
 }
 
-test("a newcomer does not replace a paused member", async (context) => {
+test("a newcomer does not replace a member that is paused for less than --replace-after", async (context) => {
   const { etcd, fleet, leader, victim, before, settleWith } = await open(context);
   victim.signal("SIGSTOP");
-  const newcomer = await fleet.boot(etcd, HASTY);
-  expect(await newcomer.program.waitForExit()).toEqual(FULL);
+  const newcomer = await fleet.boot(etcd, "5m");
+  await newcomer.program.waitForOutput(COUNTING_DOWN);
   victim.signal("SIGCONT");
+  expect(await newcomer.program.waitForExit()).toEqual(FULL);
   expect(await fleet.listMembers(leader)).toEqual(before);
   await settleWith(victim);
 });
@@ -82,7 +83,7 @@ test("a newcomer does not replace a follower or leader that it alone cannot reac
   // Without the leader, the second machine cannot verify any member, and so never opens the member API.
   const [exit] = await Promise.all([
     first.start().waitForExit(),
-    second.start().waitForOutput(/the leader's \/metrics are unavailable, so this machine cannot verify/),
+    second.start().waitForOutput(new RegExp(`cannot reach the peer port of the leader, ${leader.name} `)),
   ]);
   await second.destroy();
   expect(exit).toEqual(FULL);

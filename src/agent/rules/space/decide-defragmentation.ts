@@ -2,7 +2,7 @@
 import type { Problem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatMemberLabel } from "../decide-join.ts";
-import { hasLeader, type MachineStatus, type MemberStatus } from "../machine-status.ts";
+import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "../machine-status.ts";
 import type { OtherMember } from "./other-member.ts";
 import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
 
@@ -97,7 +97,8 @@ export function findReasonToWait(
     if (isFull && (status !== undefined || !isRunning || member.isLearner)) continue;
     if (status === undefined) return `the agent of ${label} does not answer`;
     if (status.activity.type === "stopping" || status.attempts.length > 0) return `${label} is about to stop`;
-    if (!hasLeader(status.member)) return `${label} is not healthy`;
+    if (!(member.isLearner ? isKeepingUp(status) : isServing(status.member)))
+      return `${label} is not healthy`;
     const lag = (own.member?.appliedIndex ?? 0) - (status.member?.appliedIndex ?? 0);
     if (lag > LAG_ENTRIES_MAX) return `${label} is still catching up`;
   }
@@ -113,6 +114,6 @@ export function findReasonToWait(
 export function chooseSuccessor(others: readonly OtherMember[]): OtherMember | undefined {
   const getSize = ({ status }: OtherMember): number => status?.member?.dbBytes ?? 0;
   return others
-    .filter(({ member, status }) => !member.isLearner && hasLeader(status?.member))
+    .filter(({ member, status }) => !member.isLearner && isServing(status?.member))
     .toSorted((a, b) => getSize(a) - getSize(b))[0];
 }

@@ -25,7 +25,8 @@ export function watchDeparture(
     checkChange(seen);
     if (!voters.some((each) => each.id === id)) return;
     const remaining = voters.filter(
-      (voter) => voter.id !== id && running.some((each) => each.id === voter.id),
+      (voter) =>
+        voter.id !== id && running.some((each) => each.id === voter.id) && !seen.hungIds.includes(voter.id),
     ).length;
     const isUrgent = world.time.now >= urgentAtMs;
     const isJoining = entry.members.some(

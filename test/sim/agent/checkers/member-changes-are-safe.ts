@@ -17,6 +17,8 @@ export interface SurveyTruth {
   readonly entry: Entry;
   readonly leader: EtcdMember;
   readonly running: readonly EtcdMember[];
+  /** The running members that hang with open ports. */
+  readonly hungIds: readonly string[];
   readonly heardAtMs: ReadonlyMap<string, number>;
   readonly quorumSinceMs: number;
   /** Nobody can take the lock while the NOSPACE alarm is raised. */
@@ -36,6 +38,7 @@ export function recordSurveyTruth(process: Process, leader: EtcdMember): SurveyT
     entry: last,
     leader,
     running,
+    hungIds: running.filter(({ takesPart }) => !takesPart).map(({ id }) => id),
     heardAtMs: new Map(cluster.heardAtMs),
     quorumSinceMs: cluster.quorumSinceMs,
     isFull: cluster.isFull,
@@ -95,10 +98,11 @@ export function checkReplacement(seen: SurveyTruth, id: string): void {
   if (makesRoom || (member?.isLearner && member.peerUrls.includes(world.host(place.name).url))) return;
   const sinceMs = seen.atMs - world.settings.replaceAfterMs;
   const isJoining = member?.isLearner === true && member.peerUrls[0] === seen.entry.record?.peerUrls[0];
-  const isListening =
-    world.network.findListener(place, member?.peerUrls[0])?.isActive === false &&
-    seen.atMs === world.time.now;
-  const isDead = (seen.heardAtMs.get(id) ?? 0) <= sinceMs && !isListening;
+  const isDown = !seen.running.some((each) => each.id === id);
+  // A voter that keeps exiting may talk to the leader each time.
+  const hasFailed = isDown && !member?.isLearner && (seen.cluster.servedAtMs.get(id) ?? 0) <= sinceMs;
+  const isDead = (seen.heardAtMs.get(id) ?? 0) <= sinceMs || hasFailed;
+  if (!member?.isLearner && seen.hungIds.includes(id)) world.states.add("hung voter replaced");
   if (isJoining && !isDead) return checkStalled(seen, id);
   world.check(isDead, "only-the-dead", `${place.name} removes member ${id}, which was not dead`);
   world.check(

@@ -60,6 +60,6 @@ export async function checkSafeToStop(host: Host): Promise<Readiness | undefined
 
 function listRunning({ hosts }: World): EtcdMember[] {
   return hosts.flatMap(({ member, agent }) =>
-    member?.isActive && !agent?.stop.signal.aborted ? member : [],
+    member?.takesPart && !agent?.stop.signal.aborted ? member : [],
   );
 }

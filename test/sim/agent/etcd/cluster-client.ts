@@ -4,6 +4,7 @@ import { LOCK_TTL_SECONDS } from "#agent/membership/replacement.ts";
 import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
 import { getAlarmAdvice } from "#agent/rules/alarm-advice.ts";
 import type { Roster } from "#agent/rules/decide-leave.ts";
+import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/survey.ts";
 import type { Member } from "#etcd/members/member.ts";
@@ -18,6 +19,7 @@ import {
   recordSurveyTruth,
   type SurveyTruth,
 } from "../checkers/member-changes-are-safe.ts";
+import { checkToleranceAfterPromotion, checkToleranceAfterRemoval } from "../checkers/tolerance-is-kept.ts";
 import type { Process } from "../process.ts";
 import type { EtcdMember } from "./etcd-member.ts";
 import { changeMember, type Entry, listVoters, parseId, toMember } from "./log.ts";
@@ -41,7 +43,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
 
   survey(): Promise<Survey> {
     const { world, place } = this.#process;
-    return this.#call((leader) => {
+    return this.#call(async (leader) => {
       this.#surveyTruth = recordSurveyTruth(this.#process, leader);
       const { last, cluster } = leader.data;
       const members = last.members.map(toMember);
@@ -68,6 +70,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         answering,
         listening,
         traffic,
+        agents: await this.#askAgents(last),
         hasLearners: true,
         versions,
       };
@@ -79,8 +82,10 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     return this.#call((leader) => {
       this.#surveyTruth = recordSurveyTruth(this.#process, leader);
       const { members, record } = leader.data.last;
+      const isLearner = ({ id }: EtcdMember): boolean =>
+        members.some((each) => each.id === id && each.isLearner);
       const healthy = this.#surveyTruth.running.filter(
-        (each) => each.leader !== undefined && world.network.hasRoute(place, each.host, "member"),
+        (each) => (each.serves || isLearner(each)) && world.network.hasRoute(place, each.host, "member"),
       );
       return {
         members: members.map(toMember),
@@ -154,6 +159,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
   remove(memberId: bigint): Promise<void> {
     const id = formatId(memberId);
     this.checkRemoval(this.#seen, id);
+    if (this.checkRemoval === checkReplacement) checkToleranceAfterRemoval(this.#seen, id);
     return this.#propose((last) => {
       const members = last.members.filter((each) => each.id !== id);
       if (listVoters({ members }).length === 0) fail("not enough started members");
@@ -163,6 +169,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
 
   promote(id: bigint): Promise<void> {
     checkPromotion(this.#seen, formatId(id));
+    checkToleranceAfterPromotion(this.#seen, formatId(id));
     return this.#propose((last) => {
       const learner = this.#seen.running.find((each) => each.id === formatId(id));
       if ((learner?.data.last.index ?? 0) < 0.9 * last.index) fail("the learner is not in sync");
@@ -201,6 +208,19 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     this.#lock = undefined;
   }
 
+  /** Takes no simulated time. To save real time, it leaves out the members that serve, whose agents have nothing to add. */
+  async #askAgents({ members }: Entry): Promise<Survey["agents"]> {
+    const { world, place } = this.#process;
+    const agents = new Map<bigint, MachineStatus>();
+    for (const { id, peerUrls } of members) {
+      const host = world.hosts.find(({ url }) => url === peerUrls[0]);
+      if (host?.agent?.process.isPaused !== false || host.member?.serves) continue;
+      if (host.volume.data?.memberId === id && world.network.hasRoute(place, host, "agent"))
+        agents.set(parseId(id), await host.agent.api.status());
+    }
+    return agents;
+  }
+
   get #seen(): SurveyTruth {
     return must(this.#surveyTruth, () => "a change must follow a survey");
   }
@@ -211,7 +231,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     });
   }
 
-  async #call<T>(apply: (leader: EtcdMember) => T): Promise<T> {
+  async #call<T>(apply: (leader: EtcdMember) => T | Promise<T>): Promise<T> {
     const { world } = this.#process;
     const listed = (await this.#location.listed?.()) ?? [];
     await this.#simulateLatency();

@@ -18,6 +18,8 @@ export class Cluster {
   readonly hosts = new Set<Host>();
   /** When a leader last heard from each member. */
   readonly heardAtMs = new Map<string, number>();
+  /** When each member last had all committed entries, and so could serve. */
+  readonly servedAtMs = new Map<string, number>();
   /** The peer URLs at which a voter has reached a running learner, since that learner's addition. */
   readonly reachedUrls = new Set<string>();
   /** When each learner was added. */

@@ -13,6 +13,8 @@ import { changeMember, type Entry, listVoters } from "./log.ts";
 
 /** For this long after its last contact, a member still claims to lead or to have a leader. */
 const ELECTION_TIMEOUT_MS = 1500;
+/** For this long after its start, a member that does not serve counts as advancing. */
+const START_MS = 3000;
 /** Two surveys can miss a loss of quorum that is shorter than this. */
 const NOTICEABLE_MS = 6000;
 /** Every write overwrites a key, so only the history grows. */
@@ -40,6 +42,7 @@ export class EtcdMember implements MemberProcess {
    */
   killDueAtMs: number | undefined;
   readonly #agent: Process;
+  readonly #startedAtMs: number;
   readonly #onExit: (exit: MemberExit) => void;
   readonly #received: Record<string, number> = {};
   /**
@@ -58,6 +61,7 @@ export class EtcdMember implements MemberProcess {
     this.exited = promise;
     this.#onExit = resolve;
     this.#agent = agent;
+    this.#startedAtMs = host.world.time.now;
     if (host.has("crashesLater")) agent.after(3000, () => this.exit(2));
   }
 
@@ -69,8 +73,22 @@ export class EtcdMember implements MemberProcess {
     return this.host.member === this && !this.#agent.isPaused;
   }
 
+  /** Whether it sends and receives Raft messages. */
+  get takesPart(): boolean {
+    return this.isActive && !this.host.has("hangs");
+  }
+
   get isLeader(): boolean {
-    return this.leader === this && this.isActive;
+    return this.leader === this && this.takesPart;
+  }
+
+  /** Whether it would answer a linearizable read, or has done so within an election timeout. */
+  get serves(): boolean {
+    const { host, data, id } = this;
+    const isRecent = host.world.time.now - (data.cluster.servedAtMs.get(id) ?? 0) <= ELECTION_TIMEOUT_MS;
+    const isVoter = listVoters(data.applied).some((voter) => voter.id === id);
+    const isSick = !this.takesPart || host.has("onlyVotes") || this.isDefragmenting;
+    return this.isReady && this.leader !== undefined && isRecent && isVoter && !isSick;
   }
 
   get dbInUseBytes(): number {
@@ -87,10 +105,20 @@ export class EtcdMember implements MemberProcess {
         cluster: list,
         fault: { problem: "its certificate has expired", advice: "renew it" },
       };
-    if (!this.isReady) return { role: "starting", cluster: list, snapshotBytes: this.#snapshotBytes };
+    const isAdvancing = !this.serves && this.host.world.time.now - this.#startedAtMs < START_MS;
+    if (!this.isReady)
+      return {
+        role: "starting",
+        serves: false,
+        isAdvancing,
+        cluster: list,
+        snapshotBytes: this.#snapshotBytes,
+      };
     const otherRole = this.leader === undefined ? "no-leader" : "follower";
     return {
-      role: this.isLeader ? "leader" : otherRole,
+      role: this.leader === this ? "leader" : otherRole,
+      serves: this.serves,
+      isAdvancing,
       cluster: list,
       version: this.version,
       dbBytes: this.data.dbBytes,
@@ -135,7 +163,7 @@ export class EtcdMember implements MemberProcess {
   tick(): void {
     const { data, host } = this;
     const { time, random } = host.world;
-    if (!this.isActive) return;
+    if (!this.takesPart) return;
     if (data.applied.removedIds.includes(this.id)) return this.exit(0);
     if (random.chance(500)) data.flushed = data.applied;
     if (time.now - this.#contactAtMs > ELECTION_TIMEOUT_MS) this.leader = undefined;
@@ -190,6 +218,8 @@ export class EtcdMember implements MemberProcess {
    */
   campaign(isTransfer = false): void {
     const { data } = this;
+    // A member does not campaign while it may have member changes to apply.
+    if (!this.takesPart || this.host.has("onlyVotes")) return;
     const peers = this.#listPeers();
     if (peers.some((peer) => peer.data.applied.removedIds.includes(this.id))) return this.exit(0);
     if (!listVoters(data.applied).some(({ id }) => id === this.id)) return;
@@ -263,15 +293,18 @@ export class EtcdMember implements MemberProcess {
       for (const peer of peers) data.cluster.heardAtMs.set(peer.id, time.now);
     }
     const current = peers.filter((peer) => peer === this || !STUCK.some((each) => peer.host.has(each)));
-    for (const peer of current) if (!peer.isReady) this.#publish(peer);
+    const applying = current.filter((peer) => peer === this || !peer.host.has("onlyVotes"));
+    for (const peer of applying) if (!peer.isReady) this.#publish(peer);
     for (const peer of current) {
       peer.data.last = data.last;
-      if (peer.data.applied.index < data.applied.index) peer.data.applied = data.applied;
       peer.data.writtenAtMs = time.now;
     }
+    for (const peer of applying)
+      if (peer.data.applied.index < data.applied.index) peer.data.applied = data.applied;
     if (!this.#isMajority(current)) return false;
     this.#commit();
-    for (const peer of current) {
+    for (const peer of applying) {
+      data.cluster.servedAtMs.set(peer.id, time.now);
       // The others hear of the commit in the next round.
       if (!peer.isReady || random.chance(800)) peer.data.applied = data.last;
       peer.isReady = true;
@@ -306,7 +339,7 @@ export class EtcdMember implements MemberProcess {
   #listPeers(): EtcdMember[] {
     const peers: EtcdMember[] = [];
     for (const { member } of this.host.world.hosts) {
-      if (member?.data.cluster !== this.data.cluster || member.id === this.id || !member.isActive) continue;
+      if (member?.data.cluster !== this.data.cluster || member.id === this.id || !member.takesPart) continue;
       if (this.#dials(member) || member.#dials(this)) peers.push(member);
     }
     return peers;

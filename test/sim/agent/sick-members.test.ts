@@ -1,0 +1,82 @@
+import { expect, test } from "vitest";
+import { must } from "#lib/assert.ts";
+import { checkSafeToStop } from "./checkers/stop-is-safe.ts";
+import { listVoters } from "./etcd/log.ts";
+import { scenario } from "./script.ts";
+
+test(
+  "a leader that hangs with open ports is replaced, and stays out when it goes on",
+  scenario(async ({ world, m1, wait }, first) => {
+    const spare = world.addHost().powerOn();
+    const hungId = m1.member?.id;
+    m1.conditions.add("hangs");
+    await wait(12);
+    expect(m1.member?.status.role).toBe("leader");
+    expect((await spare.agent?.api.status())?.activity).toMatchObject({
+      reason: expect.stringMatching(/m1 .* is stuck/) as string,
+      leftMs: expect.any(Number) as number,
+    });
+    await wait(20);
+    expect(listVoters(first.committed).map(({ name }) => name)).toContain(spare.name);
+    m1.conditions.delete("hangs");
+    await wait(5);
+    expect(m1.member?.id).not.toBe(hungId);
+  }),
+);
+
+test(
+  "a newcomer that is no spare waits for a member that hangs, instead of exiting",
+  scenario(
+    async ({ world, m2, wait }) => {
+      m2.conditions.add("hangs");
+      world.addHost().powerOn();
+      await wait(30);
+      expect(world.states.counts).toMatchObject({ "hung voter replaced": 1, "cluster full": 0 });
+    },
+    { isSpare: false },
+  ),
+);
+
+test(
+  "a member that votes without serving leaves DNS and holds back a stop, but is never replaced",
+  scenario(async ({ world, m1, m2, wait }, first) => {
+    world.addHost().powerOn();
+    m2.conditions.add("onlyVotes");
+    await wait(60);
+    expect(first.committed.removedIds).toEqual([]);
+    const reported = world.service.report?.health?.members.find(({ id }) => id === m2.member?.id);
+    expect(reported).toMatchObject({ state: "unreachable", condition: "stuck" });
+    expect((await checkSafeToStop(m1))?.reason).toContain("m2 is stuck");
+    m2.conditions.delete("onlyVotes");
+  }),
+);
+
+test(
+  "a learner that catches up and then hangs is not promoted",
+  scenario(async ({ world, operator, wait }, first) => {
+    await operator.resize(4);
+    const newcomer = world.addHost().powerOn();
+    await world.waitFor(() => newcomer.member !== undefined, 60_000);
+    // Its keys seem to differ, which holds back the promotion until it hangs.
+    const learner = must(newcomer.member, () => "the learner has not started");
+    learner.hasForeignKeys = true;
+    await wait(4);
+    newcomer.conditions.add("hangs");
+    await wait(3);
+    learner.hasForeignKeys = false;
+    await wait(5);
+    expect(listVoters(first.committed)).toHaveLength(3);
+    newcomer.conditions.delete("hangs");
+  }),
+);
+
+test(
+  "a cluster whose members all hang reports no quorum, and `recover` does not call it healthy",
+  scenario(async ({ world, wait, fail }) => {
+    for (const { conditions } of world.hosts) conditions.add("hangs");
+    await wait(40);
+    expect(world.service.report?.health?.hasQuorum).toBe(false);
+    expect((await fail()).message).toContain("answers no reads");
+    for (const { conditions } of world.hosts) conditions.delete("hangs");
+  }),
+);
