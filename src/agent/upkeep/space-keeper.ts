@@ -12,7 +12,12 @@ import type { Maintenance } from "../ports/maintenance.ts";
 import type { OpenCluster } from "../ports/network.ts";
 import { formatMemberLabel } from "../rules/decide-join.ts";
 import type { TimedSurvey } from "../rules/liveness.ts";
-import { hasLeader, type MachineStatus, type MemberStatus } from "../rules/machine-status.ts";
+import {
+  hasLeader,
+  isLearnerMachine,
+  type MachineStatus,
+  type MemberStatus,
+} from "../rules/machine-status.ts";
 import {
   checkRoomForCopy,
   chooseSuccessor,
@@ -97,7 +102,8 @@ export class SpaceKeeper {
     try {
       const own = await this.#readOwnStatus();
       if (own === undefined) return ROUND_MS.full;
-      await this.#maintain(own);
+      // A learner cannot read the alarms, and the error would keep it from getting its quota back.
+      if (!isLearnerMachine(own)) await this.#maintain(own);
       if (needsQuotaBack(own.member) && !this.#isFull) await this.#restoreQuota(own);
     } catch (error) {
       this.#signal.throwIfAborted();
@@ -164,8 +170,7 @@ export class SpaceKeeper {
   async #restoreQuota(own: OwnStatus): Promise<void> {
     const { restartWithQuota } = this.#context;
     // A learner has no vote, so it need not wait for its turn.
-    if (own.member.cluster?.members.some(({ id, isLearner }) => id === own.data?.memberId && isLearner))
-      return restartWithQuota();
+    if (isLearnerMachine(own)) return restartWithQuota();
     await this.#withCluster(async (cluster) => {
       await this.#checkOthers(cluster, own);
       await this.#takeTurn(cluster, restartWithQuota);
