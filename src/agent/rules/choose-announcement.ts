@@ -83,6 +83,6 @@ export function toPublicError(error: string): string {
 }
 
 /** Removes file paths from a text, because anybody with the token's URL can read an announcement. */
-function hidePaths(text: string): string {
+export function hidePaths(text: string): string {
   return text.replaceAll(/(?<=^|[\s("'])(?:\/[^\s/,;:)"']+){2,}/g, "…");
 }

@@ -1,7 +1,6 @@
 /** A running member, as its parent sees it. */
 
 import type { ChildProcess } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { constants } from "node:os";
 import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +11,8 @@ import { hasCode } from "#lib/errors.ts";
 import type { AgentSettings, MemberSettings } from "../agent-settings.ts";
 import { readMemberStatus } from "../member-status.ts";
 import { ExitErrorFinder, NO_ERROR } from "./exit-error.ts";
-import { measureSnapshots } from "./measure-snapshots.ts";
+import { ReadProbe } from "../read-probe.ts";
+import { MemberProgress, measureSnapshots, measureWork, type ProcessWork } from "./member-progress.ts";
 import { stopProcesses } from "./orphan.ts";
 import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
 
@@ -30,12 +30,16 @@ const GRACE_MS = 300;
 /** How long to wait for a killed member to release its files. */
 const RELEASE_MS = 3000;
 const POLL_MS = 50;
+/** A status waits for its read until this time is over, but gives the read at least the shorter time. */
+const STATUS_MS = { max: 900, readMin: 100 };
 
 export class ChildMember implements MemberProcess {
   readonly exited: Promise<MemberExit>;
   readonly #child: ChildProcess;
   readonly #settings: AgentSettings;
   readonly #onDescendants: () => void;
+  readonly #probe: ReadProbe;
+  readonly #progress = new MemberProgress(performance.now());
   /**
    * The processes that the child has started. If the child is a script without `exec`, the real member is one of them,
    * and signals to the child do not reach it.
@@ -52,6 +56,8 @@ export class ChildMember implements MemberProcess {
     this.#onDescendants = onDescendants;
     if (child.stdout) this.#passOn(child.stdout, process.stdout);
     if (child.stderr) this.#passOn(child.stderr, process.stderr);
+    this.#probe = new ReadProbe(settings);
+    child.once("exit", () => this.#probe.close());
     const ended = new Promise<MemberExit>((resolve) => {
       const finish = (): void => resolve({ code: toExitCode(child), error: this.#explainExit() });
       child.once("close", finish);
@@ -66,8 +72,15 @@ export class ChildMember implements MemberProcess {
 
   async readStatus(): Promise<MemberStatus> {
     this.#findDescendants();
-    const status = await readMemberStatus(this.#settings, new AbortController().signal);
-    return { ...status, snapshotBytes: measureSnapshots(this.#settings.member) };
+    const deadline = performance.now() + STATUS_MS.max;
+    const claimed = await readMemberStatus(this.#settings, new AbortController().signal);
+    const serves = await this.#probe.check(
+      claimed,
+      Math.max(STATUS_MS.readMin, deadline - performance.now()),
+    );
+    const status = { ...claimed, serves, snapshotBytes: measureSnapshots(this.#settings.member) };
+    const isAdvancing = this.#progress.update(status, () => this.#measureWork(), performance.now());
+    return { ...status, isAdvancing };
   }
 
   /**
@@ -89,9 +102,9 @@ export class ChildMember implements MemberProcess {
     await waitUntilUnused(this.#settings.member);
   }
 
-  /** Returns how many bytes the member has written to disk so far, or 0 if the system does not report that. */
+  /** Returns how many bytes the member has read from and written to disk, or 0 if the system does not report that. */
   countDiskBytes(): number {
-    return [this.#child, ...this.#descendants].reduce((sum, { pid }) => sum + readWrittenBytes(pid), 0);
+    return this.#measureWork().diskBytes;
   }
 
   /** Kills the member without a SIGTERM first, so the exit counts as a failure. @param reason The exit's error. */
@@ -127,6 +140,10 @@ export class ChildMember implements MemberProcess {
     return this.#errors.find(true) ?? `it was killed by ${signalCode}`;
   }
 
+  #measureWork(): ProcessWork {
+    return measureWork([this.#child, ...this.#descendants].map(({ pid }) => pid));
+  }
+
   #findDescendants(): void {
     const { pid, exitCode, signalCode } = this.#child;
     if (pid === undefined || exitCode !== null || signalCode !== null) return;
@@ -134,14 +151,6 @@ export class ChildMember implements MemberProcess {
     if (found.every((each) => this.#descendants.some((known) => known.pid === each.pid))) return;
     this.#descendants = found;
     this.#onDescendants();
-  }
-}
-
-function readWrittenBytes(pid: number | undefined): number {
-  try {
-    return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1] ?? 0);
-  } catch {
-    return 0;
   }
 }
 
