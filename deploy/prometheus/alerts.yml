@@ -39,7 +39,7 @@ groups:
           summary: "99th percentile WAL sync time is {{ $value | humanizeDuration }} on {{ $labels.instance }}: use a faster or less busy disk"
 
       - alert: EtcdSpaceLow
-        expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes >= 0.7
         for: 10m
         labels: { severity: page }
         annotations:
@@ -62,12 +62,21 @@ groups:
         annotations:
           summary: "the agent on {{ $labels.instance }} is down, and usually its member too: start or replace that machine"
 
-      - alert: ClusterNoLeader
-        expr: count by (job) (quorate_agent_member_role) unless count by (job) (quorate_agent_member_role{role=~"leader|follower"})
+      - alert: ClusterDown
+        # Readiness needs a linearizable read. A role proves nothing, because a leader whose disk hangs still claims to lead.
+        expr: max by (job) (quorate_agent_ready) == 0
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "no voter of {{ $labels.job }} has a leader, so the cluster rejects writes: run quorate status"
+          summary: "no voter of {{ $labels.job }} serves clients: run quorate status"
+
+      - alert: ClusterMemberSick
+        # If no voter serves, ClusterDown is the one alert.
+        expr: max by (job, instance) (quorate_agent_member_condition{condition=~"failed|stuck|no-quorum"}) and on (job) max by (job) (quorate_agent_ready) == 1
+        for: 3m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the member on {{ $labels.instance }} has failed, is stuck or is cut off: follow the advice of quorate status"
 
       - alert: ClusterVacancy
         expr: max by (job) (quorate_agent_wanted_voters) - max by (job) (quorate_agent_voters) > 0
@@ -174,8 +183,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot obtain a certificate: see its log for the reason"
 
-      - alert: ClustersDegraded
+      - alert: ClustersDown
         # Use max instead of sum, because each front end counts all clusters.
+        expr: max by (job) (quorate_clusters_down) > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "clusters without a quorum: {{ $value }}; see the reasons in quorate token list or at /admin"
+
+      - alert: ClustersDegraded
         expr: max by (job) (quorate_clusters{health="degraded"}) > 0
         for: 15m
         labels: { severity: ticket }

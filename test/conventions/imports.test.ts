@@ -59,7 +59,14 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "node/state": [["."], ["auth", "lease", "mvcc", "v2store"]],
   etcd: [["data-dir"], ["bbolt", "config", "members", "snap", "wal"]],
-  wire: [["discovery", "signed"], ["etcd"], ["server", "client"], ["grpc"], ["pki", "proto", "web"]],
+  wire: [
+    ["discovery", "signed"],
+    ["etcd"],
+    ["server", "client"],
+    ["grpc"],
+    ["pki", "proto", "web"],
+    ["health"],
+  ],
 };
 
 /** Modules that may import only some of the modules below them. */

@@ -106,10 +106,10 @@ test("a weaker machine joins only with the flag, and status names it", async (co
   await allowed.waitForOutput(PROMOTED);
   const proxy = { etcd: listClientFlags(3, "http"), env, flags: ["--discovery-fallback=proxy"] };
   await expectExit(start(3, proxy), /plain text, but m1 demands/);
-  expect(await operate("status", "--json")).toContain('"less-protection-allowed"');
+  expect(await operate("status", "--json")).toContain('"less_protection_allowed"');
   await allowed.stop();
   await start(2, { etcd: open }).waitForOutput(READY);
-  expect(await operate("status", "--json")).toContain('"less-protection"');
+  expect(await operate("status", "--json")).toContain('"less_protection"');
 });
 
 test.for(["newcomer", "founder"])("a %s that could not work takes no slot", async (role, context) => {

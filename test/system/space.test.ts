@@ -40,14 +40,14 @@ async function awaitCompaction(cluster: DefaultCluster, machine: DefaultMachine)
 }
 
 async function readAdvice(cluster: DefaultCluster): Promise<string> {
-  const { findings } = await awaitFindings(cluster, ["alarm"]);
-  return findings.find(({ code }) => code === "alarm")?.advice ?? "";
+  const { findings } = await awaitFindings(cluster, ["alarm_nospace"]);
+  return findings.find(({ code }) => code === "alarm_nospace")?.advice ?? "";
 }
 
 async function awaitNearQuotaAtMost(cluster: DefaultCluster, count: number): Promise<void> {
   const check = async (): Promise<true> => {
     const { findings } = JSON.parse((await cluster.operate("status", "--json")).output) as ClusterStatus;
-    expect(findings.filter(({ code }) => code === "near-quota").length).toBeLessThanOrEqual(count);
+    expect(findings.filter(({ code }) => code === "quota_near").length).toBeLessThanOrEqual(count);
     return true;
   };
   await eventually(`at most ${count} members are near their quota`, check, SLOW_POLL_MS);
@@ -117,7 +117,7 @@ test("a full database with a dead member gets room, and the member is then repla
   const options = { flags: ["--replace-after=1s"], etcdFlags: [QUOTA, "--auto-compaction-retention=20s"] };
   const [a, , c] = await cluster.found(["a", "b", "c"], options);
   await c.program.stop("SIGKILL");
-  await awaitFindings(cluster, ["silent"]);
+  await awaitFindings(cluster, ["member_unreachable"]);
   await eventually("the others have a leader", () => cluster.etcdctl(a, "get", "key"), SLOW_POLL_MS);
   await fill(cluster, a, () => "large");
 
@@ -163,7 +163,7 @@ test("a database that is full of keys gets a warning first, keeps its history, a
   const [a] = await cluster.found(["a"], { etcdFlags: ["--quota-backend-bytes=12000000"] });
   for (let count = 0; count < 72; count++) await cluster.etcdctl(a, "put", `early/${count}`, VALUE);
   await a.program.waitForOutput(/the database is nearing its quota/);
-  expect((await awaitFindings(cluster, ["near-quota"])).state).toBe("healthy");
+  expect((await awaitFindings(cluster, ["quota_near"])).state).toBe("healthy");
 
   // More writes would also leave free pages behind, which a defragmentation turns into room.
   await a.program.stop();

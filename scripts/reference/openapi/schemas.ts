@@ -73,7 +73,7 @@ const SHARED = {
   expires_at: optional(time("time of expiry; absent if the token never expires")),
   health: optional({
     ...text("the running cluster's health; absent until it has reported, or announced a fault"),
-    enum: ["healthy", "degraded", "split", "silent"],
+    enum: ["forming", "healthy", "degraded", "down", "split", "silent"],
   }),
   checked_at: optional(time("time at which a member last checked the cluster")),
 };
@@ -127,8 +127,19 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     unconfirmed: optional(boolean("true for a founder that may still register after the token is complete")),
     condition: optional({
       ...text("the member's state at the last check; unknown while the cluster is silent"),
-      enum: ["leader", "follower", "learner", "no-leader", "unreachable", "unknown"],
+      enum: [
+        "leader",
+        "follower",
+        "learner",
+        "starting",
+        "stuck",
+        "no-leader",
+        "failed",
+        "unreachable",
+        "unknown",
+      ],
     }),
+    error: optional(text("the last error of a failed member; untrusted, so escape it before you display it")),
     version: optional(text("etcd version")),
     db_bytes: optional(integer("size of its database")),
     alarms: optional(texts("the alarms that it has raised")),

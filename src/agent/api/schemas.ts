@@ -270,6 +270,7 @@ const BACKUP_LISTING = defineObject<BackupListing>({
 const ACTIVITY = defineObject<MachineActivity>({
   type: v.picklist(["starting", "running", "waiting", "frozen", "failed", "stopping"]),
   reason: v.optional(PROSE),
+  leftMs: v.optional(COUNT),
 });
 
 const MEMBER_FAILURE = defineObject<MemberFailure>({

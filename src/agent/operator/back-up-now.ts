@@ -3,8 +3,8 @@ import { EnvironmentError, isExpectedError, type Problem, toProblem } from "#lib
 import type { AgentNetwork } from "../ports/network.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
+import { REPAIR_BACKUPS } from "../rules/status/check-backups.ts";
 import { type ClusterStatusView, findMembership } from "../rules/status/cluster-status-view.ts";
-import { REPAIR_BACKUPS } from "../rules/status/status-finding.ts";
 import type { CollectedBackups } from "./collect-backups.ts";
 
 const SLOW_MS = 30_000;

@@ -73,13 +73,15 @@ export async function findMachines({
 
   const queryAgent = async (address: string): Promise<void> => {
     const agent = network.connect(address, signal);
+    const askedAt = date();
     try {
       const status = await (query === undefined ? agent.status() : agent.inspect(query));
       // A machine may also respond under an alias. Prefer the address from its own peer URLs, because the others know
       // it by that address.
       const earlier = machines.get(status.instance);
       if (earlier !== undefined && listAgentAddresses(earlier).includes(earlier.address)) return;
-      machines.set(status.instance, { ...status, address, clockAheadMs: status.time - date() });
+      const clock = { clockAheadMs: status.time - date(), answerMs: date() - askedAt };
+      machines.set(status.instance, { ...status, address, ...clock });
       await visit(listContacts(status));
     } catch (error) {
       if (!isExpectedError(error)) throw error;

@@ -1,8 +1,8 @@
 /** Formats the plan that the operator reads before an irreversible step: a short table, and a few sentences. Pure. */
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import type { Report } from "#wire/signed/messages.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { nameSource } from "../rules/choose-source.ts";
 import { type FullPlan, listLeftIds } from "../rules/confirm-plan.ts";
 import { listAgentAddresses } from "../rules/contact.ts";

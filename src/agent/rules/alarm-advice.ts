@@ -2,6 +2,7 @@
  * Explains why an alarm blocks member changes: it stops all writes, so nobody can take the lock that each change needs.
  * Pure.
  */
+import { REPAIR_CORRUPTION } from "#wire/health/check-space.ts";
 
 /**
  * Describes the alarm and how to clear it, or returns undefined if there is none.
@@ -10,10 +11,7 @@
 export function getAlarmAdvice(errors: readonly string[]): string | undefined {
   const has = (alarm: string): boolean => errors.some((text) => text.includes(`alarm:${alarm}`));
   if (has("CORRUPT"))
-    return (
-      "the alarm CORRUPT blocks all writes, and therefore this machine; find the member that differs with " +
-      "`etcdctl endpoint hashkv --cluster`, stop it, and then run `etcdctl alarm disarm`"
-    );
+    return `the alarm CORRUPT blocks all writes, and therefore this machine; ${REPAIR_CORRUPTION}`;
   if (!has("NOSPACE")) return undefined;
   return "the alarm NOSPACE blocks all writes, and therefore this machine; if this lasts, `quorate status` says how to make room";
 }

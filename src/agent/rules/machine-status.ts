@@ -78,6 +78,11 @@ export interface MachineActivity {
   readonly type: "starting" | "running" | "waiting" | "frozen" | "failed" | "stopping";
   /** The reason for waiting. For `failed`, the member's last error. */
   readonly reason?: string | undefined;
+  /**
+   * A waiting machine's countdown: the time until it replaces the member that `reason` names, as of its last survey.
+   * Undefined if it waits for anything else, and from an agent of version 0.4.
+   */
+  readonly leftMs?: number | undefined;
 }
 
 /** The failed starts since the member last served. It stays set during the next start, until the member serves. */

@@ -15,6 +15,8 @@ export interface AnsweringMachine extends MachineStatus {
   readonly address: string;
   /** How far its clock is ahead of the asking machine's. */
   readonly clockAheadMs: number;
+  /** How long the answer took. Its clock may be further ahead by up to this much. */
+  readonly answerMs?: number | undefined;
 }
 
 export interface ConnectionFailure {

@@ -5,7 +5,6 @@
 
 import { countReportedVoters, type ObservedCluster, type ReportContent } from "#client/signed/next-report.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
-import { REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
 import {
   type Health,
   hasSameMembers,
@@ -13,6 +12,7 @@ import {
   type ReportedMember,
 } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
+import { REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
 import {
   type BackupSummary,
   type MemberBackups,

@@ -5,6 +5,8 @@
 import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { adviseNearQuota, formatQuotaShare, getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
+import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
 import { getChangeTimeoutMs, POLL_MS, withClusterLock } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
@@ -23,15 +25,8 @@ import {
 } from "../rules/space/decide-defragmentation.ts";
 import { decideDisarm } from "../rules/space/decide-disarm.ts";
 import type { OtherMember } from "../rules/space/other-member.ts";
-import {
-  formatQuotaShare,
-  getQuotaShare,
-  hasQuotaRoom,
-  needsQuotaBack,
-  QUOTA_SHARES,
-} from "../rules/space/quota-share.ts";
 import { RevisionHistory } from "../rules/space/revision-history.ts";
-import { adviseNearQuota } from "../rules/space/space-advice.ts";
+import { needsQuotaBack } from "../rules/turnover/watch-learner.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { createWaitLog, type WaitLog } from "../support/wait-log.ts";
 import { withConnection } from "../support/with-connection.ts";

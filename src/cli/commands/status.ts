@@ -1,13 +1,14 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
 
-import { assessCluster, type ClusterVerdict } from "#agent/rules/assess-cluster.ts";
-import type { StatusRow } from "#agent/rules/status/status-row.ts";
+import { assessCluster, type ClusterVerdict, type StatusRow } from "#agent/rules/assess-cluster.ts";
+import { formatTime } from "#agent/rules/recovery-request.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { formatCountdown } from "#wire/health/check-availability.ts";
 import { defineCommand } from "../support/command.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";
@@ -26,8 +27,19 @@ command also says which step is safe, and which machines remain. It changes noth
 The command asks each machine's agent directly, so it needs a route to port 2384. It only uses the
 discovery service to find the machines.
 
-Exit codes: 0 the cluster is healthy, 1 it is degraded or cannot be reached, 2 bad usage.
+Exit codes: 0 the cluster is healthy, 1 it is degraded or no machine answers, 2 bad usage, 3 it is
+still forming, 4 it is down or split.
 `;
+
+/** If no machine answers, the command has failed to find out, which is no evidence that the cluster is down. */
+const EXIT_CODES: Readonly<Record<ClusterVerdict["state"], number>> = {
+  healthy: 0,
+  degraded: 1,
+  unreachable: 1,
+  forming: 3,
+  down: 4,
+  split: 4,
+};
 
 const HEADINGS = ["NAME", "ADDRESS", "ROLE", "HEALTH", "VERSION", "DB SIZE", "LAG"];
 
@@ -46,16 +58,17 @@ export const status = defineCommand({
     const lines = values.json ? formatJson(verdict, page) : formatText(verdict, page);
     exitOnOutputError();
     process.stdout.write(`${lines.map(toPrintable).join("\n")}\n`);
-    return verdict.state === "healthy" ? 0 : 1;
+    return EXIT_CODES[verdict.state];
   },
 });
 
 function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string): readonly string[] {
-  return JSON.stringify({ ...cluster, page, machines: rows, findings }, undefined, 2).split("\n");
+  const lastBackup = cluster.lastBackup && formatTime(cluster.lastBackup);
+  return JSON.stringify({ ...cluster, lastBackup, page, machines: rows, findings }, undefined, 2).split("\n");
 }
 
 function formatText(
-  { state, clusterId, rows, findings, rotation }: ClusterVerdict,
+  { state, clusterId, lastBackup, rows, findings, rotation }: ClusterVerdict,
   page: string,
 ): readonly string[] {
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
@@ -75,6 +88,7 @@ function formatText(
           "",
         ]),
     `${clusterId === undefined ? "The cluster" : `Cluster ${clusterId}`} is ${state}.`,
+    ...(lastBackup === undefined ? [] : [`Last backup: ${formatTime(lastBackup)}`]),
     `Page: ${page}`,
   ];
 }
@@ -89,9 +103,11 @@ function toCells({
   dbBytes,
   lag,
   waitingFor = "",
+  replacesInMs,
 }: StatusRow): readonly string[] {
+  const countdown = replacesInMs === undefined ? "" : ` (${formatCountdown(replacesInMs)} left)`;
   const size = dbBytes === undefined ? undefined : formatHumanBytes(dbBytes);
-  return [name, address, role, health, version, size, lag, waitingFor].map((cell) =>
+  return [name, address, role, health, version, size, lag, waitingFor + countdown].map((cell) =>
     toPrintable(String(cell ?? "-")),
   );
 }

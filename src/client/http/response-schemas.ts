@@ -50,6 +50,7 @@ const MEMBER = defineObject<StatusMember>({
   from: OPTIONAL_TEXT,
   unconfirmed: v.optional(v.boolean()),
   condition: v.optional(ANY_CHOICE),
+  error: v.optional(TEXT),
   version: OPTIONAL_TEXT,
   db_bytes: v.optional(INTEGER),
   alarms: v.optional(v.array(TEXT)),

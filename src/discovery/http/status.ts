@@ -7,14 +7,13 @@ import type {
   StatusSigned,
   TokenStatus,
 } from "#wire/discovery/token-status.ts";
+import type { Announcement } from "#wire/signed/messages.ts";
 import {
   findExpiry,
-  getHealthLabel,
   getMemberCondition,
-  type HealthVerdict,
-  hasRecentCheck,
-} from "#wire/signed/assess-health.ts";
-import type { Announcement } from "#wire/signed/messages.ts";
+  listErrors,
+  type ReportedVerdict,
+} from "#wire/signed/reported-health.ts";
 import {
   getClusterState,
   getMemberRole,
@@ -96,9 +95,9 @@ export function buildTokenStatus(
     permanent: isPermanent(cluster),
     lifetime: describeLifetime(cluster),
     cluster_id: findClusterId(cluster),
-    health: health && getHealthLabel(health),
+    health: health?.state,
     checked_at: toOptionalIsoTime(health?.checkedAt),
-    problems: health?.problems.map(({ text }) => text),
+    problems: health && listErrors(health).map(({ problem }) => problem),
     last_backup_at: toOptionalIsoTime(getStoredReport(cluster)?.lastBackup),
     announcements:
       cluster.signed && listAnnouncements(cluster, discovery.systemNow()).map(toStatusAnnouncement),
@@ -111,7 +110,7 @@ export function countRegistered(cluster: TokenCluster): number {
   return (hasReported(cluster) ? listCurrentVoters(cluster) : cluster.members).length;
 }
 
-function listStatusMembers(cluster: TokenCluster, health: HealthVerdict | undefined): StatusMember[] {
+function listStatusMembers(cluster: TokenCluster, health: ReportedVerdict | undefined): StatusMember[] {
   const report = getStoredReport(cluster);
   if (report !== undefined)
     return report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => {
@@ -123,7 +122,8 @@ function listStatusMembers(cluster: TokenCluster, health: HealthVerdict | undefi
         client_urls: clientUrls,
         rank,
         role: isLearner ? "learner" : "member",
-        condition: health && hasRecentCheck(health) ? getMemberCondition(report, id) : "unknown",
+        condition: health === undefined ? "unknown" : getMemberCondition(health, id),
+        error: health?.isRecent ? health.members.find((each) => each.id === id)?.failure?.problem : undefined,
         version: checked?.version,
         db_bytes: checked?.dbBytes,
         alarms: report.health?.alarms.flatMap(({ member, type }) => (member === id ? [type] : [])),

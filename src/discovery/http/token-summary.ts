@@ -2,7 +2,7 @@
 
 import { plural } from "#lib/plural.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
-import { getHealthLabel } from "#wire/signed/assess-health.ts";
+import { listErrors } from "#wire/signed/reported-health.ts";
 import {
   getClusterState,
   hasRegistered,
@@ -28,7 +28,7 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
     reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
-    health: health && getHealthLabel(health),
+    health: health?.state,
     checked_at: toOptionalIsoTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
     expires_at: toOptionalIsoTime(cluster.expiresAt),
@@ -53,8 +53,8 @@ export interface TokenProblem {
  */
 export function findTokenProblem(cluster: TokenCluster, now: number): TokenProblem | undefined {
   const health = assessTokenHealth(cluster, now);
-  const [worst] = health?.problems ?? [];
-  if (worst !== undefined && worst.kind !== "vacancy") return { kind: "fault", text: worst.text };
+  const [worst] = health === undefined ? [] : listErrors(health);
+  if (worst !== undefined && worst.code !== "vacancy") return { kind: "fault", text: worst.problem };
   const [refusal] = listOpenRefusals(cluster);
   if (refusal !== undefined) {
     const { name, address, reason, advice, code } = refusal;
@@ -65,7 +65,7 @@ export function findTokenProblem(cluster: TokenCluster, now: number): TokenProbl
       advice,
     };
   }
-  if (health !== undefined) return worst && { kind: "incomplete", text: worst.text };
+  if (health !== undefined) return worst && { kind: "incomplete", text: worst.problem };
   const late = cluster.members.length - cluster.size;
   if (late > 0)
     return { kind: "fault", text: `${plural(late, "machine")} registered after the cluster was full` };

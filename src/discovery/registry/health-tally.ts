@@ -2,13 +2,18 @@
  * Counts the stored clusters by their health. A cluster becomes silent through the passage of time, without any write,
  * so the counts are kept by the time at which they change.
  */
-import { type HealthVerdict, isFault, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
+
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
+import { isFault, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 import { assessTokenHealth } from "../rules/signed/current-members.ts";
 import { listAnnouncements } from "../rules/signed/stored-messages.ts";
 
-export type HealthCounts = Record<HealthVerdict["state"], number>;
+/** A cluster that is forming, down or split counts as degraded, so that one alert covers them all. */
+type CountedHealth = "healthy" | "degraded" | "silent";
+
+/** `down` is a part of `degraded`. */
+export type HealthCounts = Record<CountedHealth | "down", number>;
 
 /**
  * How a cluster's health goes on if nothing changes. It is degraded until `faultsUntil`, then has its verdict until
@@ -16,8 +21,10 @@ export type HealthCounts = Record<HealthVerdict["state"], number>;
  */
 export interface HealthCourse {
   readonly faultsUntil: number;
-  readonly verdict: HealthVerdict["state"];
+  readonly verdict: CountedHealth;
   readonly verdictUntil: number;
+  /** Until when it is down, or 0. */
+  readonly downUntil: number;
 }
 
 /** Returns undefined for a token without a health, such as an open token. */
@@ -27,26 +34,39 @@ export function predictHealth(state: StoredTokenState): HealthCourse | undefined
   const faultsUntil = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
   const verdict = assessTokenHealth(state, faultsUntil);
   if (verdict === undefined) return undefined;
-  if (verdict.checkedAt === undefined) return { faultsUntil, verdict: "silent", verdictUntil: 0 };
-  return { faultsUntil, verdict: verdict.state, verdictUntil: verdict.checkedAt + SILENT_AFTER_MS };
+  const verdictUntil = verdict.checkedAt === undefined ? 0 : verdict.checkedAt + SILENT_AFTER_MS;
+  // Machines repeat their announcements, so those that are live at the newest one stand for the present.
+  const isAnnouncedDown =
+    faults.length > 0 && assessTokenHealth(state, faultsUntil - ANNOUNCEMENT_TTL_MS)?.state === "down";
+  return {
+    faultsUntil,
+    verdict: verdict.state === "healthy" || verdict.state === "silent" ? verdict.state : "degraded",
+    verdictUntil,
+    downUntil: Math.max(isAnnouncedDown ? faultsUntil : 0, verdict.state === "down" ? verdictUntil : 0),
+  };
 }
 
 export class HealthTally {
   /** For each verdict and time: the number of clusters that lose the verdict then, minus those that gain it. */
-  readonly #byTime = { healthy: new Map<number, number>(), degraded: new Map<number, number>() };
+  readonly #byTime = {
+    healthy: new Map<number, number>(),
+    degraded: new Map<number, number>(),
+    down: new Map<number, number>(),
+  };
   #total = 0;
 
   add(course: HealthCourse | undefined, sign: 1 | -1): void {
     if (course === undefined) return;
-    const { faultsUntil, verdict, verdictUntil } = course;
+    const { faultsUntil, verdict, verdictUntil, downUntil } = course;
     this.#total += sign;
+    this.#add("down", downUntil, sign);
     this.#add("degraded", faultsUntil, sign);
     if (verdict === "silent") return;
     this.#add(verdict, faultsUntil, -sign);
     this.#add(verdict, verdictUntil, sign);
   }
 
-  #add(verdict: "healthy" | "degraded", until: number, count: number): void {
+  #add(verdict: "healthy" | "degraded" | "down", until: number, count: number): void {
     const counts = this.#byTime[verdict];
     const sum = (counts.get(until) ?? 0) + count;
     if (sum === 0) counts.delete(until);
@@ -62,6 +82,7 @@ export class HealthTally {
       );
     const healthy = countCurrent(this.#byTime.healthy);
     const degraded = countCurrent(this.#byTime.degraded);
-    return { healthy, degraded, silent: Math.max(0, this.#total - healthy - degraded) };
+    const silent = Math.max(0, this.#total - healthy - degraded);
+    return { healthy, degraded, silent, down: countCurrent(this.#byTime.down) };
   }
 }

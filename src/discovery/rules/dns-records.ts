@@ -2,8 +2,9 @@
  * Resource record types, and the part of a cluster that its records are built from. Names follow dns/zone.ts and keep
  * the case in which they are published. Pure.
  */
-import { listUnhealthyMembers } from "#wire/signed/assess-health.ts";
+
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { listUnhealthyMembers } from "#wire/signed/reported-health.ts";
 import { isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
 import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current-members.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";

@@ -77,8 +77,13 @@ export class ServiceMetrics {
     this.#metrics.computedGauge(
       "quorate_clusters",
       "Clusters that have reported to their signed token, by health",
-      () => Object.entries(discovery.health),
+      () => Object.entries(discovery.health).filter(([health]) => health !== "down"),
       ["health"],
+    );
+    this.#metrics.computedGauge(
+      "quorate_clusters_down",
+      "The degraded clusters in which no voter serves",
+      () => discovery.health.down,
     );
     this.#metrics.computedGauge(
       "quorate_storage_bytes",

@@ -13,20 +13,21 @@ import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
-import { assessRunningCluster } from "./assess/health.ts";
+import { assessRunningCluster, isMute } from "./assess/health.ts";
 import { assessListing, type TokenListing } from "./assess/listing.ts";
 import { assessPeers } from "./assess/peers.ts";
-import { assessMajority, assessSignedToken, type SignedFacts } from "./assess/signed-token.ts";
+import { assessMajority, assessSignedToken, judgeToken, type SignedFacts } from "./assess/signed-token.ts";
 import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./assess/token.ts";
+import { omitRepeated } from "./assess/verdict.ts";
 import type { DiskFacts } from "./collect/disk.ts";
 import { queryDns } from "./collect/dns.ts";
 import { queryHealth } from "./collect/health.ts";
 import { type PeerAddress, type PeerFacts, queryPeer } from "./collect/peers.ts";
 import { tryJoin } from "./dry-run/bootstrap.ts";
 import { adviseMovingData, error, type Finding, type ReportSection, unchecked } from "./finding.ts";
-import type { FindingCode } from "./finding-code.ts";
 import { type AdvertisedMember, getUrlHost, parseListedMembers } from "./hosts.ts";
 
 export interface DiagnoseOptions {
@@ -48,16 +49,6 @@ export interface DiagnoseOptions {
   readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentAccess>;
 }
 
-/** Maps the code of a finding about a member's peer URL to the code that the same problem has at its client URL. */
-const CLIENT_URL_CODES: Partial<Record<FindingCode, FindingCode>> = {
-  peer_refused: "member_down",
-  peer_silent: "member_down",
-  peer_mute: "endpoint_mute",
-  peer_names_gone: "peer_names_gone",
-  clock_skew: "clock_skew",
-  version_skew: "version_skew",
-};
-
 export interface FoundingPeers {
   readonly section: ReportSection | undefined;
   readonly peers: readonly PeerAddress[];
@@ -69,6 +60,8 @@ export interface FoundingPeers {
   readonly listing?: TokenListing | undefined;
   /** The messages of a signed token, which name the agents. */
   readonly signed?: VerifiedState;
+  /** The health of the cluster according to those messages. */
+  readonly reported?: ReportedVerdict;
 }
 
 /** Assesses a token, and returns the peers to query next. @param what The token's name in the report. */
@@ -107,6 +100,7 @@ export function diagnoseToken(
     startsLate: true,
     listing: report,
     signed: facts.state,
+    reported: judgeToken(facts.state, facts.now),
   };
 }
 
@@ -137,6 +131,8 @@ interface Context {
   readonly isNew?: boolean;
   /** The examined member is not running, so whatever answers at its URL is another program. */
   readonly isStopped?: boolean;
+  /** The section of the cluster's agents, if they were asked. */
+  readonly agents?: ReportSection | undefined;
 }
 
 /** Examines the peers, and then the health of their cluster. */
@@ -181,7 +177,32 @@ export async function diagnosePeers(
       ? config.discoverySrv
       : undefined;
   if (peers.length === 0) return explainMissingPeers(context);
+  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
+  const endpoints = members
+    .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const isJudged = context.agents?.isJudged === true;
+  const clients = await queryHealth(endpoints, new ServerProbe(clientTls, timeoutMs));
+  const health = assessRunningCluster({
+    ...clients,
+    // The peers' section reports those.
+    closedPeerUrls: [],
+    newcomerUrls: isNew ? [...own] : [],
+    size: listing?.clusterId === (running && formatId(running.clusterId)) ? listing?.size : undefined,
+    isJudged,
+    now: new Date(),
+    isAutoTls: config?.clientTls.autoTls === true,
+  });
+  const responding = clients.endpoints.filter((endpoint) => !isMute(endpoint)).map(({ url }) => url);
+  const sick = clients.members.filter(
+    ({ clientUrls }) => !clientUrls.some((url) => responding.includes(url)),
+  );
   const assessed = assessPeers({
+    // The agents' verdict covers every member, unless a member's own client URL shows that only its peer URL is at fault.
+    sick:
+      isJudged && clients.members.length === 0
+        ? peers.map(({ url }) => url)
+        : sick.flatMap(({ peerUrls }) => peerUrls),
     peers,
     identity: disk?.identity,
     isIncomplete,
@@ -195,31 +216,19 @@ export async function diagnosePeers(
     config !== undefined &&
     running !== undefined &&
     assessed.findings.every(({ code }) => code !== "clusters_differ");
-  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
   const section = {
     ...assessed,
     findings: [
       ...(isJoining ? await tryJoin(config, running) : []),
       ...assessIdentity(context, members, peers, own),
-      ...(startsLate && !isIncomplete ? assessMajority(peers, listing !== undefined) : []),
+      ...(startsLate && !isIncomplete && !isJudged && !health.isJudged
+        ? assessMajority(peers, listing !== undefined)
+        : []),
       ...assessed.findings,
       ...(listing === undefined || running === undefined ? [] : assessListing(listing, running, reachable)),
     ],
   };
-  const endpoints = members
-    .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
-    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  if (endpoints.length === 0) return [section];
-  const health = assessRunningCluster({
-    ...(await queryHealth(endpoints, new ServerProbe(clientTls, timeoutMs))),
-    newcomerUrls: isNew ? [...own] : [],
-    now: new Date(),
-    isAutoTls: config?.clientTls.autoTls === true,
-  });
-  // Do not repeat problems that the peers section has already reported.
-  const reported = new Set(section.findings.map(({ code }) => CLIENT_URL_CODES[code]));
-  const findings = health.findings.filter(({ code }) => !reported.has(code) && code !== "peer_port_closed");
-  return [section, { ...health, findings }];
+  return endpoints.length === 0 ? [section] : [section, omitRepeated(health, [section])];
 }
 
 /**

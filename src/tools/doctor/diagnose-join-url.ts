@@ -1,6 +1,6 @@
 /** Examines a cluster from its join URL. The service, the clients and the peers each have their own certificates. */
 import { openMemberAccess } from "#agent/operator/member-access.ts";
-import { addAgentSection } from "./assess/agents.ts";
+import { addVerdict, assessAgents } from "./assess/verdict.ts";
 import { queryAgents } from "./collect/agents.ts";
 import { queryToken } from "./collect/token.ts";
 import { type DiagnoseOptions, diagnosePeers, diagnoseToken } from "./diagnose-cluster.ts";
@@ -22,9 +22,11 @@ export async function diagnoseJoinUrl(
   const { caFile, certFile, keyFile } = options.tls;
   const credentials = { ...NO_USER, cacert: caFile, cert: certFile, key: keyFile };
   const clients = await openMemberAccess(key, credentials, agents.local);
-  const peers = await diagnosePeers(found, { tls: await agents.openTls(), clientTls: clients.tls }, options);
-  return addAgentSection(
-    [found.section, ...peers],
-    await queryAgents(() => Promise.resolve(agents), found.signed),
+  const asked = assessAgents(await queryAgents(() => Promise.resolve(agents), found.signed));
+  const context = { tls: await agents.openTls(), clientTls: clients.tls, agents: asked };
+  return addVerdict(
+    [found.section, ...(await diagnosePeers(found, context, options))],
+    found.reported,
+    asked,
   );
 }

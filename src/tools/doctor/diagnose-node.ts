@@ -13,11 +13,11 @@ import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { addAgentSection } from "./assess/agents.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
 import { assessAgreement, assessNetwork, assessOldData, assessProxy } from "./assess/founders.ts";
 import type { ExaminedMember } from "./assess/token.ts";
+import { addVerdict, assessAgents } from "./assess/verdict.ts";
 import { queryAgents } from "./collect/agents.ts";
 import { type DiskFacts, inspectDisk } from "./collect/disk.ts";
 import { queryTokenV3 } from "./collect/token.ts";
@@ -108,7 +108,13 @@ export async function diagnoseNode(
     !hasToken &&
     (found.section?.findings ?? []).every(({ severity }) => severity !== "error");
   const { peer: tls, client: clientTls } = files.tls;
-  const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped };
+  // A failed or frozen member does not run, but its agent does.
+  const hasAgent = !listen.isStopped || existsSync(getSocketPath(config.dataDir));
+  const agents =
+    key !== undefined && site.network === "local" && !isUnknown && hasAgent
+      ? assessAgents(await queryAgents(() => options.openAgents(key, config.dataDir), found.signed))
+      : undefined;
+  const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped, agents };
   const isJoining =
     join?.hasJoinUrl === true &&
     !lacksSecret &&
@@ -126,13 +132,7 @@ export async function diagnoseNode(
       ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
   ];
-  if (key === undefined || site.network !== "local" || isUnknown) return sections;
-  // A frozen member does not run, but its agent does.
-  if (listen.isStopped && !existsSync(getSocketPath(config.dataDir))) return sections;
-  return addAgentSection(
-    sections,
-    await queryAgents(() => options.openAgents(key, config.dataDir), found.signed),
-  );
+  return addVerdict(sections, found.reported, agents);
 }
 
 function hasRegistered(config: NodeConfig): boolean {

@@ -7,6 +7,7 @@ import { ServerProbe } from "#tools/server-probe.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
 import { assessRunningCluster } from "./assess/health.ts";
+import { addVerdict } from "./assess/verdict.ts";
 import { chooseTls } from "./choose-tls.ts";
 import { inspectDisk } from "./collect/disk.ts";
 import { queryHealth } from "./collect/health.ts";
@@ -99,7 +100,8 @@ export async function diagnose(
     }
     const facts = await queryToken(url, serviceFiles, options.timeoutMs);
     const found = diagnoseToken(url, facts, undefined, { usedDataDirs });
-    sections.push(...(needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found)));
+    const examined = needsSecret(found) ? [found.section, WITHOUT_SECRET] : await follow(found);
+    sections.push(...addVerdict(examined, found.reported));
   }
   const hasTlsFlags = [options.tls, options.peerTls].some(({ caFile, certFile }) => caFile || certFile);
   for (const domain of subject.domains) {

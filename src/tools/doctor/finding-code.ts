@@ -2,33 +2,26 @@
  * The codes of doctor's findings. Scripts rely on them, so they are a type, and a misspelt code does not compile. Pure.
  */
 
-import type { StatusCode } from "#agent/rules/status/status-finding.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
+import type { HealthCode } from "#wire/health/finding.ts";
 import type { CertificateFaultCode } from "#wire/pki/certificate-fault-code.ts";
 
 /**
- * A finding that comes from a node's error keeps that error's code. A finding from the agents has the same code as in
- * `quorate status`.
+ * A finding that comes from a node's error keeps that error's code. A finding about a cluster's health has the same
+ * code as in `quorate status`.
  */
 export type FindingCode =
   | ErrorCode
-  | StatusCode
+  | HealthCode
   | `certificate_${CertificateFaultCode}`
   | "address_unreachable"
   | "advertised_indirect"
   | "advertised_not_served"
   | "agents_unknown"
-  | "alarm_corrupt"
-  | "alarm_nospace"
-  | "cannot_heal"
   | "certificate_authority"
   | "certificate_not_visible"
-  | "certificate_rejected"
   | "certificate_unusable"
   | "certificate_wildcard"
-  | "clock_skew"
-  | "cluster_degraded"
-  | "cluster_silent"
   | "cluster_unreachable"
   | "clusters_differ"
   | "comment_continued"
@@ -46,7 +39,6 @@ export type FindingCode =
   | "delegation_unknown"
   | "discovery_empty"
   | "discovery_removed"
-  | "disk_full"
   | "disk_slow"
   | "dns_failing"
   | "duplicate_name"
@@ -76,19 +68,13 @@ export type FindingCode =
   | "join_pending"
   | "join_unfinished"
   | "join_unknown"
-  | "leader_changes"
   | "line_ignored"
   | "listen_failed"
   | "log_damaged"
   | "log_file"
   | "log_gone"
   | "majority_gone"
-  | "member_behind"
-  | "member_cut_off"
-  | "member_down"
   | "member_lost_data"
-  | "member_removed"
-  | "member_unstarted"
   | "members_unknown"
   | "metrics_public"
   | "metrics_unknown"
@@ -102,7 +88,6 @@ export type FindingCode =
   | "names_expire"
   | "network_not_visible"
   | "no_fsync"
-  | "no_leader"
   | "node_warning"
   | "not_a_data_dir"
   | "not_a_member"
@@ -125,7 +110,6 @@ export type FindingCode =
   | "port_80_closed"
   | "port_holder_unknown"
   | "port_in_use"
-  | "quota_near"
   | "rebinding_protection"
   | "records_private"
   | "registration_refused"
@@ -175,7 +159,6 @@ export type FindingCode =
   | "token_unreachable"
   | "token_unreported"
   | "token_url"
-  | "token_vacancy"
   | "token_value"
   | "unit_command"
   | "unit_path_missing"
@@ -185,6 +168,5 @@ export type FindingCode =
   | "value_not_expanded"
   | "value_overruns"
   | "variable_unset"
-  | "version_skew"
   | "wrong_cluster"
   | "zone_not_delegated";

@@ -2,6 +2,7 @@
 
 import type { Problem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import type { Finding as HealthFinding } from "#wire/health/finding.ts";
 import type { FindingCode } from "./finding-code.ts";
 
 export interface Finding {
@@ -30,6 +31,8 @@ export interface ReportSection {
   /** A summary of the observed state, which the user can compare with the intended one. */
   readonly seen: string;
   readonly findings: readonly Finding[];
+  /** Whether the members or their agents have answered, so that the section has a verdict on the cluster. */
+  readonly isJudged?: boolean;
 }
 
 type CreateFinding = (code: FindingCode, what: string, fix: string) => Finding;
@@ -37,6 +40,10 @@ type CreateFinding = (code: FindingCode, what: string, fix: string) => Finding;
 export const error: CreateFinding = (code, what, fix) => ({ code, severity: "error", what, fix });
 export const warning: CreateFinding = (code, what, fix) => ({ code, severity: "warning", what, fix });
 export const unchecked: CreateFinding = (code, what, fix) => ({ code, severity: "unchecked", what, fix });
+
+export function toDoctorFinding({ code, severity, problem, advice }: HealthFinding): Finding {
+  return { code, severity, what: problem, fix: advice };
+}
 
 /** Reports one of quorate's own errors. */
 export function toErrorFinding(code: FindingCode, { problem, advice }: Problem): Finding {
@@ -47,11 +54,9 @@ export function toErrorFinding(code: FindingCode, { problem, advice }: Problem):
 const EFFECTS: ReadonlySet<FindingCode> = new Set([
   "token_incomplete",
   "token_unreported",
-  "cluster_degraded",
   "peer_refused",
   "peer_mute",
-  "no_leader",
-  "member_behind",
+  "no_quorum",
   "leader_changes",
 ]);
 

@@ -1,5 +1,6 @@
 /** Describes the changes between two probes of a cluster. Pure. */
 import { plural } from "#lib/plural.ts";
+import { getQuorum } from "#wire/health/member-health.ts";
 import { findLeader, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** Returns a line for each change of state or leader. @param founders Names of the voting members. */
@@ -42,7 +43,7 @@ function describeElection(
     const isNew = leader.name !== old?.name || leader.term !== old.term;
     return isNew ? [`Leader: ${leader.name} (term ${leader.term})`] : [];
   }
-  const quorum = Math.floor(founders.size / 2) + 1;
+  const quorum = getQuorum(founders.size);
   const countAlive = (statuses: readonly ProcessStatus[]): number =>
     statuses.filter(({ name, state }) => founders.has(name) && state.type === "member").length;
   if (old === undefined) return [];

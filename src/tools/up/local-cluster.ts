@@ -7,6 +7,7 @@ import { execFile } from "node:child_process";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
+import { getQuorum } from "#wire/health/member-health.ts";
 import type { Child } from "./child.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { dropSettings } from "./inherited-variables.ts";
@@ -191,7 +192,7 @@ export class LocalCluster {
       async (observe) => {
         const running = this.#listFounders("running");
         const statuses = await Promise.all(running.map((child) => this.#probeStatus(child)));
-        for (const { name, state } of statuses) observe(`${name}: ${describeRole(state)}`);
+        for (const { name, state } of statuses) observe(`${name}: ${describeRole(state, statuses)}`);
         const leader = findLeader(statuses);
         if (leader !== undefined || running.length >= this.#quorum) return leader?.name;
         throw new RefusedError(
@@ -303,7 +304,7 @@ export class LocalCluster {
   }
 
   get #quorum(): number {
-    return Math.floor(this.#plan.size / 2) + 1;
+    return getQuorum(this.#plan.size);
   }
 
   #listFounders(type: Child["state"]["type"]): readonly Child[] {
@@ -324,7 +325,9 @@ export class LocalCluster {
 
   async #probeStatus(child: Child): Promise<ProcessStatus> {
     const { address, probe } = this.#getProbeTarget(child);
-    const probed = child.isListening() ? ((await probe(address)) ?? { type: "silent" as const }) : undefined;
+    let probed = child.isListening() ? ((await probe(address)) ?? { type: "silent" as const }) : undefined;
+    if (probed?.type === "member" && probed.leader !== "0")
+      probed = { ...probed, serves: (await this.#access.probeRead(address)) === true };
     // The process may have exited during the probe, or have been replaced.
     const { name, state } = child;
     if (state.type !== "running") return { name, address, state };

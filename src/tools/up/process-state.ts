@@ -20,6 +20,8 @@ export type ProcessState =
       /** The member's commit index. */
       readonly committed: number;
       readonly applied: number;
+      /** Whether it has just answered a linearizable read. */
+      readonly serves?: boolean;
     };
 
 export interface ProcessStatus {
@@ -34,11 +36,17 @@ export interface Leader {
   readonly term: number;
 }
 
-/** Finds the leader. If several members briefly claim leadership, the one with the highest term wins. */
+export function isServing(state: ProcessState): boolean {
+  return state.type === "member" && (state.serves ?? state.leader !== "0");
+}
+
+/** Finds the leader. Only the claim of a member that serves counts. If several members briefly claim leadership, the one with the highest term wins. */
 export function findLeader(statuses: readonly ProcessStatus[]): Leader | undefined {
   return statuses
     .flatMap(({ name, state }) =>
-      state.type === "member" && state.leader === state.id ? [{ name, term: state.term }] : [],
+      state.type === "member" && state.leader === state.id && isServing(state)
+        ? [{ name, term: state.term }]
+        : [],
     )
     .reduce<Leader | undefined>((best, each) => (each.term > (best?.term ?? -1) ? each : best), undefined);
 }

@@ -1,7 +1,8 @@
 /** Formats the cluster as a table with one row per process. Pure. */
 
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import type { ProcessState, ProcessStatus } from "./process-state.ts";
+import { judgeMember } from "#wire/health/member-health.ts";
+import { isServing, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
 /** These columns are right-aligned. */
@@ -13,7 +14,7 @@ export function formatStatusTable(statuses: readonly ProcessStatus[]): readonly 
     HEADINGS,
     ...statuses.map(({ name, address, state }) => [
       name,
-      describeRole(state),
+      describeRole(state, statuses),
       ...formatNumbers(state, newest),
       address,
     ]),
@@ -21,10 +22,17 @@ export function formatStatusTable(statuses: readonly ProcessStatus[]): readonly 
   return alignColumns(rows, (at) => NUMBERS.has(HEADINGS[at] ?? ""));
 }
 
-export function describeRole(state: ProcessState): string {
-  if (state.type !== "member") return state.type;
-  if (state.leader === state.id) return "leader";
-  return state.leader === "0" ? "no leader" : "follower";
+/** Returns a healthy member's role, any other member's health, or else the state of the process. */
+export function describeRole(state: ProcessState, all: readonly ProcessStatus[]): string {
+  if (state.type !== "member" && state.type !== "silent") return state.type;
+  const evidence = { hasFailed: false, isAdvancing: false, isCorrupt: false };
+  const hasQuorum = all.some((each) => isServing(each.state));
+  const health = judgeMember(
+    { ...evidence, answers: state.type === "member", serves: isServing(state) },
+    hasQuorum,
+  );
+  if (state.type !== "member" || health !== "healthy") return health;
+  return state.leader === state.id ? "leader" : "follower";
 }
 
 function formatNumbers(state: ProcessState, newest: number): readonly string[] {

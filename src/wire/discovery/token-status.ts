@@ -22,7 +22,18 @@ export interface StatusMember {
   /** True for a declared or v2 founder that has not confirmed a registration, and so may register although it is listed. */
   readonly unconfirmed?: boolean | undefined;
   /** Present for a reported member, and `unknown` while its cluster is silent. */
-  readonly condition?: "leader" | "follower" | "learner" | "no-leader" | "unreachable" | "unknown";
+  readonly condition?:
+    | "leader"
+    | "follower"
+    | "learner"
+    | "starting"
+    | "stuck"
+    | "no-leader"
+    | "failed"
+    | "unreachable"
+    | "unknown";
+  /** The last error of a failed member. */
+  readonly error?: string | undefined;
   /** This field and the next three come from the last health check, if the member reported them. */
   readonly version?: string | undefined;
   readonly db_bytes?: number | undefined;
@@ -98,7 +109,7 @@ export interface TokenStatus {
   /** Lower-case hex. Absent until the cluster has reported or all its founders have registered. */
   readonly cluster_id?: string | undefined;
   /** Absent until the cluster has reported, like the three fields below. */
-  readonly health?: "healthy" | "degraded" | "split" | "silent" | undefined;
+  readonly health?: "forming" | "healthy" | "degraded" | "down" | "split" | "silent" | undefined;
   /** When a member last checked the cluster. RFC 3339. */
   readonly checked_at?: string | undefined;
   /** Why the cluster is not healthy, the worst first. */

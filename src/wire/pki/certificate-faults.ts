@@ -2,6 +2,7 @@
 
 import type { X509Certificate } from "node:crypto";
 import { plural } from "#lib/plural.ts";
+import { EXPIRES_SOON_DAYS } from "../health/thresholds.ts";
 import type { CertificateFaultCode } from "./certificate-fault-code.ts";
 import { listCertificateNames, matchesHost } from "./host-name.ts";
 
@@ -22,8 +23,6 @@ export interface ExpectedUse {
 }
 
 const DAY_MS = 24 * 3_600_000;
-/** This leaves enough time for a manual renewal. */
-export const EXPIRES_SOON_DAYS = 30;
 /**
  * Identifies the certificates that `quorate credentials` has written and may replace. It also keeps their subject from
  * being empty, which RFC 5280 forbids for them.

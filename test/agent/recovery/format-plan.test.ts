@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { formatPlan, formatSources, listPlanWarnings } from "#agent/recovery/format-plan.ts";
-import { SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import type { Report } from "#wire/signed/messages.ts";
+import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import {
   DAMAGED,
   EXPIRED,

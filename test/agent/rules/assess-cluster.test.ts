@@ -118,7 +118,7 @@ const THREE = [...TWO, answer(3)];
 const evaluateThird = (more: Partial<AnsweringMachine>, data?: Partial<DataStatus>) =>
   evaluate([...TWO, answer(3, more, data)]);
 const listCodes = ({ findings }: ClusterVerdict) =>
-  findings.map(({ code, machine }) => (machine ? `${code} ${machine}` : code));
+  findings.map(({ code, machines }) => [code, ...machines].join(" "));
 const listStates = ({ rows }: ClusterVerdict) => rows.map(({ role, health }) => `${role} ${health}`);
 const readFirst = ({ findings: [first] }: ClusterVerdict) =>
   `${first?.code}: ${first?.problem}; ${first?.advice}`;
@@ -146,6 +146,32 @@ describe("the table of a cluster's status", () => {
       waitingFor: "for a vacancy",
       lag: undefined,
     });
+  });
+
+  it.for([
+    ["has failed its read", { serves: false }, { serves: true }],
+    ["is behind the new one, with agents of version 0.4", {}, {}],
+  ] as const)("shows a former leader as stuck if it %s", ([, hung, leading]) => {
+    const verdict = evaluate([
+      answer(1, { member: { role: "leader", appliedIndex: 90, ...hung } }),
+      answer(2, { member: { role: "leader", appliedIndex: 100, ...leading } }),
+      answer(3),
+    ]);
+    expect(listStates(verdict)).toEqual(["voter stuck", "leader healthy", "follower healthy"]);
+    expect([verdict.state, ...listCodes(verdict)]).toEqual(["degraded", "member_stuck m1"]);
+  });
+
+  it("shows a spare's countdown, and the newest backup that anybody knows of", () => {
+    const activity = { type: "waiting", reason: "member m3 (a3) is silent", leftMs: 9000 } as const;
+    const backup = { lastAt: 700, dueAt: NOW, intervalMs: NOW };
+    const machines = [
+      answer(1, { backup, takesBackups: true }),
+      answer(2),
+      answer(4, { ...SPARE, activity }),
+    ];
+    const verdict = evaluate(machines, { report: { ...REPORT, lastBackup: 500 } });
+    expect([verdict.lastBackup, verdict.rows[3]?.replacesInMs]).toEqual([700, 9000]);
+    expect(readFirst(verdict)).toContain("m4 replaces it in 9s");
   });
 
   it("measures a member's lag against the leader", () => {
@@ -196,16 +222,16 @@ describe("the table of a cluster's status", () => {
 describe("the status of a member that does not answer", () => {
   it.for([
     {
-      code: "silent",
+      code: "member_unreachable",
       more: {},
-      health: "silent",
-      text: /agent: connection refused; peer port: connection refused.*replace it/,
+      health: "unreachable",
+      text: /agent: connection refused; peer port: connection refused.*new machine/,
     },
-    { code: "orphan", more: { peer: RUNS }, health: "no-agent", text: /peer port: answers/ },
+    { code: "agent_silent", more: { peer: RUNS }, health: "unknown", text: /peer port: answers/ },
     {
-      code: "certificate-rejected",
+      code: "certificate_rejected",
       more: { agent: EXPIRED, peer: EXPIRED },
-      health: "no-agent",
+      health: "unknown",
       text: /expired.*--peer-cert/,
     },
   ])("can be $code", ({ code, more, health, text }) => {
@@ -226,21 +252,16 @@ describe("the status of a member that does not answer", () => {
     const verdict = evaluate([
       answer(1, { size: 1 }, { members: [listMember(1), listMember(4, { name: "", isLearner: true })] }),
     ]);
-    expect(listCodes(verdict)).toEqual(["silent a4"]);
-    expect(listStates(verdict)).toEqual(["learner silent", "leader healthy"]);
+    expect(listCodes(verdict)).toEqual(["member_unstarted a4"]);
+    expect(listStates(verdict)).toEqual(["learner unreachable", "leader healthy"]);
   });
 
   it("says nothing about the quorum if no agent answers", () => {
-    expect(listCodes(evaluate([], { report: REPORT }))).toEqual([
-      "no-answer",
-      "silent m1",
-      "silent m2",
-      "silent m3",
-    ]);
+    expect(listCodes(evaluate([], { report: REPORT }))).toEqual(["no_answer"]);
     expect(readFirst(evaluate([]))).toMatch(/\(10.0.0.1:2384: connection refused; 10.0.0.2.*--machine/);
     expect(readFirst(evaluate([], { agent: EXPIRED }))).toContain("--peer-cacert");
     const empty = assessCluster({ machines: [], failures: new Map(), peers: new Map() }, {});
-    expect(readFirst(empty)).toMatch(/^no-answer: no machine/);
+    expect(readFirst(empty)).toMatch(/^no_answer: no machine/);
     expect(empty.rows).toEqual([]);
   });
 });
@@ -253,9 +274,9 @@ describe("the status of a cluster without a leader", () => {
 
   it("advises a recovery, and no replacement, if too few voters can be running", () => {
     const verdict = evaluate([alone]);
-    expect(listCodes(verdict)).toEqual(["no-quorum", "silent m2", "silent m3"]);
-    expect(readFirst(verdict)).toMatch(/without m2, m3.*quorate recover/);
-    expect(verdict.findings[1]?.advice).toMatch(/on that machine$/);
+    expect(listCodes(verdict)).toEqual(["member_unreachable m2 m3"]);
+    expect(readFirst(verdict)).toMatch(/no quorum: m2, m3 are unreachable.*quorate recover/);
+    expect(readFirst(verdict)).not.toContain("new machine");
   });
 
   it.for([
@@ -273,47 +294,64 @@ describe("the status of a cluster without a leader", () => {
       ),
     },
   ])("does not count on $what", ({ machines }) => {
-    expect(listCodes(evaluate(machines))[0]).toBe("no-quorum");
+    const verdict = evaluate(machines);
+    expect(verdict.state).toBe("down");
+    expect(readFirst(verdict)).toMatch(/^(?:member|data)_\w+: the cluster has no quorum: m[23]/);
   });
 
   it("names the missing voters in natural order, even if another machine has taken an address", () => {
     const members = [10, 2, 1].map((n) => listMember(n));
     const verdict = evaluate([answer(1, LEADERLESS, { members }), answer(10, { ...SPARE, name: "other" })]);
-    expect(readFirst(verdict)).toContain("without m2, m10;");
+    expect(listCodes(verdict)).toEqual(["member_unreachable m2", "member_unreachable m10"]);
   });
 
   it("counts a member without its agent only once", () => {
-    expect(readFirst(evaluate([answer(1, WAITING)], { peer: RUNS }))).toContain("without m1, m2;");
+    expect(evaluate([answer(1, WAITING)], { peer: RUNS }).state).toBe("down");
   });
 
   it("advises no recovery while a majority may run, or while certificates hide the truth", () => {
     const early = {
       member: { role: "unknown", certificate: { file: "peer.pem", from: NOW + 1, until: 9 * NOW } },
     } as const;
-    for (const [verdict, text] of [
-      [evaluate([alone], { peer: RUNS }), "majority"],
-      [evaluate([alone, answer(2, LEADERLESS)]), "majority"],
-      [evaluate([alone, answer(2, { member: undefined, activity: { type: "starting" } })]), "majority"],
-      [evaluate([answer(1, early)]), "certificates (m1)"],
-      [evaluate([answer(1, expired)], { agent: EXPIRED }), "certificates (m1, m3)"],
+    for (const [verdict, state, code] of [
+      [evaluate([alone], { peer: RUNS }), "down", "no_quorum"],
+      [evaluate([alone, answer(2, LEADERLESS)]), "down", "no_quorum"],
+      [
+        evaluate([alone, answer(2, { member: undefined, activity: { type: "starting" } })]),
+        "down",
+        "no_quorum",
+      ],
+      [evaluate([answer(1, early), answer(2, early)]), "degraded", "quorum_unknown"],
+      [evaluate([answer(1, expired)], { agent: EXPIRED }), "degraded", "quorum_unknown"],
     ] as const) {
-      expect(verdict.findings[0]).toMatchObject({
-        code: "quorum-unknown",
-        problem: expect.stringContaining(text),
-      });
+      expect([verdict.state, verdict.findings[0]?.code]).toEqual([state, code]);
       expect(JSON.stringify(verdict)).not.toContain("quorate recover");
     }
   });
 
+  it("shows the members' own error once if all of them have failed, and none of its effects", () => {
+    const failure = { problem: "unknown flag -x", advice: "correct it", attempts: 3, forMs: 9000 };
+    const faults = [{ kind: "backup", problem: "no member" }] as const;
+    const verdict = evaluate([1, 2, 3].map((n) => answer(n, { member: undefined, failure, faults })));
+    expect([verdict.state, ...listCodes(verdict)]).toEqual(["down", "member_failed m1 m2 m3"]);
+    expect(readFirst(verdict)).toMatch(/unknown flag -x; correct it(?!.*quorate recover)/);
+    expect(verdict.rows[0]).toMatchObject({ role: "voter", health: "failed", error: "unknown flag -x" });
+  });
+
+  it("is forming, and not down, until its founders first have a quorum", () => {
+    expect(evaluate([alone], { size: 3 }).state).toBe("forming");
+    expect(evaluate([alone], { size: 3, report: REPORT }).state).toBe("down");
+  });
+
   it("does not advise moving data aside", () => {
     const verdict = evaluate([alone, answer(2, WAITING, { state: "damaged" })]);
-    expect(listCodes(verdict)).toContain("data-damaged m2");
+    expect(listCodes(verdict)).toContain("data_damaged m2");
     expect(JSON.stringify(verdict)).not.toContain("--rejoin");
   });
 
   it("counts the machines that a new cluster still needs", () => {
-    expect(readFirst(evaluate([answer(1, SPARE)]))).toMatch(/^not-formed.* 2 more machines/);
-    expect(readFirst(evaluate([answer(1, SPARE)], { size: 1 }))).toMatch(/^not-formed.*logs/);
+    expect(readFirst(evaluate([answer(1, SPARE)]))).toMatch(/^not_formed.* 2 more machines/);
+    expect(readFirst(evaluate([answer(1, SPARE)], { size: 1 }))).toMatch(/^not_formed.*logs/);
   });
 });
 
@@ -343,7 +381,7 @@ describe("the status around a recovery", () => {
   it("waits for the old members to join, and not for one that has left", () => {
     const old = (n: number, data = {}) => answer(n, { ...WAITING, lineage: LINEAGE }, data);
     const verdict = evaluate([recovered, old(2), old(3)]);
-    expect(listCodes(verdict)).toEqual(["vacancy"]);
+    expect(listCodes(verdict)).toEqual(["vacancy m2 m3"]);
     expect(readFirst(verdict)).toMatch(/1 of its 3 voters; .*; wait for m2, m3 to/);
     expect(readFirst(evaluate([recovered, answer(2, SPARE), old(3, { state: "left" })]))).toContain(
       "on 1 more machine",
@@ -358,7 +396,7 @@ describe("the status around a recovery", () => {
       answer(3),
     ]);
     expect(readFirst(verdict)).toMatch(/^vacancy.*wait for m3 to/);
-    expect(listStates(verdict)[2]).toBe("learner healthy");
+    expect(listStates(verdict)[2]).toBe("learner starting");
   });
 
   it("offers each side of a split", () => {
@@ -375,7 +413,7 @@ describe("the status around a recovery", () => {
     ];
     const stopped = evaluate([{ ...recovered, ...WAITING }, ...others, ...unusable]);
     expect(readFirst(stopped)).toBe(readFirst(verdict));
-    expect(listCodes(stopped)).not.toContain("member-down m1");
+    expect(listCodes(stopped)).not.toContain("member_starting m1");
   });
 
   it("says where lost writes are, and never advises deleting a data directory", () => {
@@ -384,7 +422,7 @@ describe("the status around a recovery", () => {
       createData(9, { folder: "aside-2", path: "/data/aside-2", hasLostWrites: true }),
     ];
     expect(readFirst(evaluateThird({ aside }))).toMatch(
-      /^lost-writes.*\/data\/aside-2.*--from m3\/aside-2`.*delete/,
+      /^lost_writes.*\/data\/aside-2.*--from m3\/aside-2`.*delete/,
     );
     expect(readFirst(evaluateThird({}, { hasLostWrites: true }))).toMatch(/--from m3`(?!.*delete)/);
   });
@@ -397,42 +435,43 @@ describe("the status of a machine in a cluster that has a quorum", () => {
   });
 
   it.for<[string, Partial<AnsweringMachine>, string, RegExp]>([
-    ["no-leader", LEADERLESS, "voter no-leader", /peer URLs/],
-    ["member-down", { member: { role: "starting" } }, "voter starting", /it is starting/],
+    ["member_cut_off", LEADERLESS, "voter stuck", /peer URLs/],
+    ["member_starting", { member: { role: "starting" } }, "voter starting", /is starting/],
     [
-      "member-down",
+      "member_starting",
       { member: undefined, activity: { type: "starting" } },
       "voter starting",
-      /it is starting/,
+      /is starting/,
     ],
-    ["member-down", WAITING, "voter waiting", /for a vacancy/],
-    ["member-down", { ...WAITING, data: createData(3, { state: "left" }) }, "voter left", /log/],
-    ["health-unknown", { member: { role: "unknown", fault } }, "voter unknown", /it broke; mend it/],
-    ["health-unknown", { member: { role: "unknown" } }, "voter unknown", /does not answer/],
+    ["member_starting", WAITING, "voter starting", /for a vacancy/],
+    ["member_starting", { ...WAITING, data: createData(3, { state: "left" }) }, "voter starting", /log/],
+    ["health_unknown", { member: { role: "unknown", fault } }, "voter unknown", /it broke; mend it/],
+    ["health_unknown", { member: { role: "unknown" } }, "voter unknown", /does not answer/],
     [
-      "start-failed",
+      "member_failed",
       { member: undefined, activity: { type: "failed", reason: "panic" } },
       "voter failed",
       /panic/,
     ],
-    ["data-missing", SPARE, "none waiting", /by itself/],
-    ["data-missing", { data: undefined }, "none starting", /by itself/],
+    ["data_missing", SPARE, "none waiting", /by itself/],
+    ["data_missing", { data: undefined }, "none starting", /by itself/],
     [
-      "data-damaged",
+      "data_damaged",
       { ...WAITING, data: createData(3, { state: "damaged", damage: "bad CRC" }) },
-      "voter damaged",
+      "voter failed",
       /bad CRC.*--rejoin/,
     ],
-    ["cannot-report", { faults: [{ ...fault, kind: "report" }] }, "follower healthy", /it broke; mend it/],
+    ["cannot_report", { faults: [{ ...fault, kind: "report" }] }, "follower healthy", /it broke; mend it/],
     [
-      "backup-failed",
+      "backup_failed",
       { faults: [{ problem: "it broke", kind: "backup" }] },
       "follower healthy",
       /it broke; .*quorate backup --now.*restart `quorate join`/,
     ],
-    ["port-closed", { faults: [{ ...fault, kind: "port" }] }, "follower healthy", /it broke/],
-    ["certificate-expired", withCertificate(0, NOW - 1), "follower healthy", /peer.pem.*renew/],
-    ["certificate-expired", withCertificate(NOW + 1, 9 * NOW), "follower healthy", /clock/],
+    ["port_closed", { faults: [{ ...fault, kind: "port" }] }, "follower healthy", /it broke/],
+    ["certificate_expired", withCertificate(0, NOW - 1), "follower healthy", /peer.pem.*renew/],
+    ["certificate_expires_soon", withCertificate(0, NOW), "follower healthy", /1970-01-01 00:16 UTC/],
+    ["certificate_not_yet_valid", withCertificate(NOW + 1, 9 * NOW), "follower healthy", /clock/],
   ])("degrades the cluster with %s (case %#)", ([code, more, state, text]) => {
     const verdict = evaluateThird(more);
     expect([verdict.state, ...listCodes(verdict), listStates(verdict)[2]]).toEqual([
@@ -445,20 +484,19 @@ describe("the status of a machine in a cluster that has a quorum", () => {
   });
 
   it.for<[string, Partial<AnsweringMachine>, RegExp]>([
-    ["cannot-heal", { faults: [{ ...fault, kind: "healing" }] }, /mend it/],
-    ["certificate-expiring", withCertificate(0, NOW), /1970-01-01T00:16:40Z/],
-    ["wrong-clock", { clockAheadMs: 60_000 }, / 1 minute ahead/],
-    ["wrong-clock", { clockAheadMs: -900_000 }, / 15 minutes behind/],
-    ["low-disk", { freeBytes: 128_002_999 }, /128 MB/],
-    ["low-disk", { ...WAITING, data: undefined, freeBytes: 0, freeWalBytes: 1e9 }, /data directory/],
-    ["left", { ...WAITING, data: createData(4, { state: "left" }) }, /stop/],
-    ["removed", { ...WAITING, data: createData(4, { state: "removed" }) }, /--rejoin/],
+    ["cannot_heal", { faults: [{ ...fault, kind: "healing" }] }, /mend it/],
+    ["clock_skew", { clockAheadMs: 60_000 }, / 60.0 s ahead/],
+    ["clock_skew", { clockAheadMs: -900_000 }, / 900.0 s behind/],
+    ["disk_low", { freeBytes: 128_002_999 }, /128 MB/],
+    ["disk_low", { ...WAITING, data: undefined, freeBytes: 0, freeWalBytes: 1e9 }, /data directory/],
+    ["member_left", { ...WAITING, data: createData(4, { state: "left" }) }, /stop/],
+    ["member_removed", { ...WAITING, data: createData(4, { state: "removed" }) }, /--rejoin/],
     [
-      "removed",
+      "member_removed",
       { ...WAITING, data: createData(4, { state: "removed" }), isUnpromoted: true },
       /tries again by itself; check that the firewall/,
     ],
-    ["other-cluster", { ...WAITING, data: createData(3, { clusterId: "c9" }) }, /c9/],
+    ["other_cluster", { ...WAITING, data: createData(3, { clusterId: "c9" }) }, /c9/],
   ])("only warns of %s (case %#)", ([code, more, text]) => {
     const verdict = evaluate([...THREE, answer(4, more)]);
     expect([verdict.state, ...listCodes(verdict)]).toEqual(["healthy", `${code} m4`]);
@@ -481,12 +519,17 @@ describe("the status of a machine in a cluster that has a quorum", () => {
   it("ignores the alarms of a machine in another cluster", () => {
     const alarms = [{ member: "a4", type: "NOSPACE" }];
     const foreign = answer(4, { ...LEADERLESS, alarms }, { clusterId: "c9" });
-    expect(listCodes(evaluate([foreign, ...THREE]))).toEqual(["other-cluster m4"]);
+    expect(listCodes(evaluate([foreign, ...THREE]))).toEqual(["other_cluster m4"]);
   });
 
   it("has no finding just within the limits", () => {
     expect(
-      evaluateThird({ ...withCertificate(NOW, 2 * NOW), clockAheadMs: 59_999, freeBytes: 128e6 }).findings,
+      evaluateThird({
+        ...withCertificate(NOW, 2 * NOW),
+        clockAheadMs: -3000,
+        answerMs: 2000,
+        freeBytes: 128e6,
+      }).findings,
     ).toEqual([]);
   });
 });
@@ -499,13 +542,16 @@ describe("in a cluster's status, the token", () => {
     ];
     const health = { time: NOW, by: "a1", hasQuorum: false, members: [], alarms };
     const verdict = evaluate(THREE, { report: { ...REPORT, health } });
-    expect(listCodes(verdict)).toEqual(["alarm", "alarm"]);
+    expect(listCodes(verdict)).toEqual(["alarm_nospace m2", "alarm_corrupt member a9"]);
     expect(JSON.stringify(verdict.findings)).toMatch(
       /m2 .*NOSPACE.*quorate status.*member a9 .*CORRUPT.*hashkv/,
     );
     expect(evaluate(THREE, { report: { ...RECOVERED, health } }).findings).toEqual([]);
     // The alarms that the machines report themselves are newer than the token's, and need no service.
-    expect(listCodes(evaluate([...TWO, answer(3, { alarms })], {}))).toEqual(["alarm", "alarm"]);
+    expect(listCodes(evaluate([...TWO, answer(3, { alarms })], {}))).toEqual([
+      "alarm_nospace m2",
+      "alarm_corrupt member a9",
+    ]);
     expect(evaluate([...TWO, answer(3, { alarms: [] })], { report: { ...REPORT, health } }).findings).toEqual(
       [],
     );
@@ -519,11 +565,11 @@ describe("in a cluster's status, the token", () => {
     const error = new RefusedError("token_unknown", "no such token", { advice: "adopt it" });
     expect(evaluate(THREE, { error })).toMatchObject({
       state: "healthy",
-      findings: [{ code: "service-down", advice: "adopt it" }],
+      findings: [{ code: "service_down", advice: "adopt it" }],
     });
     expect(listCodes(evaluate([...TWO, answer(3, LEADERLESS)], { error }))).toEqual([
-      "no-leader m3",
-      "service-down",
+      "member_cut_off m3",
+      "service_down",
     ]);
   });
 });

@@ -66,15 +66,15 @@ test.for([
 );
 
 test.for([
-  ["new! old old", "both", "secret-missing", "m1"],
-  ["new new old!", "both", "secret-missing", "m3"],
-  ["old swapped old", "old", "secrets-swapped", "m2"],
-  ["new new new", "swapped", "secrets-swapped", undefined],
+  ["new! old old", "both", "secret_missing", "m1"],
+  ["new new old!", "both", "secret_missing", "m3"],
+  ["old swapped old", "old", "secrets_swapped", "m2"],
+  ["new new new", "swapped", "secrets_swapped", undefined],
 ] as const)(
   "machines with the secrets %s, asked with %s, get the finding %s first",
   ([holdings, command, ...expected]) => {
     const [first] = evaluate(holdings, command).findings;
-    expect([first?.code, first?.machine]).toEqual(expected);
+    expect([first?.code, first?.machines[0]]).toEqual(expected);
   },
 );
 

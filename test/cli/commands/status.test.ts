@@ -19,24 +19,26 @@ async function openAgent(more: Partial<MachineStatus> = {}, flags: readonly stri
   const agent = await openTestPort({ flags });
   const contact = { name: "infra1", peerUrls: ["http://127.0.0.1:1"], agentPort: agent.port.port };
   const members = [{ ...contact, id: "a1", clientUrls: [], isLearner: false }];
-  agent.api.status.mockResolvedValue({
-    ...STATUS,
-    ...contact,
-    activity: { type: "running" },
-    data: STATUS.data && { ...STATUS.data, members },
-    member: { role: "leader", version: "3.5.21", dbBytes: 20_480, appliedIndex: 9 },
-    aside: [],
-    faults: [],
-    contacts: [],
-    attempts: [],
-    lineage: undefined,
-    driving: undefined,
-    isDefragmenting: undefined,
-    backup: undefined,
-    size: 1,
-    time: Date.now(),
-    ...more,
-  });
+  agent.api.status.mockImplementation(() =>
+    Promise.resolve({
+      ...STATUS,
+      ...contact,
+      activity: { type: "running" },
+      data: STATUS.data && { ...STATUS.data, members },
+      member: { role: "leader", version: "3.5.21", dbBytes: 20_480, appliedIndex: 9 },
+      aside: [],
+      faults: [],
+      contacts: [],
+      attempts: [],
+      lineage: undefined,
+      driving: undefined,
+      isDefragmenting: undefined,
+      backup: undefined,
+      size: 1,
+      time: Date.now(),
+      ...more,
+    }),
+  );
   return agent;
 }
 
@@ -67,7 +69,24 @@ it("exits with 1 for a degraded cluster, and escapes what its machines say", asy
   expect(JSON.parse(json.stdout)).toMatchObject({
     state: "degraded",
     machines: [{ waitingFor: reason }],
-    findings: [{ code: "cannot-report" }],
+    findings: [{ code: "cannot_report" }],
+  });
+});
+
+it.for<[number, string, Partial<MachineStatus>]>([
+  [3, "The cluster is forming.", { data: undefined, member: undefined }],
+  [4, "Cluster c1 is down.", { member: { role: "leader", serves: false } }],
+  [
+    0,
+    "Last backup: 1970-01-01T00:00:05Z",
+    { backup: { lastAt: 5000, dueAt: 9e12, intervalMs: 1 }, takesBackups: true },
+  ],
+  [0, "it waits (1m5s left)", { activity: { type: "waiting", reason: "it waits", leftMs: 65_000 } }],
+])("exits with %i when it prints %j", async ([code, line, more]) => {
+  const { address } = await openAgent(more);
+  expect(await runStatus(["--machine", address])).toMatchObject({
+    code,
+    stdout: expect.stringContaining(line),
   });
 });
 

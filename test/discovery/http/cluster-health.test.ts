@@ -8,8 +8,8 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import type { TokenList } from "#wire/discovery/admin-api.ts";
-import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#wire/signed/messages.ts";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import {
   announcement,
@@ -189,12 +189,35 @@ test.for([
     await post(announcement(clock.now, 4, kind));
     expect(await text(path, { accept: "text/html" })).toContain(`The cluster is ${word}`);
     expect(await json(`${path}?status`)).toMatchObject({ health: word });
-    await expect.poll(() => discovery.health).toEqual({ healthy: 1 - degraded, degraded, silent: 0 });
+    await expect
+      .poll(() => discovery.health)
+      .toEqual({ healthy: 1 - degraded, degraded, silent: 0, down: 0 });
     pass(ANNOUNCEMENT_TTL_MS);
     expect(await text(path, { accept: "text/html" })).toContain("The cluster is healthy");
-    expect(discovery.health).toEqual({ healthy: 1, degraded: 0, silent: 0 });
+    expect(discovery.health).toEqual({ healthy: 1, degraded: 0, silent: 0, down: 0 });
   },
 );
+
+test("a cluster whose members all announce a failure is down with their error, and counts as degraded too", async () => {
+  const { cluster, clock, json, text, counts, pass } = await open();
+  const { path, post, report } = cluster("prod");
+  const countDown = async () => /^quorate_clusters_down (\d+)/m.exec(await text("/metrics"))?.[1];
+  await report();
+  const reason = "its member has failed: <panic>";
+  for (const n of [1, 2, 3]) await post({ ...announcement(clock.now, n, "no-quorum"), reason });
+  expect(await json(`${path}?status`)).toMatchObject({
+    health: "down",
+    problems: ["the cluster has no quorum: m1, m2, m3 have failed: <panic>"],
+    members: [1, 2, 3].map(() => ({ condition: "failed", error: "<panic>" })),
+  });
+  expect(await text(path, { accept: "text/html" })).toMatch(
+    /The cluster is down.*have failed: &lt;panic&gt;/s,
+  );
+  await expect.poll(countDown).toBe("1");
+  expect(await counts()).toBe("0 healthy, 1 degraded, 0 silent");
+  pass(SILENT_AFTER_MS);
+  expect([await countDown(), await counts()]).toEqual(["0", "0 healthy, 0 degraded, 1 silent"]);
+});
 
 test("a member with a silent agent degrades the cluster, but stays in DNS", async () => {
   const { cluster, json } = await open();
@@ -204,7 +227,7 @@ test("a member with a silent agent degrades the cluster, but stays in DNS", asyn
   });
   expect(await json(`${path}?status`)).toMatchObject({
     health: "degraded",
-    problems: ["m2 runs without its agent, or the agent's port is blocked"],
+    problems: ["m2 is running, but the agent does not answer"],
   });
   expect(await targets("_etcd-client")).toBe("m1.z,m2.z,m3.z");
 });

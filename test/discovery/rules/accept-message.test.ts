@@ -19,10 +19,10 @@ import {
   listCurrentMembers,
 } from "#discovery/rules/signed/current-members.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
-import { REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
 import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
 import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { parseMessage } from "#wire/signed/parse-message.ts";
+import { REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
 import type { Unsigned } from "#wire/signed/token-key.ts";
 import { catchRejection, NOW, rules } from "../support/make.ts";
 import {

@@ -44,7 +44,8 @@ test.concurrent("a dead member and an alarm show in the token, and dig no longer
 
   await etcdctl(lab, etcd, [a.clientUrl], "3", "put", "k", "v".repeat(110_000)).catch(() => undefined);
   await c.program.stop("SIGKILL");
-  const wanted = /^a has raised the NOSPACE alarm,c is unreachable$/;
+  const wanted =
+    /^c is unreachable,the database is full: a has raised the NOSPACE alarm, which blocks writes$/;
   await waitForStatus(joinUrl, "the token has both problems", ({ problems }) =>
     wanted.test(problems?.join() ?? ""),
   );

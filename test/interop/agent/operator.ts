@@ -16,6 +16,15 @@ export interface ClusterStatus {
   readonly findings: readonly { readonly code: string; readonly problem: string; readonly advice: string }[];
 }
 
+const EXIT_CODES: Readonly<Record<string, number>> = {
+  healthy: 0,
+  degraded: 1,
+  unreachable: 1,
+  forming: 3,
+  down: 4,
+  split: 4,
+};
+
 /** Checks a command's exit code and output, and returns the pattern's match. */
 export function expectExit({ code, output }: Finished, expected: number, pattern: RegExp): readonly string[] {
   expect({ code, output }).toEqual({ code: expected, output: expect.stringMatching(pattern) });
@@ -35,7 +44,7 @@ export function awaitFindings(
     expect(found, `the status is ${output}`).toEqual(
       codes.length === 0 ? [] : expect.arrayContaining([...codes]),
     );
-    expect(code).toBe(status.state === "healthy" ? 0 : 1);
+    expect(code).toBe(EXIT_CODES[status.state]);
     return status;
   };
   return eventually(`\`quorate status\` finds ${codes.join(", ") || "nothing"}`, read, SLOW_POLL_MS);

@@ -1,7 +1,6 @@
 /** Backups that stop, backups on request, retention during a restore, and a rehearsal with production's secret. */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { assessClusterHealth } from "#wire/signed/assess-health.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Host } from "./host.ts";
 import { Operator } from "./operator.ts";
@@ -20,11 +19,10 @@ async function watchVerdicts({ world, operator, wait }: Script): Promise<readonl
   for (let count = 0; count < 4; count++) {
     await wait(7);
     const { findings } = await operator.status();
-    const report = must(world.service.report, () => "there is no report");
-    const { problems } = assessClusterHealth(report, world.date, world.date);
+    const reported = must(world.service.verdict, () => "there is no report").findings;
     const errors = findings.filter(({ severity }) => severity === "error");
-    const codes = errors.map(({ code, machine = "all" }) => `${machine} ${code}`);
-    seen.add([...codes, ...problems.map(({ text }) => text)].join("; ") || "healthy");
+    const codes = errors.map(({ code, machines }) => `${machines.join(", ") || "all"} ${code}`);
+    seen.add([...codes, ...reported.map(({ problem }) => problem)].join("; ") || "healthy");
   }
   return [...seen];
 }
@@ -47,7 +45,7 @@ describe("backups that have stopped make the cluster degraded", () => {
         for (const host of [m2, m3]) host.conditions.add("bucketReadOnly");
         await wait(25);
         expect(await watchVerdicts(script)).toEqual([
-          "m2 backup-failed; m3 backup-failed; the last backup failed on m2, m3",
+          "m2, m3 backup_failed; the last backup failed on m2, m3",
         ]);
         expect((await operator.backUpNow()).warnings).toHaveLength(2);
         for (const host of [m2, m3]) host.conditions.clear();
@@ -68,7 +66,7 @@ describe("backups that have stopped make the cluster degraded", () => {
         await wait(180);
         m1.powerOff().powerOn();
         await wait(10);
-        expect(await watchVerdicts(script)).toEqual(["m1 backup-overdue; the backups are overdue on m1"]);
+        expect(await watchVerdicts(script)).toEqual(["m1 backup_overdue; the backups are overdue on m1"]);
         m1.conditions.clear();
         m1.clockAheadMs = 0;
       },
@@ -83,7 +81,7 @@ describe("backups that have stopped make the cluster degraded", () => {
         const { world, m1, operator } = script;
         await restartEach(script, (host) => (host.backups = undefined));
         expect(await watchVerdicts(script)).toEqual([
-          "m1 backups-off; the backups have been switched off on m1",
+          "m1 backups_off; the backups have been switched off on m1",
         ]);
         const { findings } = await operator.status([m1]);
         expect(findings).toMatchObject([{ advice: expect.stringContaining("--backup-to none") }]);
@@ -105,7 +103,7 @@ describe("backups that have stopped make the cluster degraded", () => {
         expect(await watchVerdicts(script)).toEqual(["healthy"]);
         m3.wipe().powerOn().backups = undefined;
         await wait(40);
-        expect(await watchVerdicts(script)).toEqual(["all backups-off; no member takes backups any more"]);
+        expect(await watchVerdicts(script)).toEqual(["all backups_off; no member takes backups any more"]);
       },
       { backups: "none" },
     ),
@@ -119,7 +117,7 @@ test(
       m1.clockAheadMs = 3 * 3_600_000;
       await wait(35);
       expect(world.bucket).toHaveLength(2);
-      expect((await operator.status([m1])).findings.map(({ code }) => code)).not.toContain("backup-overdue");
+      expect((await operator.status([m1])).findings.map(({ code }) => code)).not.toContain("backup_overdue");
       m1.clockAheadMs = 0;
     },
     { size: 1 },
@@ -133,7 +131,7 @@ test(
       const { world, m1, wait } = script;
       m1.conditions.add("bucketKeepsAll");
       await wait(25);
-      expect(await watchVerdicts(script)).toEqual(["m1 backup-failed; the last backup failed on m1"]);
+      expect(await watchVerdicts(script)).toEqual(["m1 backup_failed; the last backup failed on m1"]);
       expect(world.bucket.length).toBeGreaterThanOrEqual(3);
       m1.conditions.clear();
     },

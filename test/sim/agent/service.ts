@@ -15,7 +15,6 @@ import {
   type ServiceResponse,
 } from "#test/support/hostile/hostile-service.ts";
 import type { HttpClient } from "#wire/client/http-client.ts";
-import type { HealthVerdict } from "#wire/signed/assess-health.ts";
 import {
   type Envelope,
   isLive,
@@ -25,6 +24,7 @@ import {
   type SignedMessage,
   type SignedState,
 } from "#wire/signed/messages.ts";
+import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { checkAcceptedReport } from "./checkers/reports-advance.ts";
 import type { Process } from "./process.ts";
@@ -92,7 +92,7 @@ export class Service {
   }
 
   /** The health that the token's page shows. */
-  get verdict(): HealthVerdict | undefined {
+  get verdict(): ReportedVerdict | undefined {
     return isSignedCluster(this.state) ? assessTokenHealth(this.state, this.#world.date) : undefined;
   }
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { scenario } from "#test/sim/agent/script.ts";
 import type { World } from "#test/sim/agent/world.ts";
-import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 
 const MINUTE_MS = 60_000;
 /**
@@ -15,8 +15,8 @@ const AT_LAST_MS = REPORT_INTERVAL_MS + 2 * MINUTE_MS;
 /** Waits, and then returns the token's state and the kind of its worst problem. */
 async function readAfter({ time, service }: World, ms: number): Promise<string> {
   await time.sleep(ms);
-  const { state = "unknown", problems: [worst] = [] } = service.verdict ?? {};
-  return worst === undefined ? state : `${state} ${worst.kind}`;
+  const { state = "unknown", findings: [worst] = [] } = service.verdict ?? {};
+  return worst === undefined ? state : `${state} ${worst.code}`;
 }
 
 async function readDuring(world: World, ms: number): Promise<readonly string[]> {
@@ -41,7 +41,7 @@ describe("a token", () => {
       async ({ world, m1 }) => {
         const heal = world.network.partition(m1);
         await world.time.sleep(AT_ONCE_MS + MINUTE_MS);
-        expect(await readDuring(world, 2 * AT_LAST_MS)).toEqual(["degraded member"]);
+        expect(await readDuring(world, 2 * AT_LAST_MS)).toEqual(["degraded member_cut_off"]);
         heal();
       },
       { backupIntervalMs: MINUTE_MS },
@@ -53,7 +53,7 @@ describe("a token", () => {
     scenario(async ({ world, m1, m2 }) => {
       for (const host of [m1, m2]) host.powerOff();
       await world.time.sleep(AT_ONCE_MS);
-      expect(await readDuring(world, SILENT_AFTER_MS)).toEqual(["degraded quorum"]);
+      expect(await readDuring(world, SILENT_AFTER_MS)).toEqual(["down member_unreachable"]);
       world.service.reset();
       expect(await readAfter(world, MINUTE_MS)).toBe("unknown");
       for (const host of [m1, m2]) host.powerOn();
@@ -64,7 +64,7 @@ describe("a token", () => {
     "turns silent if all members are down",
     scenario(async ({ world }) => {
       for (const host of world.hosts) host.powerOff();
-      expect(await readAfter(world, SILENT_AFTER_MS)).toBe("silent silent");
+      expect(await readAfter(world, SILENT_AFTER_MS)).toBe("silent cluster_silent");
       for (const host of world.hosts) host.powerOn();
     }),
   );
@@ -73,7 +73,7 @@ describe("a token", () => {
     "shows an alarm while it lasts",
     scenario(async ({ world, getLeader }, cluster) => {
       cluster.alarms = [{ member: getLeader().id, type: "NOSPACE" }];
-      expect(await readAfter(world, AT_ONCE_MS)).toBe("degraded alarm");
+      expect(await readAfter(world, AT_ONCE_MS)).toBe("degraded alarm_nospace");
       cluster.alarms = [];
       expect(await readAfter(world, AT_ONCE_MS)).toBe("healthy");
     }),
@@ -84,7 +84,7 @@ describe("a token", () => {
     scenario(
       async ({ world }) => {
         for (const host of world.hosts) host.conditions.add("bucketReadOnly");
-        expect(await readAfter(world, MINUTE_MS + AT_ONCE_MS)).toBe("degraded backup");
+        expect(await readAfter(world, MINUTE_MS + AT_ONCE_MS)).toBe("degraded backup_failed");
         for (const host of world.hosts) host.conditions.clear();
         world.service.reportCount = 0;
         expect(await readAfter(world, 20 * MINUTE_MS)).toBe("healthy");
@@ -101,7 +101,7 @@ describe("a token", () => {
       for (let count = 0; count < 60; count++) {
         if (count === 30) world.service.reportCount = 0;
         m3.powerOff();
-        expect(await readAfter(world, 20_000)).toBe("degraded member");
+        expect(await readAfter(world, 20_000)).toBe("degraded member_unreachable");
         m3.powerOn();
         await wait(20);
       }
@@ -118,7 +118,10 @@ describe("a token", () => {
       expect(world.service.report?.health?.by).not.toBe(m1.member?.id);
       other.powerOff();
       await world.time.sleep(AT_ONCE_MS);
-      expect(world.service.verdict?.problems.map(({ kind }) => kind)).toEqual(["cannot-report", "member"]);
+      expect(world.service.verdict?.findings.map(({ code }) => code)).toEqual([
+        "member_unreachable",
+        "cannot_report",
+      ]);
       other.powerOn();
     }),
   );

@@ -190,7 +190,17 @@ tests:
         values: 1x30
       - series: quorate_clusters{job="quorate", instance="a", health="silent"}
         values: 2x12 0x17
+      - series: quorate_clusters_down{job="quorate", instance="a"}
+        values: 1x5 0x24
     alert_rule_test:
+      - eval_time: 3m
+        alertname: ClustersDown
+        exp_alerts:
+          - exp_labels: { severity: page, job: quorate }
+            exp_annotations:
+              summary: "clusters without a quorum: 1; see the reasons in quorate token list or at /admin"
+      - eval_time: 7m
+        alertname: ClustersDown
       - eval_time: 10m
         alertname: ClustersDegraded
       - eval_time: 16m
@@ -299,11 +309,17 @@ tests:
         values: 0x10
       - series: up{job="agents", instance="c"}
         values: 1x10
-      - series: quorate_agent_member_role{job="agents", instance="c", role="no-leader"}
+      - series: quorate_agent_member_role{job="agents", instance="c", role="leader"}
         values: 1x10
-      - series: quorate_agent_member_role{job="agents-2", instance="d", role="follower"}
+      - series: quorate_agent_member_condition{job="agents", instance="c", condition="stuck"}
         values: 1x10
-      - series: quorate_agent_member_role{job="agents-2", instance="e", role="none"}
+      - series: quorate_agent_ready{job="agents", instance="c"}
+        values: 0x10
+      - series: quorate_agent_ready{job="agents-2", instance="d"}
+        values: 1x10
+      - series: quorate_agent_ready{job="agents-2", instance="e"}
+        values: 0x10
+      - series: quorate_agent_member_condition{job="agents-2", instance="e", condition="failed"}
         values: 1x10
     alert_rule_test:
       - eval_time: 2m
@@ -315,11 +331,17 @@ tests:
             exp_annotations:
               summary: "the agent on a is down, and usually its member too: start or replace that machine"
       - eval_time: 5m
-        alertname: ClusterNoLeader
+        alertname: ClusterDown
         exp_alerts:
           - exp_labels: { severity: page, job: agents }
             exp_annotations:
-              summary: "no voter of agents has a leader, so the cluster rejects writes: run quorate status"
+              summary: "no voter of agents serves clients: run quorate status"
+      - eval_time: 5m
+        alertname: ClusterMemberSick
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents-2, instance: e }
+            exp_annotations:
+              summary: "the member on e has failed, is stuck or is cut off: follow the advice of quorate status"
 
   - name: a cluster of three has an open place, and a cluster of one is complete
     interval: 1m

@@ -118,12 +118,12 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
   await members.at(-1)?.program.stop("SIGKILL");
   expect(await examine(own("infra3", "10.0.1.12").map((word) => word.replace(":2380", ":2390")))).toEqual({
     peer_url_changed: containing("expects infra3 at http://10.0.1.12:2380"),
-    peer_refused: containing(""),
+    member_unreachable: containing(""),
   });
   rmSync(join(lab.dir, "infra3"), { recursive: true });
   expect(await examine(own("infra3", "10.0.1.12"))).toEqual({
     member_lost_data: containing("duplicate id"),
-    member_down: containing("infra3"),
+    member_unreachable: containing("infra3"),
   });
 });
 

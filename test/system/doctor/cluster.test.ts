@@ -178,7 +178,6 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
   expect(await runDoctor(lab, [leader.clientUrl])).toEqual({
     leader_changes: containing("the leader has changed"),
     member_cut_off: containing(follower.name),
-    member_behind: containing(follower.name),
   });
   cluster.links.heal();
   await cluster.leader();
@@ -188,7 +187,6 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
   expect(await runDoctor(lab, [asked])).toEqual({
     leader_changes: containing(""),
     alarm_nospace: containing("is full"),
-    quota_near: containing("of its quota"),
   });
 
   for (const member of cluster.members) if (member !== leader) await member.program.stop("SIGKILL");
@@ -197,11 +195,9 @@ test("doctor finds leader changes, a cut-off member, a full database and lost qu
     return /"leader":[1-9]/.test(status) ? undefined : true;
   });
   expect(await runDoctor(lab, [leader.clientUrl])).toEqual({
-    member_down: containing("connection refused; 3 members tolerate 1 failure"),
-    no_leader: containing("1 of 3 members answers, and the quorum is 2"),
+    member_unreachable: containing("the cluster has no quorum"),
     leader_changes: containing(""),
     alarm_nospace: containing(""),
-    quota_near: containing(""),
   });
 });
 

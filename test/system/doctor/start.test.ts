@@ -213,7 +213,7 @@ test("doctor's advice needs no quorum after `member add` has cost the quorum", a
   ).toContain("members_differ");
   // The leader steps down at some moment during this test.
   expect(
-    (await examineCodes(buildMemberCommand(second, list, existing))).filter((code) => code !== "no_leader"),
+    (await examineCodes(buildMemberCommand(second, list, existing))).filter((code) => code !== "no_quorum"),
   ).toEqual([]);
 
   await first.program.stop("SIGKILL");

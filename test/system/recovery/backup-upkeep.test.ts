@@ -89,7 +89,7 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
     },
   );
   cluster.credentials["ETCDCTL_USER"] = "root:new";
-  await awaitFindings(cluster, ["backup-failed"]);
+  await awaitFindings(cluster, ["backup_failed"]);
   // Without the password, the member cannot report either, and announces that instead.
   await eventually("the token is degraded", async () => {
     const status = observe(await (await fetch(`${toPageUrl(cluster.joinUrl)}?status`)).text());
@@ -98,7 +98,7 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
 
   await a.program.stop();
   const without = await cluster.start({ ...a, env: {} });
-  await awaitFindings(cluster, ["backups-off"], `--machine=127.0.0.1:${a.agentPort}`);
+  await awaitFindings(cluster, ["backups_off"], `--machine=127.0.0.1:${a.agentPort}`);
   await awaitReported(cluster, ["a"], "the backups have been switched off on a");
   expectExit(await cluster.operate("doctor"), 1, /--backup-to none/);
   expectExit(await cluster.operate("backup", "--now"), 1, /with --backup-to/);

@@ -20,7 +20,7 @@ test("three members with damaged databases recover from their backup while the s
   for (const member of members) await cluster.start({ ...member, env: cluster.backupEnv });
 
   const machine = `--machine=127.0.0.1:${a.agentPort}`;
-  await awaitFindings(cluster, ["no-quorum", "data-damaged"], machine);
+  await awaitFindings(cluster, ["data_damaged"], machine);
   expectExit(await cluster.operate("recover", "--yes", "--wait=1ms"), 1, /no agent has answered.*--machine/s);
   expectExit(
     await cluster.operate("recover", "--yes", machine),

@@ -28,7 +28,7 @@ test("a cluster of one with a member that never started recovers, past a small d
 
   const filler = join(dir, "filler");
   await lab.ok("fallocate", ["--length=200M", filler], { place });
-  await awaitFindings(cluster, ["no-quorum", "silent", "low-disk"]);
+  await awaitFindings(cluster, ["member_unreachable", "disk_low"]);
   expectExit(await cluster.operate("recover", "--yes"), 1, /a needs \d+ MB of free space .*free that space/s);
   await lab.ok("rm", [filler], { place });
 
@@ -42,7 +42,7 @@ test("a cluster of one with a member that never started recovers, past a small d
     1,
     /does not start on a.*the binary is broken.*a keeps trying/s,
   );
-  expectExit(await cluster.operate("status"), 1, /its log ends with: the binary is broken/);
+  expectExit(await cluster.operate("status"), 4, /has failed: .*the binary is broken/);
   rmSync(broken);
 
   const { clusterId } = await awaitHealthy(cluster);
@@ -65,7 +65,7 @@ test("expired certificates are named in the status and the log, and are not take
   const remoteStatus = await cluster.operate("status");
   const localStatus = await withSecretAlone("status", local);
   expectExit(remoteStatus, 1, /certificate.* expired/);
-  expectExit(localStatus, 1, /the certificate \S+member\.pem of a expired at .*renew it/s);
+  expectExit(localStatus, 1, /has a certificate, \S+member\.pem, that expired at .*renew it/s);
   expect(remoteStatus.output + localStatus.output + a.program.output).not.toContain("quorate recover");
   expect((await withSecretAlone("recover", local, "--gone=b,c", "--yes")).output).toMatch(
     /Nothing to recover|may still be serving.*renew/s,

@@ -40,7 +40,7 @@ test("recover stops while a majority runs without its agents, even if the operat
 
   for (const { program } of orphans) program.kill("SIGKILL");
   await alone.dropFrom(orphans);
-  await awaitFindings(fleet, ["quorum-unknown", "orphan"]);
+  await awaitFindings(fleet, ["quorum_unknown"]);
   expectExit(
     await fleet.operate("recover", "--yes", "--gone=infra2,infra3"),
     1,
@@ -90,7 +90,7 @@ test("a majority that was wrongly declared gone is fenced when it returns, and -
     "the page shows the lost writes",
     async () => /recovered cluster lacks, in aside-/.exec(observe(await fleet.readPage())) ?? undefined,
   );
-  await awaitFindings(fleet, ["lost-writes"]);
+  await awaitFindings(fleet, ["lost_writes"]);
 
   const [, from] = expectExit(
     await fleet.operate("status"),

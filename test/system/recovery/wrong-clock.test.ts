@@ -17,7 +17,7 @@ test("a survivor whose clock is 15 minutes slow wins over a backup, and the plan
   await Promise.all([a, b].map(({ program }) => program.stop("SIGKILL")));
 
   await cluster.start({ ...a, env: { ...cluster.backupEnv, ...slowClock } });
-  await awaitFindings(cluster, ["no-quorum", "wrong-clock"]);
+  await awaitFindings(cluster, ["member_unreachable", "clock_skew"]);
   expectExit(
     await cluster.operate("recover", "--yes", "--gone=b"),
     0,

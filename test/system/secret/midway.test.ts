@@ -26,8 +26,8 @@ test("a skipped step and swapped join URLs get advice that works, and a machine 
     expect((await site.run(secrets, "adopt", "--finish")).output).toContain("nothing was deleted");
 
   await site.start(1, [fresh]);
-  const skipped = await site.awaitStatus(both, ({ findings }) => findings[0]?.code === "secret-missing");
-  expect([skipped.findings[0]?.machine, skipped.rotation?.safeSteps]).toEqual(["m1", []]);
+  const skipped = await site.awaitStatus(both, ({ findings }) => findings[0]?.code === "secret_missing");
+  expect([skipped.findings[0]?.machines.join(), skipped.rotation?.safeSteps]).toEqual(["m1", []]);
   for (const joinUrl of [old, fresh]) {
     const { output } = await site.run([joinUrl], "status");
     expect(output).toContain("QUORATE_PREVIOUS_JOIN_URL");
@@ -37,7 +37,7 @@ test("a skipped step and swapped join URLs get advice that works, and a machine 
   await site.start(1, [old, fresh]);
   await site.awaitStatus(
     [old],
-    ({ findings }) => findings.map(({ code }) => code).join() === "secrets-swapped",
+    ({ findings }) => findings.map(({ code }) => code).join() === "secrets_swapped",
   );
   await site.start(1, both);
   expect((await site.awaitStatus([old])).rotation).toMatchObject({ safeSteps: [1], remaining: ["m2", "m3"] });
@@ -117,10 +117,7 @@ test("machines with different secrets recover, and restore a backup of the old s
   await site.kill(3);
   await site.start(4, [old]);
   await site.start(5, both);
-  await site.awaitStatus(
-    both,
-    ({ machines, findings }) => machines.length === 5 && findings.some(({ code }) => code === "no-quorum"),
-  );
+  await site.awaitStatus(both, ({ machines, state }) => machines.length === 5 && state === "down");
   await site.ok(both, "recover", "--gone=m2,m3", "--yes");
   const { clusterId } = await site.awaitStatus(both);
   for (const joinUrl of [old, fresh])
@@ -169,7 +166,7 @@ test.for([
         await site.awaitStatus(both);
       }
     }
-    expect((await site.readStatus([old])).findings[0]?.code).toBe("no-answer");
+    expect((await site.readStatus([old])).findings[0]?.code).toBe("no_answer");
     expect(await service.fetchDomain(old)).toBe(DOMAIN);
     expect(await site.ok(both, "adopt", "--finish")).toContain("still reads its backups");
     expect(await service.status(fresh)).toMatchObject({ label: "team-a", domain: DOMAIN });

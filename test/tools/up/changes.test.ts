@@ -79,3 +79,24 @@ test("up's status table has one row per member, with its lag", () => {
     "c     ended        -      -    -  http://127.0.0.1:2",
   ]);
 });
+
+test("up does not believe a leader that fails its read", () => {
+  const hung = {
+    type: "member",
+    id: "1",
+    leader: "1",
+    term: 2,
+    committed: 9,
+    applied: 9,
+    serves: false,
+  } as const;
+  const listRoles = (...state: readonly ProcessState[]) =>
+    formatStatusTable(statuses(...state)).map((row) => row.split(/ +/)[1]);
+  expect(listRoles(hung, member("2", "2", 3))).toEqual(["ROLE", "stuck", "leader"]);
+  expect(listRoles(hung, member("2", "0", 3), { type: "silent" })).toEqual([
+    "ROLE",
+    "no-quorum",
+    "no-quorum",
+    "unreachable",
+  ]);
+});

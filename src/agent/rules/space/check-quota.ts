@@ -4,8 +4,8 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import type { MemberStatus } from "../machine-status.ts";
-import { QUOTA_SHARES } from "./quota-share.ts";
 
 /**
  * Throws if the cluster's database does not fit this machine's quota. A machine with the same quota as the voters

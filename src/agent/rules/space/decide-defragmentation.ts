@@ -1,10 +1,11 @@
 /** Decides whether a member needs a defragmentation, and whether it may have one now (docs/internals/space.md). Pure. */
 import type { Problem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { getQuotaShare } from "#wire/health/check-space.ts";
+import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import { formatMemberLabel } from "../decide-join.ts";
 import { hasLeader, type MachineStatus, type MemberStatus } from "../machine-status.ts";
 import type { OtherMember } from "./other-member.ts";
-import { getQuotaShare, QUOTA_SHARES } from "./quota-share.ts";
 
 /** Far from the quota, a defragmentation must halve the file and free this much. */
 const GAIN_BYTES_MIN = 100_000_000;

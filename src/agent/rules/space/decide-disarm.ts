@@ -1,9 +1,9 @@
 /** Decides whether the NOSPACE alarm can be disarmed (docs/internals/space.md). Pure. */
 import type { Member } from "#etcd/members/member.ts";
+import { hasQuotaRoom } from "#wire/health/check-space.ts";
 import { findJoiningLearner, formatMemberLabel } from "../decide-join.ts";
 import type { JoinRecord } from "../join-record.ts";
 import type { OtherMember } from "./other-member.ts";
-import { hasQuotaRoom } from "./quota-share.ts";
 
 export type DisarmDecision =
   | { readonly type: "disarm" }

@@ -2,11 +2,12 @@
  * Says how far the replacement of a cluster's secret has come, and which step is safe. The code calls this a rotation,
  * because "replacement" is about members. docs/cluster/replace-secret.md has the steps. Pure.
  */
-import { hasLeader } from "../machine-status.ts";
+
+import { createFinding, type Finding, findCauses, type HealthCode } from "#wire/health/finding.ts";
+import { hasLeader, isServing } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { type ClusterStatusView, findMembership } from "./cluster-status-view.ts";
-import type { SecretStatus } from "./secret-status.ts";
-import { BOTH_JOIN_URLS, createFinding, type StatusFinding } from "./status-finding.ts";
+import { BOTH_JOIN_URLS, type SecretStatus } from "./secret-status.ts";
 
 export interface Rotation {
   /** The first step that is not known to be complete. Only the operator can tell when step 2 is. */
@@ -39,7 +40,7 @@ const DONE =
 export function assessRotation(
   view: ClusterStatusView,
   own: readonly SecretStatus[],
-): { readonly rotation?: Rotation; readonly findings: readonly StatusFinding[] } {
+): { readonly rotation?: Rotation; readonly findings: readonly Finding[] } {
   const machines = view.machines.filter(({ data }) => data?.state !== "left");
   const lists = [own, ...machines.map(({ secrets = [] }) => secrets)];
   const succession = findSuccession(lists, view);
@@ -122,16 +123,16 @@ function findObstacle(view: ClusterStatusView, holders: Holders): string | undef
   if (holders.old !== undefined && holders.new !== undefined) return "some machines have no secret in common";
   if (machines.some(({ attempts }) => attempts.length > 0)) return "a recovery or a restore is under way";
   if (serving === undefined) return "no member has a leader";
-  const voting = machines.filter(({ member }) => hasLeader(member)).map((each) => findMembership(each, view));
+  const voting = machines.filter(({ member }) => isServing(member)).map((each) => findMembership(each, view));
   const absent = members.filter((member) => !voting.includes(member)).map(({ name, id }) => name || id);
   return absent.length === 0 ? undefined : `the cluster is waiting for ${absent.join(", ")}`;
 }
 
-function checkCommand(holding: Holding): readonly StatusFinding[] {
+function checkCommand(holding: Holding): readonly Finding[] {
   if (holding !== "swapped") return [];
   return [
     createFinding(
-      "secrets-swapped",
+      "secrets_swapped",
       "this command has its two join URLs swapped",
       `run it with ${BOTH_JOIN_URLS}`,
     ),
@@ -142,25 +143,23 @@ function checkCommand(holding: Holding): readonly StatusFinding[] {
  * Reports the machines with wrong join URLs. The advice is always to set both URLs, because a machine that has both
  * works with all the others.
  */
-function checkMachines(holders: Holders): readonly StatusFinding[] {
-  const report = (holding: Holding, code: StatusFinding["code"], problem: string): readonly StatusFinding[] =>
-    listNames(holders[holding]).map((machine) => ({
-      ...createFinding(code, `${machine} ${problem}`, `restart it with ${BOTH_JOIN_URLS}`),
-      machine,
-    }));
+function checkMachines(holders: Holders): readonly Finding[] {
+  const advice = `restart each such machine with ${BOTH_JOIN_URLS}`;
+  const report = (holding: Holding, code: HealthCode, predicate: string): readonly Finding[] =>
+    findCauses(holders[holding] ?? [], () => ({ code, predicate, advice }));
   const mistakes = [
     ...report(
       "swapped",
-      "secrets-swapped",
-      "has its two join URLs swapped, so it backs up with the old secret",
+      "secrets_swapped",
+      "has the two join URLs swapped, so the old secret encrypts the backups",
     ),
-    ...report("other", "secret-missing", "has a join URL that is neither the old nor the new one"),
+    ...report("other", "secret_missing", "has a join URL that is neither the old nor the new one"),
   ];
   if (holders.old === undefined || holders.new === undefined) return mistakes;
   // Advise restarting the side without the quorum, because a restart on the other side could stop the cluster.
   const skipped = holders.old.some(({ member }) => hasLeader(member))
-    ? report("new", "secret-missing", "has only the new secret, while other machines have only the old one")
-    : report("old", "secret-missing", "has only the old secret, while other machines have only the new one");
+    ? report("new", "secret_missing", "has only the new secret, while other machines have only the old one")
+    : report("old", "secret_missing", "has only the old secret, while other machines have only the new one");
   return [...skipped, ...mistakes];
 }
 

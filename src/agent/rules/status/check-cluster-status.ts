@@ -1,61 +1,30 @@
-/** The findings about the cluster as a whole, which no single machine's status shows. Pure. */
+/** The findings about the cluster as a whole that need the agents' own facts. Pure. */
 
 import { toProblem } from "#lib/errors.ts";
-import { plural } from "#lib/plural.ts";
+import { createFinding, type Finding } from "#wire/health/finding.ts";
 import { findWeakness } from "#wire/signed/check-protection.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import { nameSource } from "../choose-source.ts";
-import { sharesUrl } from "../decide-join.ts";
 import { listOpenAttempts, uniqueBy } from "../known-clusters.ts";
-import { hasLeader } from "../machine-status.ts";
-import { describeSilence, type SilentMember } from "../silent-members.ts";
-import { adviseFull } from "../space/space-advice.ts";
-import {
-  type ClusterStatusView,
-  findMembership,
-  hasInvalidCertificate,
-  type TokenHints,
-} from "./cluster-status-view.ts";
-import {
-  BOTH_JOIN_URLS,
-  CHECK_LEARNER,
-  createFinding,
-  SEE_LOG,
-  type StatusFinding,
-} from "./status-finding.ts";
+import { isServing } from "../machine-status.ts";
+import { type ClusterStatusView, findMembership, type TokenHints } from "./cluster-status-view.ts";
+import { CERTIFICATE_ADVICE, OTHER_SECRET_ADVICE } from "./member-facts.ts";
 
-const CERTIFICATE_ADVICE =
-  "renew any peer certificate that has expired; if the members have their own CA, give this command --peer-cacert, --peer-cert and --peer-key, or run it as root on a member with --data-dir";
-const OTHER_SECRET_ADVICE = `check the join URL here and on the machines; while the secret is being replaced, run this command with ${BOTH_JOIN_URLS}`;
-const CORRUPT_ADVICE =
-  "find the member that differs with `etcdctl endpoint hashkv --cluster`, stop it, and then run `etcdctl alarm disarm`";
-
-export function checkClusterStatus(view: ClusterStatusView, hints: TokenHints): readonly StatusFinding[] {
+export function checkClusterStatus(view: ClusterStatusView, hints: TokenHints): readonly Finding[] {
   const found = [
     // Report only the first of these findings, because each one explains those after it.
-    checkAnswers(view, hints) ??
-      checkAttempts(view) ??
-      checkSplit(view) ??
-      checkFormed(view) ??
-      checkQuorum(view) ??
-      checkSize(view, hints),
-    ...checkAlarms(view, hints),
-    ...view.members.map((member) => checkMember(member, view)),
+    checkAnswers(view, hints) ?? checkAttempts(view) ?? checkSplit(view),
     ...findWeakMembers(view),
     checkService(hints),
   ];
   return found.filter((finding) => finding !== undefined);
 }
 
-function checkAnswers(
-  { machines, failures }: ClusterStatusView,
-  { error }: TokenHints,
-): StatusFinding | undefined {
+function checkAnswers({ machines, failures }: ClusterStatusView, { error }: TokenHints): Finding | undefined {
   if (machines.length > 0) return undefined;
   if (failures.size === 0 && error !== undefined)
     return createFinding(
-      "no-answer",
+      "no_answer",
       "no machine of this cluster is known, because its token cannot be read",
       "check the join URL and the discovery service, or give a member's address to --machine",
     );
@@ -65,17 +34,17 @@ function checkAnswers(
       ? "no machine of this cluster is known"
       : `no agent has answered (${answers.join("; ")})`;
   if ([...failures.values()].some(({ type }) => type === "certificate"))
-    return createFinding("no-answer", problem, CERTIFICATE_ADVICE);
+    return createFinding("no_answer", problem, CERTIFICATE_ADVICE);
   if ([...failures.values()].some(({ isOtherToken }) => isOtherToken))
-    return createFinding("no-answer", problem, OTHER_SECRET_ADVICE);
+    return createFinding("no_answer", problem, OTHER_SECRET_ADVICE);
   return createFinding(
-    "no-answer",
+    "no_answer",
     problem,
     "start `quorate join` on the machines; if it runs, give their current addresses to --machine, or run this command on one of them",
   );
 }
 
-function checkAttempts({ machines }: ClusterStatusView): StatusFinding | undefined {
+function checkAttempts({ machines }: ClusterStatusView): Finding | undefined {
   const attempts = listOpenAttempts(machines);
   for (const { name, driving } of machines) {
     if (driving === undefined) continue;
@@ -103,8 +72,8 @@ function checkAttempts({ machines }: ClusterStatusView): StatusFinding | undefin
   );
 }
 
-function checkSplit({ machines, clusterId }: ClusterStatusView): StatusFinding | undefined {
-  const serving = machines.filter(({ member, data }) => hasLeader(member) && data !== undefined);
+function checkSplit({ machines, clusterId }: ClusterStatusView): Finding | undefined {
+  const serving = machines.filter(({ member, data }) => isServing(member) && data !== undefined);
   if (serving.every(({ data }) => data?.clusterId === clusterId)) return undefined;
   const own = machines.filter(({ data }) => data?.state === "intact" && data.clusterId === clusterId);
   const sides = uniqueBy([...own, ...serving], ({ data }) => String(data?.clusterId));
@@ -119,157 +88,28 @@ function checkSplit({ machines, clusterId }: ClusterStatusView): StatusFinding |
   );
 }
 
-function checkFormed({ clusterId, machines, size }: ClusterStatusView): StatusFinding | undefined {
-  if (clusterId !== undefined) return undefined;
-  const missing = (size ?? 0) - machines.length;
-  const advice =
-    missing > 0
-      ? `start \`quorate join\` on ${plural(missing, "more machine")}`
-      : "if this lasts, see the machines' logs";
-  return createFinding("not-formed", "the cluster has not formed yet", advice);
-}
-
-/**
- * Reports a missing quorum. It advises a recovery only if too few voters can still be running, because a member that we
- * cannot query may still be accepting writes.
- */
-function checkQuorum(view: ClusterStatusView): StatusFinding | undefined {
-  const { machines, members, silent, serving } = view;
-  if (serving !== undefined) return undefined;
-  const rejected = [
-    ...machines.filter((machine) => findMembership(machine, view) && hasInvalidCertificate(machine)),
-    ...silent.filter(({ agent }) => agent?.type === "certificate"),
-  ];
-  if (rejected.length > 0)
-    return createFinding(
-      "quorum-unknown",
-      `cannot tell whether the cluster has a quorum, because of invalid or rejected certificates (${rejected.map(({ name }) => name).join(", ")})`,
-      "correct the certificates first, because the members may still be taking writes",
-    );
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const down = voters.filter((voter) => !mayVote(voter, view));
-  if (down.length < voters.length / 2)
-    return createFinding(
-      "quorum-unknown",
-      "no member reports a leader, although a majority of the voters may be running",
-      "if this lasts, check that the members reach each other's peer URLs, and see their logs",
-    );
-  return createFinding(
-    "no-quorum",
-    `the cluster has no quorum without ${down.map(({ name, id }) => name || id).join(", ")}`,
-    "bring those members back with their data and their addresses; if that is impossible, run `quorate recover`",
-  );
-}
-
-/**
- * Whether a voter may be running and reachable. A member at a new address does not count, because the others keep
- * calling the old one.
- */
-function mayVote(voter: ReportedMember, view: ClusterStatusView): boolean {
-  if (view.silent.some(({ id, mayRun }) => id === voter.id && mayRun)) return true;
-  return view.machines.some(
-    (machine) =>
-      findMembership(machine, view) === voter &&
-      sharesUrl(machine, voter) &&
-      (machine.member !== undefined || machine.activity.type === "starting"),
-  );
-}
-
-function checkSize(view: ClusterStatusView, { announcements = [] }: TokenHints): StatusFinding | undefined {
-  const { members, machines, size = 0 } = view;
-  const voters = members.filter(({ isLearner }) => !isLearner).length;
-  if (voters >= size) return undefined;
-  const joining = machines.filter(
-    (machine) => findMembership(machine, view)?.isLearner ?? machine.data?.state !== "left",
-  );
-  const missing = size - voters - joining.length;
-  // A machine that the cluster has rejected has exited and cannot be asked, so quote its last announcement.
-  const lastAnnouncements = announcements
-    .filter(({ name }) => ![...machines, ...members].some((each) => each.name === name))
-    .map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`);
-  const obstacles = joining
-    .filter(({ activity }) => activity.type === "waiting" && activity.reason !== undefined)
-    .map(({ name, activity }) => `${name} is waiting: ${activity.reason}`);
-  const ifSlow = members.some(({ isLearner }) => isLearner)
-    ? CHECK_LEARNER
-    : "see `quorate docs cluster/join-checks`";
-  return createFinding(
-    "vacancy",
-    [`the cluster has ${voters} of its ${size} voters`, ...obstacles, ...lastAnnouncements].join("; "),
-    missing > 0
-      ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate token resize\``
-      : `wait for ${joining.map(({ name }) => name).join(", ")} to join; if this lasts, ${ifSlow}`,
-  );
-}
-
-function checkAlarms(
-  { machines, clusterId, members, serving }: ClusterStatusView,
-  { report }: TokenHints,
-): readonly StatusFinding[] {
-  const own = machines.filter(({ data }) => data?.clusterId === clusterId);
-  const alarmSource = own.find(({ alarms }) => alarms !== undefined);
-  // Without a quorum, the last report is the only record of the alarms.
-  const reported = report?.clusterId === clusterId ? report?.health?.alarms : undefined;
-  return (alarmSource?.alarms ?? reported ?? []).map(({ member, type }) => {
-    const name = members.find(({ id }) => id === member)?.name || `member ${member}`;
-    const problem = `${name} has raised the ${type} alarm, which blocks writes`;
-    return createFinding("alarm", problem, type === "NOSPACE" ? adviseFull(serving, own) : CORRUPT_ADVICE);
-  });
-}
-
-function checkMember(member: ReportedMember, view: ClusterStatusView): StatusFinding | undefined {
-  const machine = member.name || member.id;
-  const silent = view.silent.find(({ id }) => id === member.id);
-  if (silent !== undefined) return { ...explainSilence(silent, view), machine };
-  if (view.machines.some((each) => findMembership(each, view) === member)) return undefined;
-  const problem = `${machine} is a member, but its machine does not have that member's data`;
-  const advice = `the machine joins by itself while the cluster has a quorum; if it does not, ${SEE_LOG}`;
-  return { ...createFinding("data-missing", problem, advice), machine };
-}
-
-function explainSilence(member: SilentMember, { serving }: ClusterStatusView): StatusFinding {
-  const { label, agent, mayRun } = member;
-  const answers = describeSilence(member);
-  if (agent?.type === "certificate")
-    return createFinding("certificate-rejected", `${label} cannot be asked (${answers})`, CERTIFICATE_ADVICE);
-  if (agent?.isOtherToken && mayRun)
-    return createFinding("other-secret", `${label} cannot be asked (${answers})`, OTHER_SECRET_ADVICE);
-  if (mayRun)
-    return createFinding(
-      "orphan",
-      `${label} seems to run, but its agent does not answer (${answers})`,
-      "restart the member with `quorate join`; if that already runs there, open the agent's port in the firewall",
-    );
-  const replacement = serving === undefined ? "" : ", or on a new machine to replace it";
-  return createFinding(
-    "silent",
-    `${label} does not answer (${answers})`,
-    `check the network, and start \`quorate join\` on that machine${replacement}`,
-  );
-}
-
 /**
  * Finds the members that have less protection than the others. A member with intact data starts with any settings, so
  * only this finding reveals that it has weakened the cluster's security.
  */
-function findWeakMembers(view: ClusterStatusView): readonly StatusFinding[] {
+function findWeakMembers(view: ClusterStatusView): readonly Finding[] {
   const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);
   return members.flatMap(({ name, protection }) =>
     SIDES.flatMap((side) => {
       const weakness = protection && findWeakness(name, protection, members, side);
       if (weakness === undefined) return [];
-      const code = protection?.allowsLess ? "less-protection-allowed" : "less-protection";
+      const code = protection?.allowsLess ? "less_protection_allowed" : "less_protection";
       const advice = `on ${name}, ${weakness.advice}; then restart it`;
-      return { ...createFinding(code, weakness.problem, advice), machine: name };
+      return createFinding(code, weakness.problem, advice, [name]);
     }),
   );
 }
 
-function checkService({ error }: TokenHints): StatusFinding | undefined {
+function checkService({ error }: TokenHints): Finding | undefined {
   if (error === undefined) return undefined;
   const {
     problem,
     advice = "check the service; the members run without it, but new machines need it to join",
   } = toProblem(error);
-  return createFinding("service-down", `cannot read the token at the discovery service: ${problem}`, advice);
+  return createFinding("service_down", `cannot read the token at the discovery service: ${problem}`, advice);
 }

@@ -1,7 +1,7 @@
 /** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
 import type { Announcement, Report, ReportedMember } from "#wire/signed/messages.ts";
 import { isReplaced } from "../lineage.ts";
-import { type ClusterMembers, hasLeader, type MachineStatus } from "../machine-status.ts";
+import { type ClusterMembers, hasLeader, isServing, type MachineStatus } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
 import { findSilentMembers, type SilentMember } from "../silent-members.ts";
 import type { SecretStatus } from "./secret-status.ts";
@@ -21,7 +21,7 @@ export interface ClusterStatusView extends MachineSurvey {
   readonly members: readonly ReportedMember[];
   readonly silent: readonly SilentMember[];
   readonly size: number | undefined;
-  /** The best-informed machine of this cluster that has a leader. If there is one, the cluster has a quorum. */
+  /** The best-informed machine of this cluster whose member serves. If there is one, the cluster has a quorum. */
   readonly serving: AnsweringMachine | undefined;
 }
 
@@ -46,7 +46,7 @@ export function buildClusterStatusView(
     size:
       report?.clusterId === cluster?.clusterId ? (size ?? machines[0]?.size) : (machines[0]?.size ?? size),
     serving: machines.find(
-      (each) => hasLeader(each.member) && getOwnCluster(each)?.clusterId === cluster?.clusterId,
+      (each) => isServing(each.member) && getOwnCluster(each)?.clusterId === cluster?.clusterId,
     ),
   };
 }
@@ -67,16 +67,11 @@ export function findMembership(
   return members.find(({ id }) => id === data?.memberId && clusterId === data.clusterId);
 }
 
-/** Whether the member's certificate has expired or is not yet valid, by its own machine's clock. */
-export function hasInvalidCertificate({ member, time }: MachineStatus): boolean {
-  const certificate = member?.certificate;
-  return certificate !== undefined && (time > certificate.until || time < certificate.from);
-}
-
 function compareKnowledge(a: MachineStatus, b: MachineStatus): number {
   const compare = (measure: (machine: MachineStatus) => number | boolean): number =>
     Number(measure(b)) - Number(measure(a));
   return (
+    compare(({ member }) => member?.serves === true) ||
     compare(({ member }) => hasLeader(member)) ||
     compare(({ member }) => member?.role === "leader") ||
     compare(({ data }) => data?.state === "intact") ||

@@ -1,6 +1,9 @@
 /** The status of one secret that a machine or a command holds. Pure. */
 import { abbreviateToken, type Report } from "#wire/signed/messages.ts";
 
+export const BOTH_JOIN_URLS =
+  "the new join URL in QUORATE_JOIN_URL and the old one in QUORATE_PREVIOUS_JOIN_URL";
+
 export interface SecretStatus {
   /**
    * The token, shortened by `abbreviateToken`, so that a holder of the old secret does not learn the URL of the new

@@ -3,8 +3,8 @@
  * Pure.
  */
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import { hasQuotaRoom } from "#wire/health/check-space.ts";
 import type { MemberStatus } from "../machine-status.ts";
-import { needsQuotaBack } from "../space/quota-share.ts";
 
 /** One voter's report on whether it reaches the learner's peer port. */
 export interface VoterProbeResult {
@@ -94,4 +94,11 @@ function explainUnreached(calls: readonly VoterProbeResult[]): string | undefine
   if (calls.length === 0) return "no voter has confirmed that it reaches its peer port";
   if (failed.length < calls.length / 2) return undefined;
   return failed.map(({ voter, failure }) => `${voter} cannot reach ${failure}`).join(", ");
+}
+
+/** Whether the member runs without its quota although its database fits, so that its agent is going to restart it. */
+export function needsQuotaBack(
+  member: Pick<MemberStatus, "dbBytes" | "quotaBytes" | "isQuotaLifted">,
+): boolean {
+  return member.isQuotaLifted === true && hasQuotaRoom(member);
 }

@@ -2,7 +2,7 @@
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openStore } from "#agent/backup/open-store.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/assess-cluster.ts";
-import { BOTH_JOIN_URLS } from "#agent/rules/status/status-finding.ts";
+import { BOTH_JOIN_URLS } from "#agent/rules/status/secret-status.ts";
 import { deletePredecessor } from "#agent/token/delete-predecessor.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";
@@ -49,7 +49,7 @@ function checkDone({ rotation, findings }: ClusterVerdict): void {
           'check both variables; if they are right, run `quorate token delete "$QUORATE_PREVIOUS_JOIN_URL"`',
       },
     );
-  if (rotation.step !== "done" || findings.some(({ code }) => code === "secrets-swapped"))
+  if (rotation.step !== "done" || findings.some(({ code }) => code === "secrets_swapped"))
     throw new RefusedError(
       "rotation_incomplete",
       "a machine may still use the secret in QUORATE_PREVIOUS_JOIN_URL, so nothing was deleted",

@@ -2,6 +2,7 @@
 
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { duration } from "#lib/flags/flags.ts";
+import { EXPIRES_SOON_DAYS } from "#wire/health/thresholds.ts";
 import {
   addDerList,
   isRevoked,
@@ -10,7 +11,7 @@ import {
   readCertificates,
   renewCertificate,
 } from "#wire/pki/authority.ts";
-import { EXPIRES_SOON_DAYS, formatUtcDay } from "#wire/pki/certificate-faults.ts";
+import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
 import { isSignedBy } from "#wire/pki/key-pair.ts";
 import { DIR } from "./issue.ts";
 

@@ -26,7 +26,7 @@ import { formatProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { HealthVerdict } from "#wire/signed/assess-health.ts";
+import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
@@ -101,7 +101,7 @@ ${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
  * Renders the page of a cluster that has reported. It has the same sections as the page during bootstrap, so that a
  * live update can replace them.
  */
-function renderRunningPage(view: ClusterPageData, health: HealthVerdict): PageContent {
+function renderRunningPage(view: ClusterPageData, health: ReportedVerdict): PageContent {
   const { cluster } = view;
   const voters = listCurrentVoters(cluster).length;
   const size = getWantedSize(cluster);
@@ -125,7 +125,7 @@ function withLabel({ label }: TokenCluster, detail: Markup | string): Markup | s
   return label === undefined ? detail : html`<b>${label}</b> · ${detail}`;
 }
 
-function renderCurrentMembers({ cluster }: ClusterPageData, health: HealthVerdict): Markup {
+function renderCurrentMembers({ cluster }: ClusterPageData, health: ReportedVerdict): Markup {
   const members = listCurrentMembers(cluster);
   const shown = sortByName(takeFitting(members, formatRowText));
   const rows = shown.map(

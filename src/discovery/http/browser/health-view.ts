@@ -3,55 +3,56 @@ import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { truncate } from "#lib/truncate.ts";
+import type { HealthCode } from "#wire/health/finding.ts";
 import {
   findExpiry,
   getMemberCondition,
-  type HealthProblem,
-  type HealthVerdict,
-  hasRecentCheck,
+  listErrors,
   type MemberCondition,
-} from "#wire/signed/assess-health.ts";
+  type ReportedVerdict,
+} from "#wire/signed/reported-health.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { badge, banner, type Tone } from "#wire/web/status.ts";
+import { badge, banner, formatMessageHtml, type Tone } from "#wire/web/status.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
 
 /** The maximum number of problems in the banner. `?status` returns all of them. */
 const PROBLEMS_MAX = 8;
+/** A finding may name every member, so longer texts are truncated. */
+const TEXT_LENGTH_MAX = 500;
 const BADGES: Readonly<Record<MemberCondition, Parameters<typeof badge>>> = {
   leader: ["leader", "Leader"],
   follower: ["good", "Follower"],
   learner: ["pending", "Learner"],
-  "no-leader": ["bad", "No leader"],
+  starting: ["pending", "Starting"],
+  stuck: ["bad", "Stuck"],
+  "no-leader": ["bad", "No quorum"],
+  failed: ["bad", "Failed"],
   unreachable: ["bad", "Unreachable"],
   unknown: ["neutral", "Unknown"],
 };
-const GUIDES: Readonly<Record<HealthProblem["kind"], string>> = {
-  split: "lost-quorum",
-  "lost-writes": "lost-quorum",
-  "cannot-report": "monitor",
-  agent: "monitor",
-  silent: "monitor",
-  quorum: "lost-quorum",
-  alarm: "monitor",
-  member: "replace",
-  certificate: "monitor",
-  backup: "backup",
-  vacancy: "replace",
+/** Red (`bad`) means that the cluster rejects or loses writes. */
+const STATES: Readonly<Record<ReportedVerdict["state"], [Tone, string]>> = {
+  forming: ["pending", "Forming"],
+  healthy: ["good", "Healthy"],
+  degraded: ["warning", "Degraded"],
+  down: ["bad", "Down"],
+  split: ["bad", "Split"],
+  silent: ["warning", "Silent"],
 };
+const HARMFUL: readonly HealthCode[] = ["alarm_nospace", "alarm_corrupt", "lost_writes"];
 
-/** Returns a verdict's colour and label. Red (`bad`) means that the cluster rejects or loses writes. */
-export function getHealthBadgeText({ state, problems }: HealthVerdict): [Tone, string] {
-  if (state === "healthy") return ["good", "Healthy"];
-  if (state === "silent") return ["warning", "Silent"];
-  if (problems[0]?.kind === "split") return ["bad", "Split"];
-  const isBad = problems.some(({ kind }) => kind === "quorum" || kind === "alarm" || kind === "lost-writes");
-  return [isBad ? "bad" : "warning", "Degraded"];
+/** Returns a verdict's colour and label. */
+export function getHealthBadgeText({ state, findings }: ReportedVerdict): [Tone, string] {
+  const [tone, label] = STATES[state];
+  const isHarmful = state === "degraded" && findings.some(({ code }) => HARMFUL.includes(code));
+  return [isHarmful ? "bad" : tone, label];
 }
 
 /** Says when the cluster's health was last checked, and when it was last backed up. */
 export function renderReportAge(
   cluster: TokenCluster,
-  { state, checkedAt }: HealthVerdict,
+  { state, checkedAt }: ReportedVerdict,
   now: number,
 ): Markup {
   const { lastBackup } = getStoredReport(cluster) ?? {};
@@ -64,30 +65,31 @@ export function renderReportAge(
 }
 
 /** Renders the cluster's problems. Silence is left out, because the page's heading already shows it. */
-export function renderProblemsBanner(verdict: HealthVerdict, root: string): Markup | "" {
-  const problems = verdict.problems.filter(({ kind }) => kind !== "silent");
-  const [worst] = problems;
-  if (worst === undefined) return "";
+export function renderProblemsBanner(verdict: ReportedVerdict, root: string): Markup | "" {
+  const problems = listErrors(verdict).filter(({ code }) => code !== "cluster_silent");
+  if (problems.length === 0) return "";
   const items = problems
     .slice(0, PROBLEMS_MAX)
-    .map(({ text }) => html`<li>${text.replace(/^(?:the|a(?= cert)|waiting) /, capitalize)}</li>`);
+    .map(
+      ({ problem, advice }) =>
+        html`<li>${truncate(problem.replace(/^the /, "The "), TEXT_LENGTH_MAX)}<br><span class="hint">Fix: ${formatMessageHtml(truncate(advice, TEXT_LENGTH_MAX))}</span></li>`,
+    );
   const more =
     problems.length > items.length ? html`<li>And ${problems.length - items.length} more</li>` : "";
   return banner(
     getHealthBadgeText(verdict)[0],
     verdict.state === "silent" ? "Problems at the last report" : "This cluster needs attention",
-    html`<ul>${items}${more}</ul><a href="${root}docs/cluster/${GUIDES[worst.kind]}">What to do</a>`,
+    html`<ul>${items}${more}</ul><a href="${root}docs/cluster/monitor#findings">What these findings mean</a>`,
   );
 }
 
 /** Renders the details and the badge in a member's row. The members of a silent cluster are shown as unknown. */
-export function renderMemberHealth(cluster: TokenCluster, verdict: HealthVerdict, id: string): Markup {
+export function renderMemberHealth(cluster: TokenCluster, verdict: ReportedVerdict, id: string): Markup {
   const report = getStoredReport(cluster);
   const { name, isLearner } = report?.members.find((each) => each.id === id) ?? {};
   if (name === "") return badge("pending", "Not started");
   const { version, dbBytes, certificate } = report?.health?.members.find((each) => each.id === id) ?? {};
-  const condition =
-    report === undefined || !hasRecentCheck(verdict) ? "unknown" : getMemberCondition(report, id);
+  const condition = getMemberCondition(verdict, id);
   const expiry = findExpiry(certificate);
   const facts = [
     isLearner && condition !== "learner" && "Learner",
@@ -97,9 +99,3 @@ export function renderMemberHealth(cluster: TokenCluster, verdict: HealthVerdict
   ].filter(Boolean);
   return html`${facts.length === 0 ? "" : html`<small class="hint">${facts.map((fact, at) => html`${at === 0 ? "" : " · "}${fact}`)}</small>`}${badge(...BADGES[condition])}`;
 }
-
-/**
- * Used only for a few known first words, because a problem can also start with a member's name, which must keep its
- * case.
- */
-const capitalize = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);

@@ -40,7 +40,7 @@ export function renderTokenPage(
   const title = getDisplayName(cluster);
   const problem = findTokenProblem(cluster, now);
   const health = assessTokenHealth(cluster, now);
-  const isOwnFault = problem?.kind === "fault" && problem.text !== health?.problems[0]?.text;
+  const isOwnFault = problem?.kind === "fault" && problem.text !== health?.findings[0]?.problem;
   const renderSearchLink = (field: string, value: string | undefined): Markup | undefined =>
     value
       ? html`<a href="${root + formatListPath({ filter: "all", search: `${field}:${value}`, after: "" })}">${value}</a>`

@@ -28,7 +28,7 @@ export class SqliteUsage implements Usage {
 
   constructor(db: Database.Database, readRows: ReadRows, logger: Logger) {
     this.#db = db;
-    this.#replace = db.prepare("INSERT OR REPLACE INTO footprints VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
+    this.#replace = db.prepare("INSERT OR REPLACE INTO footprints VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
     this.#delete = db.prepare("DELETE FROM footprints WHERE network = ? AND cluster = ?");
     this.#addMissing(readRows, logger);
     const networks = db.prepare<[], Amounts & { network: string }>(
@@ -37,7 +37,7 @@ export class SqliteUsage implements Usage {
     );
     for (const row of networks.iterate()) this.sums.add(row.network, row, 1);
     const courses = db.prepare<[], HealthCourse>(
-      "SELECT faults_until AS faultsUntil, verdict, verdict_until AS verdictUntil FROM footprints WHERE verdict IS NOT NULL",
+      "SELECT faults_until AS faultsUntil, verdict, verdict_until AS verdictUntil, down_until AS downUntil FROM footprints WHERE verdict IS NOT NULL",
     );
     for (const course of courses.iterate()) this.health.add(course, 1);
   }
@@ -101,6 +101,7 @@ export class SqliteUsage implements Usage {
         course?.faultsUntil,
         course?.verdict,
         course?.verdictUntil,
+        course?.downUntil,
       );
     return () => {
       if (current !== undefined) this.sums.add(current.network, current, 1);

@@ -3,13 +3,13 @@
  * replay the announcement that it withdrew. It is dropped earlier only if a later announcement needs its slot. Pure.
  */
 import { RefusedError } from "#lib/errors.ts";
-import { isFault } from "#wire/signed/assess-health.ts";
 import {
   ANNOUNCEMENT_TTL_MS,
   ANNOUNCEMENTS_MAX,
   type Announcement,
   type Envelope,
 } from "#wire/signed/messages.ts";
+import { isFault } from "#wire/signed/reported-health.ts";
 import type { SignedTokenCluster, TokenCluster } from "../cluster.ts";
 import type { RuleOutcome, Rules, SignedMoment } from "../cluster-rules.ts";
 import { getWantedSize } from "./current-members.ts";

@@ -1,7 +1,6 @@
 /** Decides what a verified message does to its token. Like cluster-rules.ts, it throws a RefusedError or returns the new state. */
 
 import { formatDuration } from "#lib/flags/flags.ts";
-import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#wire/signed/assess-health.ts";
 import { checkFounderProtection } from "#wire/signed/check-protection.ts";
 import {
   CLOCK_SKEW_MAX_MS,
@@ -13,6 +12,7 @@ import {
   type SignedMessage,
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
+import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
 import { isSameFounder, supersedes } from "#wire/signed/supersedes.ts";
 import { checkDomain } from "../check-domain.ts";
 import {

@@ -1,15 +1,8 @@
 /** The current state of a cluster, from its last report, or from its founders if it has not reported. Pure. */
 import { computeClusterId, formatId } from "#wire/proto/member-id.ts";
-import {
-  addAnnouncedFaults,
-  assessClusterHealth,
-  dropCutOff,
-  type HealthVerdict,
-  isFault,
-  UNREPORTED,
-} from "#wire/signed/assess-health.ts";
 import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { isFault, judgeReport, type ReportedVerdict } from "#wire/signed/reported-health.ts";
 import { hasRegistered, isSealed, listRegisteredVoters, type TokenCluster } from "../cluster.ts";
 import { computeDiscoveryMemberId } from "../member-id.ts";
 import {
@@ -75,15 +68,13 @@ export function hasFoundingEnded(cluster: TokenCluster, now: number): boolean {
  * Returns a cluster's health. Undefined for an open token, and while a signed token waits for its founders.
  * @param now Milliseconds since 1970.
  */
-export function assessTokenHealth(cluster: TokenCluster, now: number): HealthVerdict | undefined {
+export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedVerdict | undefined {
   const report = getStoredReport(cluster);
   const isFounded = cluster.signed !== undefined && isSealed(cluster);
   // Include expired announcements here: a fault that has expired without being withdrawn makes the cluster silent.
   if (report === undefined && !isFounded && !listAnnouncements(cluster, 0).some(isFault)) return undefined;
-  const verdict =
-    report === undefined ? UNREPORTED : assessClusterHealth(report, cluster.signed?.reportedAt ?? 0, now);
-  const announcements = listAnnouncements(cluster, now);
-  return addAnnouncedFaults(verdict, report ? dropCutOff(announcements, report, verdict) : announcements);
+  const reportedAt = cluster.signed?.reportedAt ?? 0;
+  return judgeReport({ report, reportedAt, announcements: listAnnouncements(cluster, now) }, now);
 }
 
 /**

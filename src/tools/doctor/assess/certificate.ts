@@ -1,6 +1,7 @@
 /** Checks the certificate that a server presents. */
 
 import type { PresentedCertificate } from "#wire/client/probe-connection.ts";
+import { needsRenewal } from "#wire/health/check-machines.ts";
 import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
 import { formatDistinguishedName } from "#wire/pki/key-pair.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
@@ -16,15 +17,19 @@ export interface CertificateInput {
   /** The flag that names the trusted CAs. */
   readonly trustFlag: string;
   readonly now: Date;
+  /** Replaces the rule for members, for a certificate that is renewed automatically. */
+  readonly isRenewalDue?: boolean;
 }
 
 /** Returns the certificate's problems, with an untrusted CA first. Their codes begin with `certificate_`. */
 export function assessPresentedCertificate(input: CertificateInput): readonly Finding[] {
   const { shown, label, host, usages, trustFlag, now } = input;
   const { certificate, refusal } = shown;
-  const faults = findCertificateFaults(certificate, { now, usages, hosts: [host] }).map(
-    ({ code, what, fix }) => error(`certificate_${code}`, `the certificate of ${label} ${what}`, fix),
-  );
+  const { validFromDate, validToDate } = certificate;
+  const validity = { from: validFromDate.getTime(), until: validToDate.getTime(), checkedAt: now.getTime() };
+  const faults = findCertificateFaults(certificate, { now, usages, hosts: [host] })
+    .filter(({ code }) => code !== "expires_soon" || (input.isRenewalDue ?? needsRenewal(validity)))
+    .map(({ code, what, fix }) => error(`certificate_${code}`, `the certificate of ${label} ${what}`, fix));
   if (!isUnknownAuthority(refusal)) return faults;
   return [
     error(

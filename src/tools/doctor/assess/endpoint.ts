@@ -1,6 +1,5 @@
 /** Explains why a member does not respond at its client URL. */
 
-import { plural } from "#lib/plural.ts";
 import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -14,8 +13,6 @@ export interface EndpointInput {
   readonly endpoint: EndpointFacts;
   /** The member behind the endpoint, if known. */
   readonly member: Member | undefined;
-  /** The number of voting members, or 0 if unknown. */
-  readonly voters: number;
   /** With `--auto-tls`, certificates are self-signed and are not checked. */
   readonly isAutoTls: boolean;
   readonly now: Date;
@@ -68,19 +65,17 @@ export function assessEndpoint(input: EndpointInput): readonly Finding[] {
 function explainConnectionFailure(
   connection: ProbeFailure,
   label: string,
-  { endpoint: { url }, member, voters }: EndpointInput,
+  { endpoint: { url }, member }: EndpointInput,
 ): Finding {
   const remedies: Record<ProbeFailure["type"], readonly [code: FindingCode, fix: string]> = {
     refused: [
-      "member_down",
+      "member_unreachable",
       "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
     ],
-    silent: ["member_down", "check that the machine is up and that its firewall allows the port"],
+    silent: ["member_unreachable", "check that the machine is up and that its firewall allows the port"],
     unresponsive: [
       "endpoint_mute",
-      member === undefined
-        ? "check in the member's log whether it still waits for other members, or run `quorate doctor -- etcd …` with its command line"
-        : "check its machine for a full or failing disk, CPU overload or a suspended process (`kill -CONT PID`), then restart the member",
+      "check in the member's log whether it still waits for other members, or run `quorate doctor -- etcd …` with its command line",
     ],
     unknownHost: ["endpoint_nameless", "correct the URL, or the member's --advertise-client-urls"],
     noTls: [
@@ -95,8 +90,5 @@ function explainConnectionFailure(
     failed: ["endpoint_failed", "check the member's log for a rejected connection"],
   };
   const [code, fix] = remedies[connection.type];
-  const tolerance = `; ${voters} members tolerate ${plural(Math.floor((voters - 1) / 2), "failure")}`;
-  const isDown = connection.type === "refused" && member !== undefined;
-  const what = isDown ? `${label} is down: connection refused` : describeProbeFailure(connection, label);
-  return error(code, code === "member_down" && voters > 1 ? what + tolerance : what, fix);
+  return error(code, describeProbeFailure(connection, label), fix);
 }

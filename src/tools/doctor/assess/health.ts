@@ -1,8 +1,11 @@
-/** Finds the problems of a running cluster. */
+/** Has a running cluster judged by what its client URLs reveal, and reports what doctor could not see there. */
 
 import { plural } from "#lib/plural.ts";
+import type { ClusterFacts, MemberFacts } from "#wire/health/facts.ts";
+import { judgeCluster } from "#wire/health/judge-cluster.ts";
+import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#wire/health/thresholds.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import type { Member, StatusResponse } from "#wire/proto/gen/rpc.ts";
+import { type Member, newMember, type StatusResponse } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "../collect/health.ts";
@@ -12,12 +15,12 @@ import {
   error,
   type Finding,
   type ReportSection,
+  toDoctorFinding,
   unchecked,
 } from "../finding.ts";
-import { assessClocks } from "./clocks.ts";
 import { assessEndpoint } from "./endpoint.ts";
 import { assessJoinProgress, findJoiningMember } from "./join.ts";
-import { assessVersions } from "./peers.ts";
+import { MUTE } from "./peers.ts";
 import { ETCD_37_HINT } from "./token.ts";
 import { assessLostNames } from "./token-names.ts";
 
@@ -26,55 +29,25 @@ export interface HealthInput extends HealthFacts {
   readonly isAutoTls: boolean;
   /** The peer URLs of an examined member that is about to start for the first time. */
   readonly newcomerUrls?: readonly string[];
+  /** The number of voters that a signed token asks for. */
+  readonly size?: number | undefined;
+  /** Set if the agents have answered. They know more, so their verdict is the only one. */
+  readonly isJudged?: boolean;
 }
 
-/** A database above this fraction of its quota is reported, because writes will soon be rejected. */
-const QUOTA_PART_MAX = 0.8;
-/**
- * Fewer leader changes than this are not reported, and the first election does not count. etcd's own alert fires at
- * four changes in 15 minutes.
- */
-const LEADER_CHANGES_MIN = 4;
-const LEADER_CHANGES_PER_HOUR_MAX = 4;
 const HOUR_S = 3600;
 
-const RECOVER =
-  "if that is impossible, recover the cluster as described in `quorate docs cluster/lost-quorum`";
-
-type GetName = (endpoint: EndpointFacts) => string;
 type RespondingEndpoint = EndpointFacts & { readonly status: StatusResponse };
 
 export function assessRunningCluster(input: HealthInput): ReportSection {
-  const { endpoints, members, now, isAutoTls, newcomerUrls = [] } = input;
+  const { endpoints, members, now, isAutoTls } = input;
   const responding = endpoints.filter(
     (endpoint): endpoint is RespondingEndpoint => endpoint.status !== undefined,
   );
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const findMember = ({ url, status }: EndpointFacts): Member | undefined =>
-    members.find(({ id, clientUrls }) =>
-      status === undefined ? clientUrls.includes(url) : id === status.header?.memberId,
-    );
-  const getName = (endpoint: EndpointFacts): string => findMember(endpoint)?.name || endpoint.url;
-  const leaderId = responding.map(({ status }) => status.leader).find((id) => id !== 0n);
+  const leaderId = responding.find(({ serves }) => serves)?.status.leader;
   // Fall back to the ID, because etcd may reject the request for its member list if authentication is enabled.
   const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
-  // Having a leader does not prove a quorum: a leader only steps down one election timeout after it has lost its
-  // quorum.
-  const absent = voters.filter(
-    (voter) =>
-      voter.clientUrls.length === 0 ||
-      endpoints.some((each) => findMember(each) === voter && each.connection.type === "refused"),
-  );
-  const hasQuorum = leaderId !== undefined && absent.length * 2 < Math.max(voters.length, 1);
-  const neverStarted = members.filter(
-    ({ clientUrls, peerUrls }) =>
-      clientUrls.length === 0 && !peerUrls.some((url) => newcomerUrls.includes(url)),
-  );
-  // A member that is merely silent, or that hides its client port, may still be part of a working majority.
-  const missing = leaderId === undefined ? absent : absent.filter((voter) => neverStarted.includes(voter));
-  const recovery = missing.length > 0 && missing.length * 2 >= voters.length ? `; ${RECOVER}` : "";
   const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
-  const cluster = { voters: voters.length, isAutoTls, now };
   return {
     name: "health",
     seen:
@@ -82,44 +55,110 @@ export function assessRunningCluster(input: HealthInput): ReportSection {
         ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
         : `${describeResponding(responding.length, Math.max(members.length, responding.length), members.length === 0 ? "endpoint" : "member")}, ` +
           `${leaderId === undefined ? "no leader" : `leader: ${leader}`}, etcd ${[...new Set(responding.map(({ status }) => status.version))].join(", ")}`,
+    isJudged: responding.length > 0,
     findings: [
       ...assessLostNames(input.lostPeerUrls ?? []),
-      ...endpoints.flatMap((endpoint) =>
-        assessEndpoint({ ...cluster, endpoint, member: findMember(endpoint) }),
-      ),
-      ...neverStarted
-        .filter((member) => member !== findJoiningMember(input) || !hasQuorum)
-        .filter((member) => responding.every((each) => findMember(each) !== member))
-        .map((member) => describeUnstarted(member, hasQuorum, recovery)),
-      ...assessJoinProgress(input),
-      ...assessLeader(responding, voters.length, getName, recovery),
+      ...endpoints.flatMap((endpoint) => {
+        const member = members.find((each) => isMemberEndpoint(endpoint, each));
+        // The verdict covers a member that does not respond. Any other failure lies in how doctor asks.
+        if (isMute(endpoint) && (member !== undefined || input.isJudged)) return [];
+        return assessEndpoint({ endpoint, member, isAutoTls, now });
+      }),
       ...assessClusters(responding),
+      ...(input.isJudged || responding.length === 0 ? [] : judgeEndpoints(input, responding)),
+      ...assessJoinProgress(input),
       ...assessUnseen(input, responding),
-      ...responding.flatMap((endpoint) => [...assessProgress(endpoint, responding, getName(endpoint))]),
-      ...assessAlarms(responding, members),
-      ...assessQuota(responding, getName),
       ...assessLeaderChanges(responding, now),
-      ...assessVersions(responding.map((each) => ({ label: getName(each), version: each.status.version }))),
-      ...assessClocks(
-        responding.flatMap((each) =>
-          each.clock === undefined ? [] : [{ ...each.clock, label: getName(each) }],
-        ),
-      ),
-      ...assessSize(hasQuorum ? voters.length : 0),
+      ...assessSize(leaderId === undefined ? 0 : members.filter(({ isLearner }) => !isLearner).length),
     ],
   };
 }
 
-const describeUnstarted = (
-  { id, name, peerUrls, isLearner }: Member,
-  hasQuorum: boolean,
-  recovery: string,
-): Finding =>
-  error(
-    "member_unstarted",
-    `the member added at ${peerUrls.join(", ")} has never started${isLearner ? "" : ", but already counts toward the quorum"}`,
-    `start the member${name === "" ? " with the settings that `etcdctl member add` printed" : ""}${hasQuorum ? `, or run \`etcdctl member remove ${formatId(id)}\`` : recovery}`,
-  );
+function isMemberEndpoint({ url, status }: EndpointFacts, { id, clientUrls }: Member): boolean {
+  return status === undefined ? clientUrls.includes(url) : id === status.header?.memberId;
+}
+
+export function isMute({ connection, isLate }: EndpointFacts): boolean {
+  return isLate === true || MUTE.includes(connection.type);
+}
+
+function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpoint[]): readonly Finding[] {
+  const { endpoints, size, newcomerUrls = [] } = input;
+  // Without a member list, the endpoints that respond are all that is known.
+  const members =
+    input.members.length > 0
+      ? input.members
+      : responding.map(({ url, status }) =>
+          newMember({ id: status.header?.memberId ?? 0n, clientUrls: [url], isLearner: status.isLearner }),
+        );
+  const { findings } = judgeCluster({
+    hasAgents: false,
+    size: input.members.length > 0 ? size : undefined,
+    members: members.map((member) =>
+      toMemberFacts(
+        member,
+        endpoints.find((each) => isMemberEndpoint(each, member)),
+      ),
+    ),
+    alarms: responding.flatMap(({ status }) => parseAlarms(status.errors)),
+  });
+  // A member need not have started yet if it is the examined one, or if its agent is still joining a cluster that serves.
+  const joining = responding.some(({ serves }) => serves) ? findJoiningMember(input) : undefined;
+  const expected = members
+    .filter((member) => member === joining || member.peerUrls.some((url) => newcomerUrls.includes(url)))
+    .map(({ name, id }) => name || formatId(id));
+  return findings
+    .filter(({ code, machines }) => code !== "member_unstarted" || !expected.includes(machines[0] ?? ""))
+    .map(toDoctorFinding);
+}
+
+function toMemberFacts(member: Member, endpoint: EndpointFacts | undefined): MemberFacts {
+  const { id, name, isLearner, peerUrls, clientUrls } = member;
+  const { status, connection, metrics, clock, serves = false, isAdvancing = false } = endpoint ?? {};
+  const isUnstarted = clientUrls.length === 0 && status === undefined;
+  const isHung = endpoint?.isLate === true || connection?.type === "unresponsive";
+  const isRefused = connection?.type === "refused";
+  const quotaBytes = metrics?.get("etcd_server_quota_backend_bytes") ?? 0;
+  const leadership = status?.leader === id ? "leader" : "follower";
+  return {
+    id: formatId(id),
+    name: name || (clientUrls[0] ?? formatId(id)),
+    isLearner,
+    addedAt: isUnstarted ? peerUrls.join(", ") : undefined,
+    answers: status !== undefined || isHung,
+    hasFailed: false,
+    serves,
+    isAdvancing: isAdvancing || isLearner,
+    claim: status && (status.leader === 0n ? "no-leader" : leadership),
+    silence: isRefused ? "client port: connection refused" : undefined,
+    // A member whose client port is behind a firewall, or wants a certificate, may still be part of a working majority.
+    isHidden: status === undefined && !isUnstarted && !isHung && !isRefused,
+    cause:
+      connection?.type === "silent"
+        ? {
+            code: "member_unreachable",
+            predicate: "is unreachable (client port: timeout)",
+            advice: "check that the machine is up and that its firewall allows the port",
+          }
+        : undefined,
+    version: status?.version,
+    clock,
+    database: status && {
+      dbBytes: status.dbSize,
+      quotaBytes: quotaBytes > 0 ? quotaBytes : undefined,
+      revision: status.header?.revision,
+      compactRevision: metrics?.get("etcd_debugging_mvcc_compact_revision"),
+    },
+  };
+}
+
+/** Parses status errors such as `memberID:8630161756594109333 alarm:NOSPACE `. A CORRUPT alarm may lack the member. */
+function parseAlarms(errors: readonly string[]): ClusterFacts["alarms"] {
+  return errors.flatMap((text) => {
+    const [, id, type] = /(?:memberID:(\d+) +)?alarm:([A-Z]+)/.exec(text) ?? [];
+    return type === undefined ? [] : [{ member: id === undefined ? "" : formatId(BigInt(id)), type }];
+  });
+}
 
 function* assessUnseen(
   { members, closedPeerUrls = [] }: HealthFacts,
@@ -146,35 +185,6 @@ function* assessUnseen(
     );
 }
 
-function assessLeader(
-  responding: readonly RespondingEndpoint[],
-  voters: number,
-  getName: GetName,
-  recovery: string,
-): readonly Finding[] {
-  const leaderless = responding.filter(({ status }) => status.leader === 0n);
-  if (leaderless.length === 0) return [];
-  if (leaderless.length < responding.length) {
-    return leaderless.map((endpoint) =>
-      error(
-        "member_cut_off",
-        `${getName(endpoint)} is cut off from the leader`,
-        "check that the peer URLs are reachable in both directions: run `quorate doctor -- etcd …` on that member's machine",
-      ),
-    );
-  }
-  const needed = Math.floor(voters / 2) + 1;
-  return [
-    error(
-      "no_leader",
-      `the cluster has no leader and cannot accept writes${voters === 0 ? "" : `: ${describeResponding(responding.length, voters, "member")}, and the quorum is ${needed}`}`,
-      recovery !== ""
-        ? `start the other members${recovery}`
-        : "check that the members are running and can reach each other's peer URLs: run `quorate doctor -- etcd …` on one of their machines",
-    ),
-  ];
-}
-
 function* assessClusters(responding: readonly RespondingEndpoint[]): Generator<Finding> {
   const [first] = responding;
   const other = responding.find(({ status }) => status.header?.clusterId !== first?.status.header?.clusterId);
@@ -185,71 +195,6 @@ function* assessClusters(responding: readonly RespondingEndpoint[]): Generator<F
     "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`" +
       (responding.some(({ status }) => isVersionAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
   );
-}
-
-/** Reports a member that has still not applied the entries that the others had at the first request. */
-function* assessProgress(
-  { status, laterIndex }: RespondingEndpoint,
-  responding: readonly RespondingEndpoint[],
-  name: string,
-): Generator<Finding> {
-  const cluster = status.header?.clusterId;
-  const newest = Math.max(
-    ...responding
-      .filter((each) => each.status.header?.clusterId === cluster)
-      .map((each) => each.status.raftIndex),
-  );
-  if (laterIndex === undefined || laterIndex >= newest) return;
-  yield error(
-    "member_behind",
-    `${name} is ${plural(newest - laterIndex, "entry", "entries")} behind the other members and is not catching up`,
-    "check the member's network connection, disk latency and CPU load",
-  );
-}
-
-/** Parses status errors such as `memberID:8630161756594109333 alarm:NOSPACE `. A CORRUPT alarm may lack the member. */
-function assessAlarms(
-  responding: readonly RespondingEndpoint[],
-  members: readonly Member[],
-): readonly Finding[] {
-  const texts = responding.flatMap(({ status }) => status.errors);
-  const alarms = new Set(texts.flatMap((text) => /(?:memberID:\d+ )?alarm:[A-Z]+/.exec(text) ?? []));
-  return [...alarms].map((text) => {
-    const [, id = "", alarm = ""] = /(?:memberID:(\d+) )?alarm:([A-Z]+)/.exec(text) ?? [];
-    const name = members.find((member) => String(member.id) === id)?.name ?? (id || "a member");
-    const which =
-      id === "" ? "find the member with `etcdctl endpoint hashkv --cluster` and stop it" : "stop that member";
-    return alarm === "NOSPACE"
-      ? error(
-          "alarm_nospace",
-          `the database of ${name} is full (alarm NOSPACE), so the cluster rejects writes`,
-          `${adviseFreeingSpace(responding)}, then \`etcdctl alarm disarm\`; if that frees too little space, raise --quota-backend-bytes on all members`,
-        )
-      : error(
-          "alarm_corrupt",
-          `the data on ${name} differs from the rest of the cluster (alarm ${alarm})`,
-          `${which}, run \`etcdctl alarm disarm\`, and then replace it (see \`quorate docs cluster/members replace-a-failed-member\`)`,
-        );
-  });
-}
-
-/** Advises both steps: compaction frees old revisions, but the files shrink only with defragmentation. */
-function adviseFreeingSpace(responding: readonly RespondingEndpoint[]): string {
-  const revision = Math.max(...responding.map(({ status }) => status.header?.revision ?? 0));
-  return `run \`etcdctl compact ${revision}\` and \`etcdctl defrag --cluster\``;
-}
-
-function* assessQuota(responding: readonly RespondingEndpoint[], getName: GetName): Generator<Finding> {
-  for (const endpoint of responding) {
-    const quota = endpoint.metrics.get("etcd_server_quota_backend_bytes") ?? 0;
-    const { dbSize } = endpoint.status;
-    if (quota <= 0 || dbSize < quota * QUOTA_PART_MAX) continue;
-    yield error(
-      "quota_near",
-      `the database of ${getName(endpoint)} uses ${Math.round((dbSize / quota) * 100)}% of its quota (${dbSize} of ${quota} bytes); at 100% the cluster rejects writes`,
-      `${adviseFreeingSpace(responding)}, or raise --quota-backend-bytes on all members`,
-    );
-  }
 }
 
 function* assessLeaderChanges(responding: readonly RespondingEndpoint[], now: Date): Generator<Finding> {

@@ -96,13 +96,6 @@ function* assessVoters(members: readonly Member[], size: number): Generator<Find
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
   const resize = `run \`quorate token resize ${voters}\``;
   const learners = members.filter(({ isLearner }) => isLearner);
-  const missing = size - voters - learners.length;
-  if (missing > 0)
-    yield warning(
-      "token_vacancy",
-      what,
-      `boot ${plural(missing, "more machine")} with \`quorate join\`, or ${resize}`,
-    );
   if (voters > size)
     yield warning("token_surplus", what, `${resize}, or remove a member with \`quorate leave\``);
   for (const learner of learners)

@@ -109,7 +109,6 @@ function assessTls(
     certificate_expired: renew,
     certificate_expires_soon: renew,
   };
-  const isOverdue = isRenewalOverdue(shown.certificate, now);
   const found = assessPresentedCertificate({
     shown,
     label: url,
@@ -117,9 +116,8 @@ function assessTls(
     usages: ["server"],
     trustFlag: "--cacert",
     now,
-  })
-    .filter(({ code }) => code !== "certificate_expires_soon" || isOverdue)
-    .map((each) => ({ ...each, fix: fixes[each.code] ?? each.fix }));
+    isRenewalDue: isRenewalOverdue(shown.certificate, now),
+  }).map((each) => ({ ...each, fix: fixes[each.code] ?? each.fix }));
   return found.length > 0 || shown.refusal === undefined
     ? found
     : [error("certificate_rejected", `the certificate chain of ${url} is invalid: ${shown.refusal}`, renew)];

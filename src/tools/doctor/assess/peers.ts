@@ -1,16 +1,15 @@
 /** Finds the problems between members: connectivity, cluster IDs, versions, clocks and latency. */
 
 import { plural } from "#lib/plural.ts";
-import { parseVersion } from "#node/membership/version.ts";
 import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts";
+import { checkClocks, checkVersions } from "#wire/health/check-machines.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
 import type { PeerFacts, PeerInfo } from "../collect/peers.ts";
-import { describeResponding, error, type Finding, type ReportSection } from "../finding.ts";
+import { describeResponding, error, type Finding, type ReportSection, toDoctorFinding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { getUrlHost } from "../hosts.ts";
 import { assessPresentedCertificate } from "./certificate.ts";
-import { assessClocks } from "./clocks.ts";
 import { assessLostNames, hasTokenName } from "./token-names.ts";
 
 export interface PeersInput {
@@ -26,7 +25,11 @@ export interface PeersInput {
   /** The value of `--election-timeout`, if known. */
   readonly electionMs: number | undefined;
   readonly now: Date;
+  /** The peer URLs of the members for which the cluster's verdict says why they do not respond. */
+  readonly sick?: readonly string[];
 }
+
+export const MUTE: readonly string[] = ["refused", "silent", "unresponsive"];
 
 /** etcd's tuning guide recommends an election timeout of ten round trips. */
 const ROUND_TRIPS_PER_ELECTION = 10;
@@ -38,6 +41,18 @@ export function assessPeers(input: PeersInput): ReportSection {
   const responding = peers.filter((peer): peer is RespondingPeer => peer.answer !== undefined);
   const waiting = isIncomplete ? peers.filter(isWaiting) : [];
   const lost = peers.filter(({ connection, url }) => connection.type === "unknownHost" && hasTokenName(url));
+  const unexplained = peers.filter(
+    (peer) =>
+      !lost.includes(peer) && !(MUTE.includes(peer.connection.type) && input.sick?.includes(peer.url)),
+  );
+  const machines = responding.map((peer) => {
+    const { version, aheadMs, roundTripMs } = peer.answer;
+    return {
+      name: /^\d*$/.test(peer.name) ? peer.url : peer.name,
+      version,
+      clock: { aheadMs, uncertainMs: roundTripMs / 2 },
+    };
+  });
   return {
     name: "peers",
     seen:
@@ -47,17 +62,9 @@ export function assessPeers(input: PeersInput): ReportSection {
           (responding.length === 0 ? "" : `; ${formatVersions(responding)}`),
     findings: [
       ...assessLostNames(lost.map(({ url }) => url)),
-      ...peers.filter((peer) => !lost.includes(peer)).flatMap((peer) => assessPeer(peer, input)),
+      ...unexplained.flatMap((peer) => assessPeer(peer, input)),
       ...assessClusters(responding, input),
-      ...assessVersions(
-        responding.map(({ name, url, answer }) => ({ label: name || url, version: answer.version })),
-      ),
-      ...assessClocks(
-        responding.map((peer) => {
-          const { aheadMs, roundTripMs } = peer.answer;
-          return { label: formatPeer(peer), aheadMs, uncertainMs: roundTripMs / 2 };
-        }),
-      ),
+      ...[...checkVersions(machines), ...checkClocks(machines)].map(toDoctorFinding),
       ...assessRoundTrip(responding, input.electionMs),
     ],
   };
@@ -172,24 +179,6 @@ function assessClusters(responding: readonly RespondingPeer[], { identity }: Pee
       "start with --rejoin; without a join URL, move the directory aside and rejoin with `etcdctl member add`",
     ),
   ];
-}
-
-/** Reports members that are more than one minor version apart. etcd supports a difference of one, for upgrades. */
-export function* assessVersions(members: readonly { label: string; version: string }[]): Generator<Finding> {
-  const minors = members
-    .flatMap(({ label, version: text }) => {
-      const version = parseVersion(text);
-      return version === undefined ? [] : { label, text, minor: version.major * 1000 + version.minor };
-    })
-    .toSorted((a, b) => a.minor - b.minor);
-  const oldest = minors[0];
-  const newest = minors.at(-1);
-  if (oldest === undefined || newest === undefined || newest.minor - oldest.minor <= 1) return;
-  yield error(
-    "version_skew",
-    `${oldest.label} runs etcd ${oldest.text} and ${newest.label} runs ${newest.text}, more than one minor version apart`,
-    `upgrade the older members one minor version at a time, starting with ${oldest.label}`,
-  );
 }
 
 function* assessRoundTrip(

@@ -5,14 +5,9 @@ import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import {
-  assessClusterHealth,
-  dropCutOff,
-  type HealthProblem,
-  listAnnouncedFaults,
-} from "#wire/signed/assess-health.ts";
 import { isLive } from "#wire/signed/messages.ts";
-import { assessSize, error, type Finding, type ReportSection, toErrorFinding, warning } from "../finding.ts";
+import { judgeReport, type ReportedVerdict } from "#wire/signed/reported-health.ts";
+import { assessSize, error, type Finding, type ReportSection, toErrorFinding } from "../finding.ts";
 import { ADOPT_AGAIN } from "./listing.ts";
 import { assessTokenService, type ServiceFacts } from "./service.ts";
 import { assessToken, type ExaminedMember } from "./token.ts";
@@ -29,20 +24,6 @@ export interface SignedFacts {
 
 const NEW_TOKEN = "for a new cluster, get a new join URL with `quorate new --signed`";
 
-const REMEDIES: Readonly<Record<Exclude<HealthProblem["kind"], "vacancy">, string>> = {
-  silent: "check that the members run under `quorate join`; `quorate status` shows why they cannot report",
-  quorum: "start the stopped members, or see `quorate docs cluster/lost-quorum`",
-  split: "run `quorate status`, and see `quorate docs cluster/lost-quorum`",
-  "lost-writes": "run `quorate status`, which says where that data is",
-  "cannot-report": "run `quorate status`, which says what to do",
-  agent: "start that member with `quorate join`, and open its --agent-port to the other members",
-  alarm: "see `quorate docs cluster/monitor`",
-  member: "start that member, or boot a new machine with the same start command",
-  certificate: "renew the certificate",
-  backup:
-    "run `quorate status` to see why; if you want no backups, start the members with `--backup-to none`",
-};
-
 export function assessSignedToken(
   url: string,
   facts: SignedFacts,
@@ -54,20 +35,13 @@ export function assessSignedToken(
       ? { seen: url, findings: [explainReadFailure(state)] }
       : assessState(state, facts, self);
   const clock = wrongClock === undefined ? [] : [toErrorFinding("token_clock", wrongClock)];
-  const announced = state instanceof RefusedError ? [] : assessAnnouncements(state, facts.now);
-  return { name: "token", seen, findings: [...clock, ...announced, ...findings] };
+  return { name: "token", seen, findings: [...clock, ...findings] };
 }
 
-/**
- * Reports the problems that machines have announced at the service. Reading them needs neither the secret nor a route
- * to the agents. The findings have the same codes as if the agents had been queried.
- */
-function assessAnnouncements({ announcements = [], report }: VerifiedState, now: number): readonly Finding[] {
+/** Judges a cluster by its token alone, which needs neither the secret nor a route to the machines. */
+export function judgeToken({ announcements = [], report }: VerifiedState, now: number): ReportedVerdict {
   const live = announcements.filter((each) => isLive(each, now));
-  const relevant = report ? dropCutOff(live, report, assessClusterHealth(report, now, now)) : live;
-  return listAnnouncedFaults(relevant).map(({ kind, text }) =>
-    error(kind === "quorum" ? "no-quorum" : kind, text, REMEDIES[kind]),
-  );
+  return judgeReport({ report, reportedAt: now, announcements: live }, now);
 }
 
 /**
@@ -107,48 +81,23 @@ function explainReadFailure({ code, problem, advice }: RefusedError): Finding {
 }
 
 function assessState(
-  { descriptor, registrations, report }: VerifiedState,
+  verified: VerifiedState,
   { service, now }: SignedFacts,
   self: ExaminedMember | undefined,
 ): Omit<ReportSection, "name"> {
+  const { descriptor, registrations, report } = verified;
   const health = service === undefined ? [] : [...assessTokenService(service, false)];
   if (report !== undefined) {
     const { clusterId, members, size, time, label } = report;
     const names = members.map(({ name, id }) => name || id).toSorted();
-    const { state, checkedAt, problems } = assessClusterHealth(report, now, now);
+    const { state, checkedAt } = judgeToken(verified, now);
     const age =
       checkedAt === undefined
         ? ""
         : `, checked ${formatDuration(Math.round((now - checkedAt) / 1000) * 1000)} ago`;
-    // Skip what other checks cover: a vacancy, and an adopted cluster whose members do not report yet.
-    const current = problems
-      .slice(0, state === "silent" ? 1 : undefined)
-      // Without a quorum, skip the advice for a single member, because a new machine could not replace it.
-      .filter(({ kind }) => kind !== "member" || report.health?.hasQuorum !== false)
-      .flatMap(({ kind, text }) => (kind === "vacancy" || checkedAt === undefined ? [] : [{ kind, text }]));
-    const fault = report.health?.healingFault;
     return {
       seen: `signed, size ${size}; cluster ${clusterId} reported ${names.join(", ")} at ${formatTime(time)}${label ? ` (label ${label})` : ""}; ${state}${age}`,
-      findings: [
-        ...health,
-        ...(fault === undefined
-          ? []
-          : [
-              error(
-                "cannot_heal",
-                `a new machine could not replace a member: ${fault}`,
-                "correct that setting on each member, and restart them one at a time",
-              ),
-            ]),
-        ...current.map(({ kind, text }) =>
-          (kind === "quorum" || kind === "alarm" ? error : warning)(
-            state === "silent" ? "cluster_silent" : "cluster_degraded",
-            text,
-            REMEDIES[kind],
-          ),
-        ),
-        ...assessSize(size),
-      ],
+      findings: [...health, ...assessSize(size)],
     };
   }
   const unreported = error(

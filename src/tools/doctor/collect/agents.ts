@@ -2,7 +2,7 @@
 import type { AgentNetwork } from "#agent/ports/network.ts";
 import { findMachines, readHints } from "#agent/recovery/find-machines.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
-import type { AgentFacts } from "../assess/agents.ts";
+import type { AgentFacts } from "../assess/verdict.ts";
 import { requireExpectedError } from "../node-messages.ts";
 
 interface AgentRoutes {

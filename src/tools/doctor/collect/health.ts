@@ -6,10 +6,10 @@ import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyServer, type OtherServer } from "#tools/identify-server.ts";
 import type { ServerProbe } from "#tools/server-probe.ts";
 import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
+import type { ClockFacts } from "#wire/health/facts.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { decoded } from "#wire/proto/wire.ts";
-import type { ClockSample } from "../assess/clocks.ts";
 import { hasTokenName } from "../assess/token-names.ts";
 import { resolveHost } from "../dns-query.ts";
 import { getUrlHost } from "../hosts.ts";
@@ -22,12 +22,16 @@ export interface EndpointFacts {
   readonly reason: string;
   /** Set if the server turned out not to be a member. */
   readonly other?: OtherServer | undefined;
-  /** The applied index from a second request, which is made only if the member seemed to lag. */
-  readonly laterIndex: number | undefined;
+  /** Whether the status request has timed out. */
+  readonly isLate?: boolean;
+  /** Whether it has answered a linearizable read, even with a permission error. */
+  readonly serves: boolean;
+  /** Whether it does not serve, but has applied more entries since its status. */
+  readonly isAdvancing?: boolean;
   /** The values from `/metrics` by name. Empty if the endpoint does not serve them. */
   readonly metrics: ReadonlyMap<string, number>;
   /** Undefined if the endpoint sent no `Date` header. */
-  readonly clock: Omit<ClockSample, "label"> | undefined;
+  readonly clock: ClockFacts | undefined;
 }
 
 export interface HealthFacts {
@@ -45,7 +49,7 @@ export interface HealthFacts {
   readonly joinRecord?: JoinRecord | "unreadable" | undefined;
 }
 
-/** A member that seems to lag gets this long to catch up. */
+/** A member that does not serve gets this long to show that it is catching up. */
 const CATCH_UP_MS = 1000;
 /**
  * The timeout for connecting to a peer port. A timeout is not reported, because a firewall often hides peer ports from
@@ -82,7 +86,7 @@ export async function queryHealth(urls: readonly string[], probe: ServerProbe): 
     lostPeerUrls: named.filter((_url, at) => addresses[at]?.length === 0),
     joinRecord: await readJoinRecord(endpoints, probe),
     closedPeerUrls: peerUrls.filter((_url, at) => connections[at]?.type === "refused"),
-    endpoints: await recheckLagging(endpoints, probe),
+    endpoints: await Promise.all(endpoints.map((endpoint) => watchProgress(endpoint, probe))),
   };
 }
 
@@ -93,14 +97,16 @@ async function queryEndpoint(url: string, probe: ServerProbe): Promise<EndpointF
     connection,
     status: undefined,
     reason: "",
-    laterIndex: undefined,
+    serves: false,
     metrics: new Map(),
     clock: undefined,
   };
   if (connection.type !== "connected") return facts;
   const status = await probe.call(url, rpc.Maintenance.Status, {});
-  if (status instanceof RpcError)
-    return { ...facts, reason: status.message, other: await identifyServer(url, probe) };
+  if (status instanceof RpcError) {
+    const isLate = status.code === Code.deadlineExceeded;
+    return { ...facts, reason: status.message, isLate, other: await identifyServer(url, probe) };
+  }
   const startedAt = Date.now();
   const response = await probe.get(url, "/metrics");
   const clock = readClock(response?.headers["date"] ?? "", startedAt, Date.now());
@@ -109,8 +115,16 @@ async function queryEndpoint(url: string, probe: ServerProbe): Promise<EndpointF
     ...facts,
     status,
     clock,
+    serves: status.leader !== 0n && !status.isLearner && (await tryRead(url, probe)),
     metrics: new Map(samples.map(([, name = "", value]) => [name, Number(value)])),
   };
+}
+
+/** Tries a linearizable read. etcd checks the permissions only after a majority has confirmed the read. */
+async function tryRead(url: string, probe: ServerProbe): Promise<boolean> {
+  const range = await probe.call(url, rpc.KV.Range, rpc.newRangeRequest({ key: Uint8Array.of(0) }));
+  if (!(range instanceof RpcError)) return true;
+  return range.code === Code.permissionDenied || range.message === RPC_ERRORS.userEmpty.message;
 }
 
 /** Returns the local member list of the first endpoint that responds. A linearizable read would need a leader. */
@@ -149,21 +163,12 @@ function readClock(date: string, from: number, to: number): EndpointFacts["clock
   return { aheadMs: second + 500 - (from + to) / 2, uncertainMs: 500 + (to - from) / 2 };
 }
 
-/** Queries lagging members again. In a busy cluster, a member can seem to lag only because it was queried earlier. */
-async function recheckLagging(
-  endpoints: readonly EndpointFacts[],
-  probe: ServerProbe,
-): Promise<readonly EndpointFacts[]> {
-  const newest = Math.max(...endpoints.map(({ status }) => status?.raftIndex ?? 0));
-  const isBehind = ({ status }: EndpointFacts): boolean =>
-    status !== undefined && (status.raftIndex < newest || status.raftAppliedIndex < newest);
-  if (!endpoints.some(isBehind)) return endpoints;
+/** Queries a member again if it has a leader but does not serve, because it may only be catching up. */
+async function watchProgress(endpoint: EndpointFacts, probe: ServerProbe): Promise<EndpointFacts> {
+  const { url, status, serves } = endpoint;
+  if (serves || status === undefined || status.leader === 0n || status.isLearner) return endpoint;
   await pause(CATCH_UP_MS);
-  return Promise.all(
-    endpoints.map(async (endpoint) => {
-      if (!isBehind(endpoint)) return endpoint;
-      const later = await probe.call(endpoint.url, rpc.Maintenance.Status, {});
-      return later instanceof RpcError ? endpoint : { ...endpoint, laterIndex: later.raftAppliedIndex };
-    }),
-  );
+  const later = await probe.call(url, rpc.Maintenance.Status, {});
+  if (later instanceof RpcError) return endpoint;
+  return { ...endpoint, isAdvancing: later.raftAppliedIndex > status.raftAppliedIndex };
 }

@@ -1,6 +1,7 @@
 /** Decides whether a cluster can lose one machine for good. Pure. */
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { getQuorum } from "#wire/health/member-health.ts";
 import { HEALING_SIZE_MIN } from "../plan.ts";
 
 /**
@@ -23,7 +24,7 @@ export function checkSurvivors(name: string, counts: readonly (number | undefine
   const serving = counts.filter((count) => count !== undefined);
   // The user may have added or removed members since the start.
   const voters = serving.length === 0 ? size : Math.max(...serving);
-  const quorum = Math.floor(voters / 2) + 1;
+  const quorum = getQuorum(voters);
   if (serving.length >= quorum) return;
   throw new RefusedError(
     "wrong_state",

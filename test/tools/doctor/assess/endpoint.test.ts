@@ -16,14 +16,13 @@ function findingText(connection: ProbeResult, reason = "", other?: OtherServer):
     status: undefined,
     reason,
     other,
-    laterIndex: undefined,
+    serves: false,
     metrics: new Map<string, number>(),
     clock: undefined,
   };
   const [found] = assessEndpoint({
     endpoint,
     member: MEMBER,
-    voters: 3,
     isAutoTls: false,
     now: new Date(),
   });
@@ -35,11 +34,11 @@ const CONNECTED: ProbeResult = { type: "connected", shown: undefined, answer: ""
 test.for<[connection: ProbeResult, ...parts: string[]]>([
   [
     { type: "refused" },
-    "member_down: infra1 (http://10.0.0.1:2379) is down",
+    "member_unreachable: nothing is listening at infra1",
     "if it exits, run `quorate doctor",
   ],
-  [{ type: "silent" }, "member_down: the connection to infra1", "3 members tolerate 1 failure;", "firewall"],
-  [{ type: "unresponsive" }, "endpoint_mute: infra1", "does not respond; check its machine"],
+  [{ type: "silent" }, "member_unreachable: the connection to infra1", "firewall"],
+  [{ type: "unresponsive" }, "endpoint_mute: infra1", "does not respond; check in the member's log"],
   [{ type: "unknownHost" }, "endpoint_nameless: the host of infra1", "--advertise-client-urls"],
   [{ type: "tls" }, "endpoint_scheme: infra1", "use https://10.0.0.1:2379 with --cacert"],
   [

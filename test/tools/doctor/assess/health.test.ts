@@ -20,7 +20,7 @@ function endpoint(errors: readonly string[], metrics: Readonly<Record<string, nu
       errors,
     }),
     reason: "",
-    laterIndex: undefined,
+    serves: true,
     metrics: new Map(Object.entries({ etcd_server_has_leader: 1, ...metrics })),
     clock: undefined,
   };
@@ -53,15 +53,19 @@ test("a learner that has never started does not count toward the quorum", () => 
       isAutoTls: false,
     }).findings.find(({ code }) => code === "member_unstarted")?.what;
   expect(added(false)).toContain("counts toward the quorum");
-  expect(added(true)).toMatch(/has never started$/);
+  expect(added(true)).toMatch(/has never started at \S+$/);
 });
 
 test("the leader is reported even without a member list", () => {
   const seen = (leader: bigint): string => {
     const one = endpoint([]);
     const status = newStatusResponse({ ...one.status, leader });
-    return assessRunningCluster({ endpoints: [{ ...one, status }], members: [], now: NOW, isAutoTls: false })
-      .seen;
+    return assessRunningCluster({
+      endpoints: [{ ...one, status, serves: leader !== 0n }],
+      members: [],
+      now: NOW,
+      isAutoTls: false,
+    }).seen;
   };
   expect(seen(0xabcn)).toContain("leader: abc");
   expect(seen(0n)).toContain("no leader");
@@ -77,7 +81,7 @@ const checkClusterWith = (...statuses: readonly Partial<StatusResponse>[]): stri
         ...one,
         url: `http://${at + 1}:2379`,
         status: newStatusResponse({ ...one.status, header, leader: 1n, ...status }),
-        laterIndex: status.raftAppliedIndex,
+        serves: status.raftAppliedIndex === undefined && status.leader !== 0n,
       };
     }),
     members: [1, 2, 3].map((n) =>
@@ -87,24 +91,24 @@ const checkClusterWith = (...statuses: readonly Partial<StatusResponse>[]): stri
     isAutoTls: false,
   }).findings.map(({ code }) => code);
 
-test("doctor reports a member that is cut off or lags, and a cluster without a leader", () => {
+test("doctor reports a member that is cut off or stuck, and a cluster without a leader", () => {
   expect(checkClusterWith({}, {}, {})).toEqual([]);
   expect(checkClusterWith({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
     "member_cut_off",
-    "member_behind",
   ]);
-  expect(checkClusterWith({ leader: 0n })).toEqual(["no_leader"]);
+  expect(checkClusterWith({}, {}, { raftAppliedIndex: 5 })).toEqual(["member_stuck"]);
+  expect(checkClusterWith({ leader: 0n }, { leader: 0n }, { leader: 0n })).toEqual(["no_quorum"]);
 });
 
-test("doctor reports a database at 80 percent of its quota, and a NOSPACE alarm once", () => {
+test("doctor reports a database at 70 percent of its quota, and a NOSPACE alarm once", () => {
   const question = { members: [], now: NOW, isAutoTls: false };
   const { findings } = assessRunningCluster({
     ...question,
     endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])],
   });
-  expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`etcdctl compact 42`");
-  expect(checkClusterWith({ dbSize: 799 })).toEqual([]);
-  expect(checkClusterWith({ dbSize: 800 })).toEqual(["quota_near"]);
+  expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`quorate ctl compaction 42`");
+  expect(checkClusterWith({ dbSize: 699 })).toEqual([]);
+  expect(checkClusterWith({ dbSize: 700 })).toEqual(["quota_near"]);
   expect(
     checkClusterWith({ errors: ["memberID:1 alarm:NOSPACE "] }, { errors: ["memberID:1 alarm:NOSPACE "] }),
   ).toEqual(["alarm_nospace"]);
@@ -143,9 +147,9 @@ test("doctor reports a missing member list, missing metrics and a closed peer po
 
 test("the quorum is not stated if the members are unknown", () => {
   const one = endpoint([]);
-  const endpoints = [{ ...one, status: newStatusResponse({ ...one.status, leader: 0n }) }];
+  const endpoints = [{ ...one, serves: false, status: newStatusResponse({ ...one.status, leader: 0n }) }];
   const { findings } = assessRunningCluster({ endpoints, members: [], now: NOW, isAutoTls: false });
-  expect(findings[0]?.what).toBe("the cluster has no leader and cannot accept writes");
+  expect(findings[0]?.what).toBe("the cluster has no quorum: http://a:2379 has no leader");
 });
 
 test.for([
@@ -165,8 +169,12 @@ test.for([
       url: `http://${name}:2379`,
       connection: { type },
       status: undefined,
+      serves: false,
     }));
-    const endpoints = [{ ...first, status: newStatusResponse({ ...first.status, leader }) }, ...others];
+    const endpoints = [
+      { ...first, serves: leader !== 0n, status: newStatusResponse({ ...first.status, leader }) },
+      ...others,
+    ];
     const { findings } = assessRunningCluster({ endpoints, members, now: NOW, isAutoTls: false });
     expect(findings.some(({ fix }) => fix.includes("recover the cluster"))).toBe(isNamed);
   },

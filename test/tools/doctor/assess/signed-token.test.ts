@@ -11,7 +11,9 @@ import {
 import { getFreePort } from "#test/support/ports.ts";
 import { assessListing, type TokenListing } from "#tools/doctor/assess/listing.ts";
 import { assessSignedToken, type SignedFacts } from "#tools/doctor/assess/signed-token.ts";
+import { addVerdict } from "#tools/doctor/assess/verdict.ts";
 import { diagnosePeers, diagnoseToken } from "#tools/doctor/diagnose-cluster.ts";
+import type { ReportSection } from "#tools/doctor/finding.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import type { Health } from "#wire/signed/messages.ts";
@@ -106,38 +108,29 @@ test.for<[string, TokenListing, RegExp]>([
   expect(findings.map(({ code, what }) => `${code} ${what}`).join("\n")).toMatch(expected);
 });
 
+function examineToken(state: SignedFacts["state"], now: number): ReportSection | undefined {
+  const facts: SignedFacts = { type: "signed", state, wrongClock: undefined, service: undefined, now };
+  const { section, reported } = diagnoseToken("", facts, undefined, {});
+  return addVerdict([section], reported)[0];
+}
+
 test.for<[string, Partial<Health>, number, string[]]>([
   ["is healthy", {}, 0, []],
-  ["has an unreachable member", withUnreachable(2), 0, ["warning cluster_degraded"]],
-  ["has lost its quorum", { hasQuorum: false }, 0, ["error cluster_degraded"]],
-  [
-    "has lost its quorum and a member",
-    { ...withUnreachable(2), hasQuorum: false },
-    0,
-    ["error cluster_degraded"],
-  ],
-  ["has been silent for a day", withUnreachable(2), DAY_MS, ["warning cluster_silent"]],
-  ["could not replace a member", { healingFault: "no certificate; set one" }, 0, ["error cannot_heal"]],
+  ["has an unreachable member", withUnreachable(2), 0, ["error member_unreachable"]],
+  ["has lost its quorum", { hasQuorum: false }, 0, ["error no_quorum"]],
+  ["has lost its majority", { ...withUnreachable(2, 3), hasQuorum: false }, 0, ["error member_unreachable"]],
+  ["has been silent for a day", withUnreachable(2), DAY_MS, ["error cluster_silent"]],
+  ["could not replace a member", { healingFault: "no certificate; set one" }, 0, ["warning cannot_heal"]],
 ])("doctor tells from the token alone that a cluster %s", ([, found, now, codes]) => {
   const state = verifyState(key.token, { report: key.sign(reportWithHealth(0, 1, found)) });
-  const { findings, seen } = assessSignedToken(
-    "",
-    { type: "signed", state, wrongClock: undefined, service: undefined, now },
-    undefined,
-  );
-  expect(findings.map(({ severity, code }) => `${severity} ${code}`)).toEqual(codes);
-  expect(seen).toMatch(/checked \w+ ago$/);
+  const section = examineToken(state, now);
+  expect(section?.findings.map(({ severity, code }) => `${severity} ${code}`)).toEqual(codes);
+  expect(section?.seen).toMatch(/checked \w+ ago$/);
 });
 
 test("doctor reports an announced fault without the secret, until the announcement expires", () => {
   const announcements = [key.sign(announcement(1, 1, "cannot-report")), key.sign(announcement(1, 2))];
   const state = verifyState(key.token, { report: key.sign(reportWithHealth(0, 1, {})), announcements });
-  const evaluateAt = (now: number) =>
-    assessSignedToken(
-      "",
-      { type: "signed", state, wrongClock: undefined, service: undefined, now },
-      undefined,
-    );
-  expect(evaluateAt(2).findings).toMatchObject([{ code: "cannot-report", severity: "error" }]);
-  expect(evaluateAt(DAY_MS).findings).toMatchObject([{ code: "cluster_silent" }]);
+  expect(examineToken(state, 2)?.findings).toMatchObject([{ code: "cannot_report", severity: "error" }]);
+  expect(examineToken(state, DAY_MS)?.findings).toMatchObject([{ code: "cluster_silent" }]);
 });

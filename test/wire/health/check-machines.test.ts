@@ -1,10 +1,10 @@
 /** Attributing clock skew when several clocks are compared. */
 import { expect, test } from "vitest";
-import { assessClocks } from "#tools/doctor/assess/clocks.ts";
+import { checkClocks } from "#wire/health/check-machines.ts";
 
 const describeSkews = (uncertainMs: number, ...aheadMs: readonly number[]): string[] =>
-  assessClocks(aheadMs.map((ahead, at) => ({ label: `m${at}`, aheadMs: ahead, uncertainMs }))).map(
-    ({ what }) => what,
+  checkClocks(aheadMs.map((ahead, at) => ({ name: `m${at}`, clock: { aheadMs: ahead, uncertainMs } }))).map(
+    ({ problem }) => problem,
   );
 
 test("a clock may be off by a second plus the margin of error", () => {
@@ -25,8 +25,8 @@ test("this machine's clock is reported if all members agree", () => {
 });
 
 test("a slow answer does not distort the reported skew", () => {
-  const slow = { label: "slow", aheadMs: -8000, uncertainMs: 2500 };
-  const fast = { label: "fast", aheadMs: -10_000, uncertainMs: 20 };
-  expect(assessClocks([slow, fast])[0]?.what).toContain("this machine is 10.0 s ahead");
-  expect(assessClocks([slow])[0]?.what).toContain("slow is 5 to 11 s behind");
+  const slow = { name: "slow", clock: { aheadMs: -8000, uncertainMs: 2500 } };
+  const fast = { name: "fast", clock: { aheadMs: -10_000, uncertainMs: 20 } };
+  expect(checkClocks([slow, fast])[0]?.problem).toContain("this machine is 10.0 s ahead");
+  expect(checkClocks([slow])[0]?.problem).toContain("slow is 5 to 11 s behind");
 });

@@ -1,19 +1,20 @@
 import { expect, test } from "vitest";
 import {
+  announcement,
   DAY_MS,
   health,
   member,
   reportWithHealth,
   withUnreachable,
 } from "#test/discovery/support/signed-messages.ts";
+import type { Announcement, Health, Report } from "#wire/signed/messages.ts";
+import { parseMessage } from "#wire/signed/parse-message.ts";
 import {
-  assessClusterHealth,
   getMemberCondition,
+  judgeReport,
   listUnhealthyMembers,
   SILENT_AFTER_MS,
-} from "#wire/signed/assess-health.ts";
-import type { Health, Report } from "#wire/signed/messages.ts";
-import { parseMessage } from "#wire/signed/parse-message.ts";
+} from "#wire/signed/reported-health.ts";
 
 const NOW = Date.UTC(2026, 0, 1);
 const buildReport = (found: Partial<Health>, more: Partial<Report> = {}): Report => ({
@@ -21,6 +22,8 @@ const buildReport = (found: Partial<Health>, more: Partial<Report> = {}): Report
   token: "0".repeat(48),
   ...more,
 });
+const assess = (report: Report, reportedAt = NOW, now = NOW) =>
+  judgeReport({ report, reportedAt, announcements: [] }, now);
 const first = (more: Partial<Health["members"][number]>): Partial<Health> => ({
   members: health(NOW).members.map((each, at) => (at === 0 ? { ...each, ...more } : each)),
 });
@@ -36,36 +39,46 @@ test.for<[string, Report, string[]]>([
     ["m1 has not been checked"],
   ],
   [
-    "no quorum",
-    buildReport({ hasQuorum: false, ...first({ state: "no-leader" }) }),
-    ["the cluster has lost its quorum, or m1 is cut off from it", "m1 has no leader"],
+    "a member without a leader",
+    buildReport(first({ state: "no-leader" })),
+    ["m1 is cut off from the leader"],
+  ],
+  [
+    "a failed member",
+    buildReport(first({ state: "unreachable", condition: "failed", error: "panic" })),
+    ["m1 has failed: panic"],
+  ],
+  [
+    "a stuck member",
+    buildReport(first({ state: "unreachable", condition: "stuck" })),
+    ["m1 is stuck: running, but not serving and making no progress"],
   ],
   [
     "a removed member's alarm",
     buildReport({ alarms: [{ member: "f", type: "NOSPACE" }] }),
-    ["member f has raised the NOSPACE alarm"],
+    ["the database is full: member f has raised the NOSPACE alarm, which blocks writes"],
   ],
   [
     "a one-year certificate near its expiry",
     buildReport(certificate(-340, 25)),
-    ["a certificate of m1 expires at 2026-01-26 00:00 UTC"],
+    ["m1 has a certificate that expires at 2026-01-26 00:00 UTC"],
   ],
   ["a ten-year certificate with two months left", buildReport(certificate(-3600, 60)), []],
   ["a one-day certificate at half of its lifetime", buildReport(certificate(-0.5, 0.5)), []],
   [
     "an expired certificate",
     buildReport(certificate(-9, -1)),
-    ["a certificate of m1 expired at 2025-12-31 00:00 UTC"],
+    ["m1 has a certificate that expired at 2025-12-31 00:00 UTC"],
   ],
   [
     "a failed backup",
     buildReport({ backupFault: "the last backup failed on m1" }),
     ["the last backup failed on m1"],
   ],
-  ["a vacancy", buildReport({}, { size: 5 }), ["waiting for 2 machines to join"]],
+  ["a vacancy", buildReport({}, { size: 5 }), ["the cluster has 3 of its 5 voters"]],
 ])("the problems of a cluster with %s are named, and survive the message's encoding", ([, report, texts]) => {
-  const { state, problems } = assessClusterHealth(report, NOW, NOW);
-  expect([state, problems.map(({ text }) => text)]).toEqual([
+  const { state, findings } = assess(report);
+  expect([state, findings.map(({ problem }) => problem)]).toEqual([
     texts.length === 0 ? "healthy" : "degraded",
     texts,
   ]);
@@ -81,14 +94,12 @@ test.for<[string, Report, number]>([
   ],
   ["a report from a clock that is a day ahead", buildReport({ time: NOW + DAY_MS }), NOW],
 ])("a cluster is silent 15 minutes after %s", ([, report, reportedAt]) => {
-  const states = [-1, 0].map(
-    (ms) => assessClusterHealth(report, reportedAt, NOW + SILENT_AFTER_MS + ms).state,
-  );
+  const states = [-1, 0].map((ms) => assess(report, reportedAt, NOW + SILENT_AFTER_MS + ms).state);
   expect(states).toEqual(["healthy", "silent"]);
 });
 
 test("a cluster that no member has checked is silent", () => {
-  expect(assessClusterHealth(buildReport({}, { health: undefined }), NOW, NOW)).toMatchObject({
+  expect(assess(buildReport({}, { health: undefined }), NOW, NOW)).toMatchObject({
     state: "silent",
     checkedAt: undefined,
   });
@@ -118,28 +129,33 @@ test.for<object>([
   expect(() => parseMessage(JSON.stringify(buildReport(found)))).toThrow("the message's");
 });
 
-test("the problems of a cluster have kinds, the worst first, and a learner does not fill a vacancy", () => {
+test("a silent cluster lists the findings of its last check after the silence, and a learner does not fill a vacancy", () => {
   const found = {
-    hasQuorum: false,
+    ...certificate(-9, -1),
     alarms: [{ member: "a1", type: "NOSPACE" }],
-    members: certificate(-9, -1).members?.slice(0, 2) ?? [],
+    backupFault: "it failed",
   };
   const members = [member(1), member(2), member(3, { isLearner: true })];
-  const report = buildReport({ ...found, backupFault: "the last backup failed on m1" }, { members });
-  const kinds = assessClusterHealth(report, NOW, NOW + SILENT_AFTER_MS).problems.map(({ kind }) => kind);
-  expect(kinds).toEqual(["silent", "quorum", "alarm", "member", "certificate", "backup", "vacancy"]);
+  const { findings } = assess(buildReport(found, { members }), NOW, NOW + SILENT_AFTER_MS);
+  expect(findings.map(({ code }) => code)).toEqual([
+    "cluster_silent",
+    "vacancy",
+    "alarm_nospace",
+    "certificate_expired",
+    "backup_failed",
+  ]);
 });
 
 test("before the first check, no member counts as faulty or has a known condition", () => {
-  const report = buildReport({}, { health: undefined });
-  expect(assessClusterHealth(report, NOW, NOW).problems).toMatchObject([{ kind: "silent" }]);
-  expect([listUnhealthyMembers(undefined), getMemberCondition(report, "a1")]).toEqual([[], "unknown"]);
+  const verdict = assess(buildReport({}, { health: undefined }));
+  expect(verdict.findings).toMatchObject([{ code: "cluster_silent" }]);
+  expect([listUnhealthyMembers(undefined), getMemberCondition(verdict, "a1")]).toEqual([[], "unknown"]);
 });
 
 test("a member's condition is its fault, or else its role", () => {
   const members = [member(1), member(2), member(3, { isLearner: true })];
   const listConditions = (report: Report) =>
-    ["a1", "a2", "a3", "a4"].map((id) => getMemberCondition(report, id));
+    ["a1", "a2", "a3", "a4"].map((id) => getMemberCondition(assess(report), id));
   expect(listConditions(buildReport({}, { members }))).toEqual(["leader", "follower", "learner", "unknown"]);
   expect(listConditions(buildReport(withUnreachable(1, 3), { members }))).toEqual([
     "unreachable",
@@ -148,3 +164,32 @@ test("a member's condition is its fault, or else its role", () => {
     "unknown",
   ]);
 });
+
+const announce = (n: number, reason = "it has no leader", time = NOW): Announcement => ({
+  ...announcement(time, n, "no-quorum"),
+  token: "",
+  reason,
+});
+const FAILED = [1, 2, 3].map((n) => announce(n, "its member has failed: panic"));
+const OUTAGE = {
+  hasQuorum: false,
+  members: withUnreachable(2, 3).members.with(0, { id: "a1", state: "no-leader" }),
+};
+
+test.for<[string, Report | undefined, Announcement[], number?]>([
+  ["degraded: m2 is cut off from the leader", buildReport({}), [announce(2)]],
+  ["degraded: m2 is cut off from the leader", buildReport(withUnreachable(2)), [announce(2)]],
+  ["down: the cluster has no quorum: m2, m3 are unreachable", buildReport(OUTAGE), [announce(1)]],
+  ["down: the cluster has no quorum: m1, m2, m3 have failed: panic", buildReport({}), FAILED],
+  ["down: the cluster has no quorum: m2, m3 have failed: panic", buildReport({}), FAILED.slice(1)],
+  ["down: the cluster has no quorum: m1, m2, m3 have failed: panic", buildReport({}), FAILED, DAY_MS],
+  ["forming: the cluster has not formed yet: m1, m2, m3 have failed: panic", undefined, FAILED],
+  ["degraded: m1, m2 have no quorum: so", buildReport({}), [1, 2].map((n) => announce(n, "so", NOW - 1))],
+])(
+  "a report and the announcements together give %s (case %#)",
+  ([expected, report, announcements, ageMs = 0]) => {
+    const { state, findings } = judgeReport({ report, reportedAt: NOW, announcements }, NOW + ageMs);
+    const problems = findings.filter(({ code }) => code !== "cluster_silent").map(({ problem }) => problem);
+    expect(`${state}: ${problems.join("; ")}`).toBe(expected);
+  },
+);

@@ -4,11 +4,12 @@ import type { DataStatus } from "#agent/rules/machine-status.ts";
 import type { AnsweringMachine, ConnectionFailure, PeerProbeResult } from "#agent/rules/machine-survey.ts";
 import { UsageError } from "#lib/errors.ts";
 import { ATTEMPT } from "#test/agent/api/samples.ts";
-import { member } from "#test/discovery/support/signed-messages.ts";
-import { type AgentFacts, addAgentSection } from "#tools/doctor/assess/agents.ts";
+import { member, reportWithHealth, withUnreachable } from "#test/discovery/support/signed-messages.ts";
+import { type AgentFacts, addVerdict, assessAgents } from "#tools/doctor/assess/verdict.ts";
 import { queryAgents } from "#tools/doctor/collect/agents.ts";
 import { error, type Finding } from "#tools/doctor/finding.ts";
 import type { FindingCode } from "#tools/doctor/finding-code.ts";
+import { judgeReport } from "#wire/signed/reported-health.ts";
 import { listCodes } from "../support.ts";
 
 const members = [1, 2, 3].map((n) => member(n, { agentPort: 2384 }));
@@ -67,7 +68,7 @@ function createFacts(
 
 function evaluate(facts: AgentFacts, ...own: FindingCode[]): readonly Finding[] {
   const findings = own.map((code) => error(code, "", ""));
-  return addAgentSection([{ name: "peers", seen: "", findings }], facts).flatMap(
+  return addVerdict([{ name: "peers", seen: "", findings }], undefined, assessAgents(facts)).flatMap(
     (section) => section.findings,
   );
 }
@@ -80,31 +81,53 @@ test("doctor finds nothing in the answers of a healthy cluster", () => {
 
 test.for<[FindingCode, Partial<AnsweringMachine>]>([
   ["split", { data: createData(3, { clusterId: "c2" }) }],
-  ["cannot-report", { faults: [{ kind: "report", problem: "the service needs a key" }] }],
+  ["cannot_report", { faults: [{ kind: "report", problem: "the service needs a key" }] }],
   ["frozen", { attempts: [{ ...ATTEMPT, isOwn: false }] }],
-  ["lost-writes", { aside: [createData(3, { folder: "aside-1", hasLostWrites: true })] }],
+  ["lost_writes", { aside: [createData(3, { folder: "aside-1", hasLostWrites: true })] }],
   [
-    "certificate-expired",
+    "certificate_expired",
     { member: { role: "follower", certificate: { file: "peer.pem", from: 0, until: 5 } } },
   ],
 ])("doctor reports the agents' finding %s once, in their words", ([code, third]) => {
-  const found = evaluate(createFacts([...TWO, createMachine(3, third)]), code).filter(
-    (each) => each.code === code,
-  );
+  const found = evaluate(createFacts([...TWO, createMachine(3, third)])).filter((each) => each.code === code);
   expect(found).toMatchObject([
     { severity: "error", what: expect.stringContaining(member(3).name) as string },
   ]);
 });
 
-test("doctor tells a member without its agent from a dead machine, which it reports once", () => {
+test("doctor tells a member without its agent from a dead machine", () => {
   expect(listCodes(evaluate(createFacts(TWO, REFUSED, { type: "member", clusterId: "c1" })))).toEqual([
-    "orphan",
+    "agent_silent",
   ]);
-  expect(listCodes(evaluate(createFacts(TWO), "peer_refused"))).toEqual(["peer_refused"]);
+  expect(listCodes(evaluate(createFacts(TWO)))).toEqual(["member_unreachable"]);
 });
 
-test("doctor advises no recovery for unreachable peers if an agent has a leader", () => {
-  expect(listCodes(evaluate(createFacts([createMachine(1)]), "majority_gone"))).toEqual(["silent", "silent"]);
+test("doctor keeps the agents' advice on a full database", () => {
+  const full = { role: "leader", dbBytes: 99, quotaBytes: 100, revision: 7 } as const;
+  const leader = createMachine(1, {
+    member: full,
+    managesSpace: true,
+    alarms: [{ member: "a1", type: "NOSPACE" }],
+  });
+  expect(evaluate(createFacts([leader, createMachine(2), createMachine(3)]))).toMatchObject([
+    { code: "alarm_nospace", fix: expect.stringMatching(/^the agents free the history/) as string },
+  ]);
+});
+
+test("doctor takes from a report only what no better source knows", () => {
+  const report = {
+    ...reportWithHealth(0, 1, { ...withUnreachable(2), backupFault: "it failed" }),
+    token: "",
+  };
+  const reported = judgeReport({ report, reportedAt: 0, announcements: [] }, 0);
+  const listReported = (...names: readonly ("health" | "agents")[]) => {
+    const sources = names.map((name) => ({ name, seen: "", findings: [], isJudged: true }));
+    const sections = addVerdict([{ name: "token", seen: "", findings: [] }, ...sources], reported);
+    return listCodes(sections.flatMap(({ findings }) => findings));
+  };
+  expect(listReported()).toEqual(["member_unreachable", "backup_failed"]);
+  expect(listReported("health")).toEqual(["backup_failed"]);
+  expect(listReported("health", "agents")).toEqual([]);
 });
 
 test.for([
