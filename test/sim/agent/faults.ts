@@ -1,6 +1,7 @@
 /** The phase of a run in which faults happen: events at random times, and operators who may be careless. */
 import { EVENTS, type Fault } from "./coverage.ts";
 import { followAdvice, isTrulyGone } from "./follow-advice.ts";
+import { leaveMembersSick } from "./follow-status.ts";
 import type { Condition, Host } from "./host.ts";
 import { type Command, Operator } from "./operator.ts";
 import type { World } from "./world.ts";
@@ -235,6 +236,7 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
     }
   }
   await time.sleep(forMs + 1);
+  if (world.shouldInject("staysSick", 700)) leaveMembersSick(world);
   world.enabled = new Set();
   for (const operator of operators) operator.interrupt();
   for (const host of world.hosts) host.clockAheadMs = 0;

@@ -3,6 +3,7 @@ import { Random } from "../random.ts";
 import { type SimFailure, type SimResult, toFailure } from "../run.ts";
 import { checkHealing, findHealthProblem } from "./checkers/cluster-heals.ts";
 import { keepCheckingSafeToStop } from "./checkers/stop-is-safe.ts";
+import { keepCheckingVerdicts } from "./checkers/verdicts-are-true.ts";
 import { ACCIDENTS, type AgentState, EVENTS, type Fault } from "./coverage.ts";
 import { injectFaults } from "./faults.ts";
 import { type Settings, World } from "./world.ts";
@@ -32,6 +33,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
     world.note(JSON.stringify(world.settings));
     await world.run(async () => {
       keepCheckingSafeToStop(world);
+      keepCheckingVerdicts(world);
       if (!disturbsFounding)
         world.check(
           await world.waitFor(() => findHealthProblem(world) === undefined, 60_000),

@@ -1,7 +1,9 @@
 /** Once the faults have ended, an operator who only follows advice gets one healthy cluster, if any data is left. */
 import { addMachines, followAdvice, isTrulyGone, repairCluster, repairMachines } from "../follow-advice.ts";
+import { followStatus, suggestsRecovery } from "../follow-status.ts";
 import { type Command, Operator } from "../operator.ts";
 import type { World } from "../world.ts";
+import { checkVerdict } from "./verdicts-are-true.ts";
 
 const HEALING_MS = 600_000;
 
@@ -18,6 +20,11 @@ export async function checkHealing(world: World): Promise<void> {
     if (!hasData(world) && time.now > world.settings.foundingWindowMs)
       return world.reach("end: no data left");
     world.note(`not healthy: ${findHealthProblem(world)}`);
+    const verdict = await checkVerdict(world, operator);
+    world.note(
+      `dave: the cluster is ${verdict.state}: ${verdict.findings.map(({ problem }) => problem).join("; ")}`,
+    );
+    if (followStatus(world, verdict)) continue;
     const { leaders } = world;
     const [leader] = leaders;
     // If one of two serving clusters has replaced the other, the fence must end the split without the operator's help.
@@ -31,6 +38,7 @@ export async function checkHealing(world: World): Promise<void> {
       await repairCluster(world, operator, leader);
       if (!world.hosts.some(({ volume }) => volume.state.attempts.length > 0)) continue;
     }
+    if (!suggestsRecovery(verdict)) continue;
     for (const host of world.hosts) if (host.repair !== undefined) host.destroy();
     const cancel = time.after(40_000, () => operator.interrupt());
     command = followAdvice(
