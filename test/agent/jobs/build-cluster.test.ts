@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { buildCluster } from "#agent/jobs/build-cluster.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY } from "#agent/rules/join-record.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { EntryType } from "#raft/message.ts";
 import {
   buildCompare,
@@ -22,6 +23,8 @@ import {
   CompareTarget,
   decodeRangeResponse,
   encodeRangeResponse,
+  newAuthUserAddRequest,
+  newRequestOp,
 } from "#wire/proto/gen/rpc.ts";
 import { type History, NEW_CLUSTER, storeMember } from "./stored-machine.ts";
 
@@ -61,6 +64,28 @@ test("a new cluster has no alarm and no unfinished join, but remembers who has l
     ],
   });
   expect(built).toMatchObject({ keys: [LEFT_KEY], leftIds: ["a1"], alarms: [] });
+});
+
+test("a build applies no transaction with a part that its user may not perform", async () => {
+  const perm = { permType: 1, key: utf8Encode("a"), rangeEnd: utf8Encode("b") };
+  const header = { id: 1n, username: "app", authRevision: 100 };
+  const nest = (key: string) => buildTxn([newRequestOp({ requestTxn: buildTxn([putOp(key)]) })]);
+  const { keys } = await build({
+    applied: [
+      ...["root", "app"].map((name) => ({ authUserAdd: newAuthUserAddRequest({ name }) })),
+      { authUserGrantRole: { user: "root", role: "root" } },
+      { authRoleAdd: { name: "writer" } },
+      { authRoleGrantPermission: { name: "writer", perm } },
+      { authUserGrantRole: { user: "app", role: "writer" } },
+      { authEnable: {} },
+    ],
+    pending: [
+      { header, txn: nest("allowed") },
+      { header, txn: nest("forbidden") },
+      { header, txn: buildTxn([putOp("also reads", "", { prevKv: true })]) },
+    ],
+  });
+  expect(keys).toEqual(["allowed"]);
 });
 
 test("a build fails unless its revision is above that of the log's last write", async () => {

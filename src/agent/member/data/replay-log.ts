@@ -1,6 +1,9 @@
 /**
  * Applies the rest of a stopped member's log to a copy of its database. A member acknowledges a write before its database
  * has stored it, and a follower may not even know that the write was committed. So every entry counts.
+ *
+ * The member's own program cannot do this job. An entry that crashes etcd at every start is one reason for a recovery, and
+ * after a rollback the program is an older release, which applies transactions that the cluster had denied.
  */
 import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,8 +15,10 @@ import { runToEnd } from "#lib/limits/steps.ts";
 import { VERSION_KEY } from "#node/membership/store-keys.ts";
 import { readVersion } from "#node/replica/member-buckets.ts";
 import { DEFAULT_COST, hashPassword } from "#node/state/auth/bcrypt.ts";
+import { NOBODY } from "#node/state/auth/caller.ts";
 import { toV3Command } from "#node/state/command.ts";
 import { mayHaveOldMembers } from "#node/state/old-members.ts";
+import { checkWholeTxn } from "#node/state/permissions.ts";
 import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
 import type { Backend } from "#node/storage/backend.ts";
 import { exportDatabase } from "#node/storage/export-backend.ts";
@@ -22,7 +27,9 @@ import { importBbolt } from "#node/storage/import-bbolt.ts";
 import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { createFile } from "#node/storage/sqlite-file.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
+import { catchRpcError } from "#wire/proto/rpc-error.ts";
 import type { DataLocation } from "./data-location.ts";
 import { isSqlite } from "./database-file.ts";
 import { type MemberFiles, openMemberFiles } from "./member-files.ts";
@@ -110,13 +117,22 @@ function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
     const { index, term } = entry;
     const payload = readPayload(entry);
     if (payload.type === "v2" && payload.request.path === VERSION_KEY) clusterVersion = payload.request.val;
-    if (payload.type === "v3") {
+    if (payload.type === "v3" && !isForbidden(machine, payload.request)) {
       clusterVersion = payload.request.clusterVersionSet?.ver ?? clusterVersion;
       const hasOldMembers = mayHaveOldMembers(clusterVersion);
       machine.apply(payload.request, { index, now: 0, isServing: false, hasOldMembers, clusterVersion });
     }
     backend.setConsistentIndex(index, term);
   }
+}
+
+/**
+ * Whether the request is a transaction with any part that its user may not perform. Each release of etcd checks more
+ * parts than the one before, and the log does not say which release has answered the client, so we check them all.
+ */
+function isForbidden(machine: V3Machine, { txn, header }: InternalRaftRequest): boolean {
+  if (txn === undefined || !machine.auth.isEnabled) return false;
+  return catchRpcError(() => checkWholeTxn(machine, header ?? NOBODY, txn)) !== undefined;
 }
 
 /** Decodes an entry's request. A membership change counts as empty. @throws EnvironmentError unknown_entry */
