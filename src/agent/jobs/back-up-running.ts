@@ -1,5 +1,4 @@
 /** The job that takes a running member's snapshot and stores it. */
-import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
@@ -10,7 +9,7 @@ import { explainSnapshotError } from "../backup/explain-snapshot-error.ts";
 import { type BackupStoreAccess, openStore } from "../backup/open-store.ts";
 import { readClusterHead } from "../backup/read-cluster-head.ts";
 import type { AgentSettings } from "../member/agent-settings.ts";
-import { saveSnapshot } from "../member/data/save-snapshot.ts";
+import { listSharedDisks, saveSnapshot } from "../member/data/save-snapshot.ts";
 import type { DatabaseScan } from "../member/data/scan-database.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
@@ -46,14 +45,14 @@ export async function backUpRunning(input: RunningBackupInput): Promise<ListedBa
 }
 
 async function takeSnapshot(input: RunningBackupInput, file: string): Promise<DatabaseScan> {
-  const { location, workFolder } = input;
+  const { settings, location, workFolder } = input;
   makeDirectory(workFolder);
-  const sharesDisk = existsSync(location) && statSync(location).dev === statSync(workFolder).dev;
+  const disks = listSharedDisks(settings.member, file, location);
   const member = await connectToAnyUrl(input);
   return withConnection(member, NEVER, async () => {
     // A stream does not log in by itself, so make an ordinary call first.
     await readClusterHead(member);
-    return saveSnapshot(member, file, sharesDisk ? 2 : 1, NEVER);
+    return saveSnapshot(member, file, disks, NEVER);
   });
 }
 

@@ -1,6 +1,6 @@
 /** Where a machine keeps its member's data, the data that it has moved aside, and the data that it has staged. */
 import { existsSync, readdirSync } from "node:fs";
-import { join, relative, resolve, sep } from "node:path";
+import { dirname, join, relative, resolve, sep } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { getAgentFolder } from "../agent-folder.ts";
 
@@ -38,4 +38,10 @@ function relocate(own: DataLocation, dataDir: string, suffix: string): DataLocat
   const wal = resolve(paths.wal);
   const isInside = wal.startsWith(resolve(paths.member) + sep);
   return { dataDir, walDir: isInside ? join(dataDir, relative(own.dataDir, wal)) : `${wal}.${suffix}` };
+}
+
+/** Returns the folder, or its nearest parent that exists. That is on the file system where the folder will be created. */
+export function findExistingFolder(folder: string): string {
+  const path = resolve(folder);
+  return existsSync(path) || path === dirname(path) ? path : findExistingFolder(dirname(path));
 }
