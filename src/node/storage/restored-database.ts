@@ -29,6 +29,11 @@ export interface RestoreOptions {
   readonly bumpTo: number | undefined;
   /** Drops all alarms. They name members of the old cluster, and would block the new cluster's writes. */
   readonly clearsAlarms?: boolean;
+  /**
+   * Drops the cluster version, any downgrade and the storage version, so that the new member's release decides on them.
+   * etcd 3.6 does not start with those of 3.7, although the schemas of both add nothing else to that of 3.5.
+   */
+  readonly clearsVersions?: boolean;
   /** If set, every lease gets this time to live. */
   readonly leaseTtlSeconds?: number | undefined;
   /**
@@ -46,6 +51,7 @@ export function buildRestoredBuckets(from: BboltDatabase, options: RestoreOption
     members_removed: [],
     meta: buildMetaItems(from, options),
     ...(options.clearsAlarms === true && { alarm: [] }),
+    ...(options.clearsVersions === true && { cluster: [] }),
     ...(leaseTtlSeconds !== undefined && { lease: extendLeases(from, leaseTtlSeconds) }),
   };
   const names = new Set([...from.listBuckets(), ...BUCKETS, "key"]);
@@ -59,12 +65,14 @@ export function buildRestoredBuckets(from: BboltDatabase, options: RestoreOption
 
 function buildMetaItems(
   from: BboltDatabase,
-  { index, term, confState, bumpTo }: RestoreOptions,
+  { index, term, confState, bumpTo, clearsVersions }: RestoreOptions,
 ): BboltItem[] {
   const meta = new Map([...from.items("meta")].map(({ key, value }) => [decodeLatin1(key), value]));
   meta.set(CONSISTENT_INDEX, encodeUint64(index));
   meta.set(TERM, encodeUint64(term));
   meta.set("confState", utf8Encode(confState));
+  const storageVersion = decodeLatin1(meta.get("storageVersion") ?? new Uint8Array(0));
+  if (clearsVersions === true && /^3\.[67]\./.test(storageVersion)) meta.delete("storageVersion");
   if (bumpTo !== undefined) meta.set(SCHEDULED_COMPACTION, encodeRevisionKey(bumpTo, 0, false));
   return [...meta].map(([key, value]) => ({ key: encodeLatin1(key), value }));
 }

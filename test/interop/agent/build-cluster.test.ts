@@ -13,13 +13,14 @@ import {
   buildTxn,
   putOp,
 } from "#test/node/state/mvcc/support/requests.ts";
-import { etcd34, etcd35, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, etcd36, etcd37, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   etcdctl,
   type Member,
   READY,
   startAgain,
   startMember,
+  startSingleMember,
   waitForClusterVersion,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
@@ -159,3 +160,20 @@ test.for([
     }
   },
 );
+
+test("etcd 3.6 starts on a cluster that is built from the data of 3.7", async (context) => {
+  const [lab, [older, newer]] = openLab(context, requireBoth(etcd36, etcd37));
+  const member = await startSingleMember(lab, newer, "m");
+  const { dataDir, clientUrl, peerUrl } = member;
+  await etcdctl(lab, newer, [clientUrl], "3", "put", "key", "kept");
+  await member.program.waitForOutput(/updated storage version/);
+  await member.program.stop();
+
+  const disk = openDisk({ dataDir });
+  const cluster = foundCluster(new Map([["m", [peerUrl]]]), "new");
+  await disk.build({ source: { type: "data" }, cluster, revision: REVISION }, RUNNING);
+  disk.install();
+  const { program } = await startAgain(lab, older, member, { flags: [] });
+  await program.waitForOutput(READY);
+  expect(await etcdctl(lab, older, [clientUrl], "3", "get", "key")).toContain("kept");
+});

@@ -47,6 +47,7 @@ export async function stageCluster(
     walDir: wal,
     bumpTo: () => revision,
     clearsAlarms: true,
+    clearsVersions: true,
     omitsRevision: isObsolete,
   });
   for (const folder of [member, target.dataDir, dirname(target.dataDir)]) syncPath(folder);

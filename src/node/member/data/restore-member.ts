@@ -34,6 +34,7 @@ interface NewMember {
   /** Maps the snapshot's revision to the new cluster's first revision. All earlier revisions count as compacted. */
   readonly bumpTo: ((latest: number) => number) | undefined;
   readonly clearsAlarms?: boolean;
+  readonly clearsVersions?: boolean;
   readonly leaseTtlSeconds?: number;
   readonly omitsRevision?: RestoreOptions["omitsRevision"];
 }
@@ -50,6 +51,7 @@ export async function restoreMember({
   walDir,
   bumpTo: bump,
   clearsAlarms = false,
+  clearsVersions = false,
   leaseTtlSeconds,
   omitsRevision,
 }: NewMember): Promise<number> {
@@ -81,6 +83,7 @@ export async function restoreMember({
       confState: renderConfStateJson(confState),
       bumpTo,
       clearsAlarms,
+      clearsVersions,
       leaseTtlSeconds,
       omitsRevision,
     };
