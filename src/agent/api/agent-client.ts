@@ -21,9 +21,11 @@ import { CALL_BACK_RESULT, ERROR_BODY, GREETING, LISTED_BACKUP, MACHINE_STATUS }
 
 /** An order takes a while, because the agent syncs its disk and may have to stop its member. */
 const ORDER_TIMEOUT_MS = 60_000;
-const INSPECTION_TIMEOUT_MS = 1_800_000;
-/** The agent abandons a backup after an hour, and may have to finish another one first. */
-const BACKUP_TIMEOUT_MS = 7_500_000;
+/**
+ * An inspection and a backup take as long as the data's size demands. The agent ends them if they stall, and the pings
+ * notice if the agent is gone.
+ */
+const NO_TIMEOUT = Number.POSITIVE_INFINITY;
 /** During a long call, the client pings the agent at this interval to check that it is still there. */
 const PING_INTERVAL_MS = 5000;
 /** A long call fails once this many pings in a row have failed. */
@@ -63,12 +65,12 @@ export class AgentClient implements AgentNetwork {
         );
         return parseResponse(address, MACHINE_STATUS, response);
       },
-      inspect: (query) => post("/v1/inspect", query, MACHINE_STATUS, INSPECTION_TIMEOUT_MS),
+      inspect: (query) => post("/v1/inspect", query, MACHINE_STATUS, NO_TIMEOUT),
       greet: (greeting) => post("/v1/greet", greeting, GREETING, ANSWER_TIMEOUT_MS),
       callBack: (caller) => post("/v1/call-back", caller, CALL_BACK_RESULT, 2 * ANSWER_TIMEOUT_MS),
       freeze: (attempt) => post("/v1/freeze", attempt, NO_RESULT, ORDER_TIMEOUT_MS),
       recover: (order) => post("/v1/recover", order, NO_RESULT, ORDER_TIMEOUT_MS),
-      backUp: (request) => post("/v1/back-up", request, LISTED_BACKUP, BACKUP_TIMEOUT_MS),
+      backUp: (request) => post("/v1/back-up", request, LISTED_BACKUP, NO_TIMEOUT),
     };
   }
 

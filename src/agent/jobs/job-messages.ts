@@ -18,6 +18,8 @@ export interface JobLimits {
   readonly agentPid: number;
   /** The limit on its resident memory. */
   readonly memoryMib: number;
+  /** The job ends once it has done nothing but wait for this long. An agent of version 0.4 does not set it. */
+  readonly stallMs?: number | undefined;
 }
 
 export interface JobRequest extends JobLimits {

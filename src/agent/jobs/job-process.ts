@@ -13,7 +13,14 @@ import {
 } from "./job-messages.ts";
 import { JOBS, type Jobs } from "./job-table.ts";
 
-async function run({ protocol, name, input, agentPid, memoryMib }: JobRequest): Promise<JobResponse> {
+async function run({
+  protocol,
+  name,
+  input,
+  agentPid,
+  memoryMib,
+  stallMs,
+}: JobRequest): Promise<JobResponse> {
   if (protocol !== JOB_PROTOCOL)
     throw new EnvironmentError(
       "job_failed",
@@ -22,7 +29,7 @@ async function run({ protocol, name, input, agentPid, memoryMib }: JobRequest): 
         advice: RESTART_ADVICE,
       },
     );
-  const workerData: JobLimits = { agentPid, memoryMib };
+  const workerData: JobLimits = { agentPid, memoryMib, stallMs };
   startThread(import.meta.url, "watchdog-thread", { workerData, name: "watchdog" }).unref();
   const exported: Record<string, unknown> = await JOBS[name as keyof Jobs]();
   // `runJob` has checked the input's type against the job's name.

@@ -20,11 +20,7 @@ import type { AgentContext } from "../state/agent-context.ts";
 import { withConnection } from "../support/with-connection.ts";
 import { readTokenKey } from "../token/open-token.ts";
 import { runBackupJob } from "./run-backup-job.ts";
-import { runJob } from "./run-job.ts";
 
-const LIST_TIMEOUT_MS = 300_000;
-/** A backup is abandoned after this long, or after the interval if that is longer. */
-const SAVE_TIMEOUT_MS = 3_600_000;
 /**
  * A member that waits for its turn or for a quorum reuses its listing for this long, because each listing starts a
  * process.
@@ -68,8 +64,7 @@ class MemberBackupPort implements BackupPort {
     if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
       return this.#listing.backups;
     const input = { ...this.#readAccess(), limit: LISTED_MAX, clusterId: formatId(this.#identity.clusterId) };
-    const step = { action: "list the backups", location: input.location, timeoutMs: LIST_TIMEOUT_MS };
-    const backups = await runBackupJob(step, this.#signal, (signal) => runJob("listBackups", input, signal));
+    const backups = await runBackupJob("listBackups", input, this.#signal);
     this.#listing = { backups, untilMs: performance.now() + LISTING_KEPT_MS };
     return backups;
   }
@@ -105,12 +100,11 @@ class MemberBackupPort implements BackupPort {
   }
 
   async prune(saved: ListedBackup): Promise<void> {
-    const { to: location, keep } = this.#settings.backup;
+    const { keep } = this.#settings.backup;
     if (keep === "all") return;
     const facts = await this.#context.backups.readRetentionFacts();
     const input = { ...this.#readAccess(), saved: saved.name, keep, facts };
-    const step = { action: "remove an old backup", location, timeoutMs: LIST_TIMEOUT_MS };
-    await runBackupJob(step, this.#signal, (signal) => runJob("pruneBackups", input, signal));
+    await runBackupJob("pruneBackups", input, this.#signal);
   }
 
   removeSnapshot(): Promise<void> {
@@ -136,16 +130,12 @@ class MemberBackupPort implements BackupPort {
       info,
       workFolder: this.#workFolder,
     };
-    const timeoutMs = Math.max(SAVE_TIMEOUT_MS, backup.intervalMs);
-    const step = { action: "store a backup", location: backup.to, timeoutMs };
     // A backup and a defragmentation must not overlap, because each checks the free space only for its own needs.
     if (this.#context.isDefragmenting)
       throw new EnvironmentError("cluster_unavailable", "this member is being defragmented");
     this.#context.isSavingBackup = true;
     try {
-      const saved = await runBackupJob(step, this.#signal, (signal) =>
-        runJob("backUpRunning", input, signal),
-      );
+      const saved = await runBackupJob("backUpRunning", input, this.#signal);
       this.#context.machine.logger.info("saved a backup", { to: backup.to, name: saved.name });
       return saved;
     } finally {

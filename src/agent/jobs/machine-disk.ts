@@ -23,7 +23,13 @@ import { BackupError } from "../backup/backup-error.ts";
 import { deriveBackupKeys } from "../backup/backup-format.ts";
 import type { BackupStoreAccess } from "../backup/open-store.ts";
 import { getAgentFolder } from "../member/agent-folder.ts";
-import { type DataLocation, listAside, locateAside, locateStaged } from "../member/data/data-location.ts";
+import {
+  type DataLocation,
+  findExistingFolder,
+  listAside,
+  locateAside,
+  locateStaged,
+} from "../member/data/data-location.ts";
 import { withDiskErrors } from "../member/data/disk-errors.ts";
 import { installStaged } from "../member/data/install-staged.ts";
 import { clearData } from "../member/data/move-data-aside.ts";
@@ -48,8 +54,8 @@ export interface MachineDiskOptions extends DataLocation {
   readonly logger: Logger;
 }
 
-const LIST_TIMEOUT_MS = 10_000;
-const TRANSFER_TIMEOUT_MS = 3_600_000;
+/** A recovery waits for the listing, and must not wait long for a bucket that is gone. */
+const LIST_STALL_MS = 10_000;
 /**
  * Enough for more than a year of hourly backups. A longer listing fails, because truncating it could hide the wanted
  * backup.
@@ -98,8 +104,7 @@ export class MachineDisk implements Disk {
 
   getFreeWalBytes(): number | undefined {
     // The new log is staged beside the old one, in a folder that a new machine has yet to create.
-    let folder = dirname(resolve(this.#staged.walDir));
-    while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
+    const folder = findExistingFolder(dirname(this.#staged.walDir));
     try {
       return statSync(folder).dev === statSync(this.#own.dataDir).dev ? undefined : measureFreeBytes(folder);
     } catch {
@@ -164,10 +169,9 @@ export class MachineDisk implements Disk {
   ): Promise<readonly ListedBackup[] | undefined> {
     if ((origin?.location ?? this.#options.backupTo) === "") return undefined;
     const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1 };
-    const step = { action: "list the backups", location: input.location, timeoutMs: LIST_TIMEOUT_MS };
-    const backups = await runBackupJob(step, signal, (limited) => runJob("listBackups", input, limited));
+    const backups = await runBackupJob("listBackups", input, signal, { stallMs: LIST_STALL_MS });
     if (backups.length <= LISTED_MAX) return backups;
-    throw new BackupError(step.action, `${input.location} has more than ${LISTED_MAX} of them`, {
+    throw new BackupError("list the backups", `${input.location} has more than ${LISTED_MAX} of them`, {
       advice: "move those that you do not need now to another place",
     });
   }
@@ -175,8 +179,7 @@ export class MachineDisk implements Disk {
   async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
     const input = { ...this.#readAccess(origin), name, file: this.#fetched };
     this.#prepareWork(this.#fetched);
-    const step = { action: "fetch a backup", location: input.location, timeoutMs: TRANSFER_TIMEOUT_MS };
-    await runBackupJob(step, signal, (limited) => runJob("fetchBackup", input, limited));
+    await runBackupJob("fetchBackup", input, signal);
   }
 
   async backUpStopped(
@@ -191,10 +194,7 @@ export class MachineDisk implements Disk {
     };
     this.#prepareWork();
     const memoryMib = estimateMemoryMib(statData(this.#own).bytes);
-    const step = { action: "store a backup", location: input.location, timeoutMs: TRANSFER_TIMEOUT_MS };
-    const name = await runBackupJob(step, signal, (limited) =>
-      runJob("backUpStopped", input, limited, memoryMib),
-    );
+    const name = await runBackupJob("backUpStopped", input, signal, { memoryMib });
     this.#options.logger.info("saved a backup", { to: input.location, name });
     return name;
   }
@@ -207,7 +207,7 @@ export class MachineDisk implements Disk {
     if (data !== undefined) this.#inspected.delete(data.dataDir);
     const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.#workFolder };
     const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
-    const leftIds = await runJob("buildCluster", input, signal, estimateMemoryMib(bytes));
+    const leftIds = await runJob("buildCluster", input, signal, { memoryMib: estimateMemoryMib(bytes) });
     this.#warnOfQuota();
     return leftIds;
   }
@@ -229,7 +229,7 @@ export class MachineDisk implements Disk {
     if (fingerprint === "") return readData(location);
     const known = this.#inspected.get(location.dataDir);
     if (known?.fingerprint === fingerprint) return known.data;
-    const data = await runJob("inspectData", location, signal, estimateMemoryMib(bytes));
+    const data = await runJob("inspectData", location, signal, { memoryMib: estimateMemoryMib(bytes) });
     this.#inspected.set(location.dataDir, { fingerprint, data });
     return data;
   }

@@ -6,6 +6,7 @@ import { toPrintable } from "#lib/terminal/printable.ts";
 import {
   decodeFailure,
   JOB_PROTOCOL,
+  type JobLimits,
   type JobRequest,
   type JobResponse,
   RESTART_ADVICE,
@@ -14,8 +15,15 @@ import type { Jobs } from "./job-table.ts";
 
 /** Enough for a backup of any size, because backups are streamed. */
 export const JOB_MEMORY_MIB = 384;
+/**
+ * A job has no time limit, because its duration depends on the data's size and the machine's load. It only fails once it
+ * has stalled for this long, which is more than a bucket may take for one request.
+ */
+const STALL_MS = 1_200_000;
 /** The rest of a job's standard error is dropped. */
 const OUTPUT_LENGTH_MAX = 1000;
+
+export type JobOptions = Partial<Pick<JobLimits, "memoryMib" | "stallMs">>;
 
 /**
  * Runs a job, and settles only when its process has ended. The input travels over the IPC channel, so it may hold
@@ -26,7 +34,7 @@ export async function runJob<Name extends keyof Jobs>(
   name: Name,
   input: Parameters<Jobs[Name]>[0],
   signal: AbortSignal,
-  memoryMib = JOB_MEMORY_MIB,
+  { memoryMib = JOB_MEMORY_MIB, stallMs = STALL_MS }: JobOptions = {},
 ): Promise<Awaited<ReturnType<Jobs[Name]>>> {
   signal.throwIfAborted();
   const child = startProcess(name, memoryMib);
@@ -45,7 +53,14 @@ export async function runJob<Name extends keyof Jobs>(
     // keep it alive.
     kill();
   });
-  const request: JobRequest = { protocol: JOB_PROTOCOL, name, input, agentPid: process.pid, memoryMib };
+  const request: JobRequest = {
+    protocol: JOB_PROTOCOL,
+    name,
+    input,
+    agentPid: process.pid,
+    memoryMib,
+    stallMs,
+  };
   child.once("spawn", () => child.send(request));
   const ending = await new Promise<string>((resolve) => {
     child.once("close", (code, killedBy) => resolve(killedBy ?? `exit code ${code}`));

@@ -74,6 +74,9 @@ export async function followGrowth(
   const show = printOnce(ports);
   const showReasons = printOnce(ports);
   let progress = { count: 0, atMs: clock.now() };
+  let advancedAtMs = progress.atMs;
+  /** The most that each awaited machine has received, so that a transfer that keeps starting over is no progress. */
+  const receivedBytes = new Map<string, number>();
   for (; ; await clock.sleep(POLL_MS)) {
     const { member, activity, lineage, size = 0 } = await pollStatus(ports, first);
     if (activity.type === "failed")
@@ -110,11 +113,18 @@ export async function followGrowth(
         );
       return;
     }
-    const stalledMs = clock.now() - progress.atMs;
-    if (stalledMs < EXPLAIN_MS) continue;
-    const reasons = await Promise.all(awaited.map((machine) => explainAbsence(ports, machine)));
+    if (clock.now() - progress.atMs < EXPLAIN_MS) continue;
+    const absences = await Promise.all(awaited.map((machine) => explainAbsence(ports, machine)));
+    const reasons = absences.map(({ name, reason }) => `${name} (${reason})`);
     showReasons(`Waiting for ${reasons.join(", ")}`);
-    if (stalledMs < STALL_MS) continue;
+    // Starting on a large database and sending it to a learner can both take longer than any fixed limit.
+    if (progress.count === 0 && member?.isAdvancing === true) advancedAtMs = clock.now();
+    for (const { address, bytes } of absences) {
+      if (bytes <= (receivedBytes.get(address) ?? 0)) continue;
+      receivedBytes.set(address, bytes);
+      advancedAtMs = clock.now();
+    }
+    if (clock.now() - Math.max(progress.atMs, advancedAtMs) < STALL_MS) continue;
     throw new EnvironmentError(
       "timeout",
       `no machine has joined for ${STALL_MS / 1000} s; the new cluster has ${voters.length} of ${size} members, and these are missing: ${reasons.join(", ")}`,
@@ -125,16 +135,18 @@ export async function followGrowth(
   }
 }
 
+/** Asks a machine why it has not joined, and how much of the database it has. */
 async function explainAbsence(
   { network, signal }: FollowPorts,
   { name, address }: AnsweringMachine,
-): Promise<string> {
+): Promise<{ name: string; address: string; reason: string; bytes: number }> {
   try {
     const { activity, member } = await network.connect(address, signal).status();
-    return `${name} (${activity.reason ?? member?.fault?.problem ?? "its member has not caught up"})`;
+    const reason = activity.reason ?? member?.fault?.problem ?? "its member has not caught up";
+    return { name, address, reason, bytes: member?.snapshotBytes ?? 0 };
   } catch (error) {
     if (!isExpectedError(error)) throw error;
-    return `${name} (${error.problem})`;
+    return { name, address, reason: error.problem, bytes: 0 };
   }
 }
 

@@ -7,7 +7,6 @@ import { resolve } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/open-store.ts";
 import { runBackupJob } from "#agent/jobs/run-backup-job.ts";
-import { runJob } from "#agent/jobs/run-job.ts";
 import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
 import { assertNotFromCopy } from "#agent/rules/backups/find-original.ts";
@@ -41,9 +40,8 @@ export interface BackupSource {
   readonly key: TokenKey;
 }
 
-const LIST_TIMEOUT_MS = 120_000;
-/** The limit for the download, and for the members' start, which reads the whole database. */
-const STEP_TIMEOUT_MS = 3_600_000;
+/** The limit for the members' start, which reads the whole database. */
+const START_TIMEOUT_MS = 3_600_000;
 /**
  * Leases get a very long TTL. Nothing renews them in the copy, so their keys would otherwise expire while the user
  * inspects the data.
@@ -87,7 +85,7 @@ export class Drill extends CertificateAccess {
       // A backup does not say how large the real cluster's quota is, so the copy has none.
       flags: [...tlsFlags, "--quota-backend-bytes=-1", ...options.flags],
       access: { openToken: () => Promise.resolve(""), probeMember, probeRead },
-      timeoutMs: STEP_TIMEOUT_MS,
+      timeoutMs: START_TIMEOUT_MS,
     };
   }
 
@@ -131,9 +129,8 @@ export class Drill extends CertificateAccess {
 
   async #choose(signal: AbortSignal): Promise<ListedBackup> {
     const { location } = this.#store;
-    const step = { action: "list the backups", location, timeoutMs: LIST_TIMEOUT_MS };
     const input = { ...this.#store, limit: Number.POSITIVE_INFINITY };
-    const backups = await runBackupJob(step, signal, (limited) => runJob("listBackups", input, limited));
+    const backups = await runBackupJob("listBackups", input, signal);
     const backup = findBackup(backups, this.#time);
     if (backup !== undefined) {
       const isNamed = this.#time !== "latest" && formatTime(this.#time) === formatTime(backup.time);
@@ -152,10 +149,9 @@ export class Drill extends CertificateAccess {
 
   async #fetch({ name }: ListedBackup, file: string, signal: AbortSignal): Promise<void> {
     const { location } = this.#store;
-    const step = { action: "fetch a backup", location, timeoutMs: STEP_TIMEOUT_MS };
     const input = { ...this.#store, name, file };
     try {
-      await runBackupJob(step, signal, (limited) => runJob("fetchBackup", input, limited));
+      await runBackupJob("fetchBackup", input, signal);
     } catch (cause) {
       if (!hasCode(cause, "backup_damaged")) throw cause;
       throw new RefusedError("backup_damaged", toProblem(cause).problem, {

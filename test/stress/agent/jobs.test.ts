@@ -112,7 +112,26 @@ test.for([150, Number.POSITIVE_INFINITY])("a listing of %d MB fails only its own
 test("a job that uses too much memory is killed", async () => {
   await startBucket();
   // This is less than any Node process needs.
-  await expect(runJob("listBackups", LISTING, RUNNING, 48)).rejects.toThrow("exceeded its limit of 48 MiB");
+  await expect(runJob("listBackups", LISTING, RUNNING, { memoryMib: 48 })).rejects.toThrow(
+    "exceeded its limit of 48 MiB",
+  );
+});
+
+test("a job that only waits is killed", async () => {
+  await startBucket();
+  const listing = runJob("listBackups", LISTING, RUNNING, { stallMs: 500 });
+  await expect(listing).rejects.toThrow("has made no progress for 0.5 s");
+});
+
+test("a listing for a recovery goes on while the bucket keeps sending pages", async () => {
+  const untilMs = performance.now() + 13_000;
+  const files = "<Contents><Key>cluster-</Key></Contents>".repeat(1000);
+  await startBucket((_request, response) => {
+    const more = `<IsTruncated>${performance.now() < untilMs}</IsTruncated>`;
+    setTimeout(() => response.end(`<ListBucketResult>${more}${files}</ListBucketResult>`), 1000);
+  });
+  const disk = openDisk({ dataDir: createTemporaryFolder(), backupTo: "s3://bucket" });
+  expect(await disk.listBackups(undefined, RUNNING)).toEqual([]);
 });
 
 test("an abort ends a job that waits for a bucket", async () => {
