@@ -25,6 +25,7 @@ import type { Machine } from "./ports/machine.ts";
 import type { MemberExit } from "./ports/member-program.ts";
 import { AttemptDriver } from "./recovery/attempt-driver.ts";
 import { Greeter } from "./recovery/greeter.ts";
+import { Rehearsal } from "./recovery/rehearsal.ts";
 import {
   abortAfterRestart,
   EMPTY_STATE,
@@ -75,6 +76,7 @@ export class Supervisor implements AgentApi {
   readonly #machine: Machine;
   readonly #local: LocalMachine;
   readonly #greeter: Greeter;
+  readonly #rehearsal: Rehearsal;
   readonly #upkeep: Upkeep;
   readonly #lifetime = new AbortController();
   /** Shows each reason to wait in the machine's status. */
@@ -93,6 +95,7 @@ export class Supervisor implements AgentApi {
     const local = new LocalMachine(machine, token, signal);
     this.#machine = machine;
     this.#local = local;
+    this.#rehearsal = new Rehearsal(local);
     this.#greeter = new Greeter(local, signal);
     this.#upkeep = upkeep;
     this.setFault = local.setFault;
@@ -144,7 +147,7 @@ export class Supervisor implements AgentApi {
   }
 
   inspect(query: InspectionQuery): Promise<MachineStatus> {
-    return this.#local.inspect(query);
+    return this.#rehearsal.inspect(query, this.#lifetime.signal);
   }
 
   greet(greeting: Greeting): Promise<Greeting> {
@@ -273,9 +276,9 @@ export class Supervisor implements AgentApi {
       case "freeze":
         logger.warn("this machine is frozen for a recovery", { reason: step.reason });
         local.activity = { type: "frozen", reason: step.reason };
-        return raceWithAbort(new Promise<never>(() => {}), signal).finally(
-          () => (local.activity = { type: "starting" }),
-        );
+        return this.#rehearsal
+          .lendPorts(raceWithAbort(new Promise<never>(() => {}), signal), signal)
+          .finally(() => (local.activity = { type: "starting" }));
       case "check": {
         const [decision] = await Promise.all([this.#check(false, signal), this.#greetPeers(signal)]);
         return decision;

@@ -309,6 +309,8 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   size: v.optional(SIZE),
   driving: v.optional(v.object({ id: ATTEMPT_ID, step: v.picklist(ATTEMPT_STEPS) })),
   backups: v.optional(BACKUP_LISTING),
+  obstacle: v.optional(defineObject<Problem>(PROBLEM_FIELDS)),
+  quotaBytes: v.optional(COUNT),
   alarms: v.optional(defineList(v.object({ member: ID, type: NAME }))),
   takesBackups: v.boolean(),
   declinesBackups: v.optional(v.boolean()),

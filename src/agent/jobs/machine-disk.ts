@@ -14,9 +14,10 @@ import { dirname, join, resolve } from "node:path";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
-import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { BackupError } from "../backup/backup-error.ts";
@@ -35,10 +36,12 @@ import { installStaged } from "../member/data/install-staged.ts";
 import { clearData } from "../member/data/move-data-aside.ts";
 import { readData, readIdentity } from "../member/data/read-data.ts";
 import { statData } from "../member/data/stat-data.ts";
+import { tryMoves } from "../member/data/try-moves.ts";
 import type { BuildOptions, Disk } from "../ports/disk.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { ListedBackup, StoredData } from "../rules/machine-status.ts";
 import type { BackupOrigin } from "../rules/recovery-request.ts";
+import { raceWithAbort } from "../support/race-with-abort.ts";
 import { runBackupJob } from "./run-backup-job.ts";
 import { JOB_MEMORY_MIB, runJob } from "./run-job.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
@@ -56,6 +59,8 @@ export interface MachineDiskOptions extends DataLocation {
 
 /** A recovery waits for the listing, and must not wait long for a bucket that is gone. */
 const LIST_STALL_MS = 10_000;
+/** A disk counts as hung if it takes this long to create and remove a few folders. */
+const HUNG_MS = 20_000;
 /**
  * Enough for more than a year of hourly backups. A longer listing fails, because truncating it could hide the wanted
  * backup.
@@ -79,6 +84,7 @@ export class MachineDisk implements Disk {
     string,
     { readonly fingerprint: string; readonly data: StoredData | undefined }
   >();
+  #triedMoves: Promise<void> | undefined;
 
   constructor(options: MachineDiskOptions) {
     const { dataDir, walDir } = options;
@@ -157,6 +163,23 @@ export class MachineDisk implements Disk {
         if (existsSync(folder)) accessSync(folder, constants.W_OK);
     });
     removeProxyFolder(dataDir);
+  }
+
+  tryMoves(signal: AbortSignal): Promise<void> {
+    // Callers share a try that has not ended, because on a hung disk each one would block another of Node's threads.
+    this.#triedMoves ??= new Promise((succeed, reject) => {
+      const problem = `the disk of ${this.#own.dataDir} or of its log has not responded for ${HUNG_MS / 1000} s`;
+      const advice = "look for disk errors with `dmesg`";
+      const timeout = new IoTimeout(HUNG_MS, () =>
+        reject(new EnvironmentError("data_dir", problem, { advice })),
+      );
+      const end = (): void => {
+        timeout.clear();
+        this.#triedMoves = undefined;
+      };
+      tryMoves(this.#own).finally(end).then(succeed, reject);
+    });
+    return raceWithAbort(this.#triedMoves, signal);
   }
 
   moveAside(reason: string): void {

@@ -12,7 +12,7 @@ import type { BackupOrigin, RecoveryOrder } from "../rules/recovery-request.ts";
 export interface AgentApi {
   /** Answers within about a second. It is the only call that needs no signature. */
   status(): Promise<MachineStatus>;
-  /** Also reads all data on the disk and lists the backups, which can take minutes. */
+  /** Also reads all data, lists the backups and tries the steps of a recovery, which can take minutes. */
   inspect(query: InspectionQuery): Promise<MachineStatus>;
   greet(greeting: Greeting): Promise<Greeting>;
   /** Calls the peer port and the agent's port of a machine that wants to join, to check that they are reachable. */

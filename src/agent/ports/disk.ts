@@ -38,13 +38,18 @@ export interface Disk {
   inspectAside(signal: AbortSignal): Promise<readonly StoredData[]>;
   /** Makes sure that a machine can store data before it changes the cluster, and forgets that it was a proxy. */
   prepareToJoin(): void;
+  /**
+   * Checks that `moveAside` and `install` would work, and that a new member could create its log. It moves no data, so
+   * the member may run.
+   */
+  tryMoves(signal: AbortSignal): Promise<void>;
   /** Moves the member's data to an `aside-…` folder, and logs where it is now. */
   moveAside(reason: string): void;
   readonly mark: NonceMark;
 
   /**
-   * Lists the backups, newest first, and times out after a few seconds. Returns undefined if there is no backup
-   * location.
+   * Lists the backups, newest first, and fails after a few seconds without progress. Returns undefined if there is no
+   * backup location.
    */
   listBackups(
     origin: BackupOrigin | undefined,

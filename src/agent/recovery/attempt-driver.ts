@@ -4,8 +4,6 @@ import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
 import { hasCode, isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { findWeakness } from "#wire/signed/check-protection.ts";
-import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentApi } from "../ports/agent-api.ts";
 import type { AgentNetwork } from "../ports/network.ts";
 import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
@@ -113,7 +111,7 @@ export class AttemptDriver {
 
   async #drive(signal: AbortSignal): Promise<void> {
     const { machine, store } = this.#local;
-    const { disk, member, logger } = machine;
+    const { disk, logger } = machine;
     const { id, generation, clusterId } = this.attempt;
     const { source } = this.#order;
 
@@ -131,13 +129,11 @@ export class AttemptDriver {
           advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
         },
       );
-    this.#checkProtection(before);
     if (source.backup !== undefined) await this.#fetchBackup(source.backup, signal);
 
     this.#beginStep("freeze");
     const frozen = await this.#freeze(before, signal);
     const plan = confirmPlan(this.#order, frozen);
-    await member.tryStart(signal);
 
     if (plan.backsUp) {
       this.#beginStep("back-up");
@@ -180,22 +176,6 @@ export class AttemptDriver {
     signal.throwIfAborted();
     store.update((state) => commitAttempt(state, id, lineage));
     logger.info("committed the recovery", { "cluster-id": clusterId, generation });
-  }
-
-  /**
-   * Rejects a chosen machine without data that has less protection than the others. Such a machine has never passed the
-   * join checks, and as the first member it would set the standard for all later ones.
-   */
-  #checkProtection({ machines }: MachineSurvey): void {
-    const { contact, protection } = this.#local.machine;
-    if (this.#local.data !== undefined || protection.allowsLess) return;
-    for (const side of SIDES) {
-      const weakness = findWeakness(contact.name, protection, machines, side);
-      if (weakness === undefined) continue;
-      throw new RefusedError("less_protection", weakness.problem, {
-        advice: `on ${contact.name}, ${weakness.advice}, or set --allow-less-protection; then ${AGAIN}`,
-      });
-    }
   }
 
   #findMachines(signal: AbortSignal): Promise<MachineSurvey> {
@@ -246,8 +226,8 @@ export class AttemptDriver {
   }
 
   /**
-   * Freezes all machines, this one last. Then asks them again, now that their logs can no longer grow, and returns the
-   * new survey.
+   * Freezes all machines, this one last. Then asks them again, now that their logs can no longer grow and their ports
+   * are free for a trial start, and returns the new survey.
    */
   async #freeze(before: MachineSurvey, signal: AbortSignal): Promise<MachineSurvey> {
     const isSelf = ({ instance }: AnsweringMachine): boolean => instance === this.#local.machine.instance;
@@ -273,12 +253,11 @@ export class AttemptDriver {
         });
       return { ...status, address: machine.address, clockAheadMs: machine.clockAheadMs };
     };
-    // Skip the free-space check this time. It has passed before, and the fetched backup has since used some of that
-    // space.
-    const machines = (await Promise.all(before.machines.map(inspectAgain))).map((each) => ({
-      ...each,
-      freeBytes: Number.MAX_SAFE_INTEGER,
-    }));
+    // Skip this machine's free-space check this time. It has passed before, and the fetched backup has since used some
+    // of that space.
+    const machines = (await Promise.all(before.machines.map(inspectAgain))).map((each) =>
+      isSelf(each) ? { ...each, freeBytes: Number.MAX_SAFE_INTEGER } : each,
+    );
     return { ...before, machines };
   }
 

@@ -4,7 +4,7 @@ import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/assess-health.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { nameSource } from "../rules/choose-source.ts";
-import { type FullPlan, listLeftIds } from "../rules/confirm-plan.ts";
+import type { FullPlan } from "../rules/confirm-plan.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, hasLeader } from "../rules/machine-status.ts";
@@ -132,6 +132,8 @@ export function listPlanWarnings(
         ]),
     ...(backups?.problem === undefined ? [] : [`${name} ${backups.problem}.`]),
   ]);
+  for (const { name, obstacle } of decision.type === "plan" ? decision.joins : [])
+    if (obstacle !== undefined) warnings.push(`${name} cannot join the new cluster: ${obstacle.problem}.`);
   if (decision.type === "plan" && decision.isLossless) return warnings;
   const damaged = machines.filter(
     ({ data, lineage }) => data?.damage !== undefined && !isReplaced(lineage, data.clusterId),
@@ -162,20 +164,9 @@ export function listPlanWarnings(
 }
 
 /** Says what will happen, what is lost, and what becomes of the present data. */
-export function formatPlan(
-  plan: FullPlan,
-  survey: MachineSurvey,
-  request: RecoveryRequest,
-  now: number,
-): readonly string[] {
+export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number): readonly string[] {
   const { source, size, backsUp } = plan;
-  const leftIds = listLeftIds(plan, survey);
-  const others = survey.machines.filter(
-    ({ instance, data }) =>
-      instance !== source.machine.instance &&
-      data?.state !== "left" &&
-      !leftIds.includes(data?.memberId ?? ""),
-  );
+  const others = plan.joins.filter(({ obstacle }) => obstacle === undefined);
   const joining =
     others.length === 0 || size === 1
       ? ""

@@ -99,7 +99,7 @@ export async function recoverCluster(
   if (decision.type === "no-answer" && hasCode(hints.error, "token_unknown"))
     throw new RecoveryBlockedError(decision, decision.problem, LOST_TOKEN_ADVICE);
   if (decision.type !== "plan") throw new RecoveryBlockedError(decision, decision.problem, decision.advice);
-  printBlock(formatPlan(decision, survey, request, clock.date()));
+  printBlock(formatPlan(decision, request, clock.date()));
 
   const gone = await confirmGone(ports, decision, request);
   await ports.confirmPlan(decision);

@@ -16,6 +16,7 @@ import {
   isSameSource,
   type RecoverySource,
 } from "./recovery-source.ts";
+import { findVersionProblem } from "./turnover/check-joins.ts";
 
 export type SourceChoice =
   | { readonly type: "source"; readonly source: RecoverySource }
@@ -68,11 +69,11 @@ export function nameSource(
 }
 
 function chooseNewest(options: SourceOptions): SourceChoice {
-  const { machines, clusters, accepted } = options;
+  const { machines, clusters } = options;
   const [top, ...others] = clusters
     .toSorted((a, b) => b.generation - a.generation)
     .flatMap((cluster) => {
-      const [best] = rankWithinCluster(cluster.sources, accepted);
+      const [best] = rankWithinCluster(cluster.sources, options);
       return best === undefined ? [] : [{ cluster, best }];
     });
   if (top === undefined)
@@ -92,7 +93,11 @@ function chooseNewest(options: SourceOptions): SourceChoice {
       [best, ...rivals],
       machines,
     );
-  const original = pickBackup("latest", listOriginals(best, options.sources.filter(isUsable), options));
+  const original = pickBackup(
+    "latest",
+    listOriginals(best, options.sources.filter(isUsable), options),
+    machines,
+  );
   if (original !== undefined) return describeConflict(MAY_BE_COPY, [original, best], machines);
   const inactive = cluster.sources.find((source) => isInactive(source) && hasNewerLog(source, best));
   if (inactive !== undefined && !isComplete(best, cluster.sources))
@@ -110,8 +115,9 @@ function chooseNewest(options: SourceOptions): SourceChoice {
  */
 function rankWithinCluster(
   sources: readonly RecoverySource[],
-  accepted: SourceId | undefined,
+  { machines, accepted }: SourceOptions,
 ): readonly RecoverySource[] {
+  const compareMachines = createMachineOrder(machines);
   // Once the operator has accepted a complete log, a longer one can only add writes that were never acknowledged.
   const isSettled = (source: RecoverySource): boolean =>
     isSameSource(source, accepted) && isComplete(source, sources);
@@ -162,7 +168,7 @@ function chooseBackup(
         "name their location with --backup-from, or start `quorate join` on a machine with the cluster's --backup-to",
       commands: [],
     };
-  const best = pickBackup(time, sources);
+  const best = pickBackup(time, sources, machines);
   if (best === undefined) {
     const oldest = Math.min(...times);
     return {
@@ -173,7 +179,7 @@ function chooseBackup(
     };
   }
   const originals = listOriginals(best, sources, options);
-  const original = pickBackup(time, originals) ?? pickBackup("latest", originals);
+  const original = pickBackup(time, originals, machines) ?? pickBackup("latest", originals, machines);
   if (original === undefined) return { type: "source", source: best };
   // If the operator has named one of the two backups by its exact time, for example to resolve this conflict, use it.
   const isNamed = ({ backup }: RecoverySource): boolean =>
@@ -187,7 +193,12 @@ function chooseBackup(
   return chooseBackup(time, rest, options);
 }
 
-function pickBackup(time: number | "latest", sources: readonly RecoverySource[]): RecoverySource | undefined {
+function pickBackup(
+  time: number | "latest",
+  sources: readonly RecoverySource[],
+  machines: readonly AnsweringMachine[],
+): RecoverySource | undefined {
+  const compareMachines = createMachineOrder(machines);
   const backups = sources.flatMap((source) =>
     source.backup === undefined ? [] : [{ source, ...source.backup }],
   );
@@ -233,15 +244,23 @@ export function findBackup<T extends ListedBackup>(
 }
 
 /**
- * Orders the machines that could build the new cluster. The leader is preferred, because a restore first backs up the
- * chosen machine's data.
+ * Orders the machines that could build the new cluster. In the middle of an upgrade, one with the older release must
+ * start it, or the others that have this release could not join. Otherwise the leader is preferred, because a restore
+ * first backs up the chosen machine's data.
  */
-function compareMachines(a: RecoverySource, b: RecoverySource): number {
-  return (
-    prefer(hasDiskSpace, a, b) ||
-    prefer(({ machine }) => machine.member?.role === "leader", a, b) ||
-    prefer(({ machine }) => machine.data?.state === "intact", a, b)
+function createMachineOrder(
+  machines: readonly AnsweringMachine[],
+): (a: RecoverySource, b: RecoverySource) => number {
+  const excludedCounts = new Map(
+    machines.map((first) => [first, machines.filter((other) => findVersionProblem(other, first)).length]),
   );
+  const countExcluded = ({ machine }: RecoverySource): number => excludedCounts.get(machine) ?? 0;
+  return (a, b) =>
+    prefer(hasDiskSpace, a, b) ||
+    prefer(({ machine }) => machine.obstacle === undefined, a, b) ||
+    prefer(({ machine }) => machine.data?.state === "intact", a, b) ||
+    countExcluded(a) - countExcluded(b) ||
+    prefer(({ machine }) => machine.member?.role === "leader", a, b);
 }
 
 /** An empty log has nothing to recover, and a machine that has left must not return just to fetch a backup. */

@@ -11,6 +11,7 @@ import type { MachineSurvey } from "./machine-survey.ts";
 import { planRecovery, type RecoveryDecision } from "./plan-recovery.ts";
 import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
 import { identifySource, isSameSource } from "./recovery-source.ts";
+import { listLeftIds } from "./turnover/check-joins.ts";
 
 /**
  * A lineage keeps at most this many replaced clusters, and this many IDs of members that have left. The oldest are
@@ -129,23 +130,6 @@ export function createLineage(
     replaces: [...forgotten, ...replaces].slice(-REPLACED_MAX),
     leftIds: leftIds.slice(-LEFT_MAX),
   };
-}
-
-/** Lists the members that have left on purpose. Their own machines may not know that yet. */
-export function listLeftIds(
-  { clusters, sources }: FullPlan,
-  { machines }: MachineSurvey,
-  more: readonly string[] = [],
-): readonly string[] {
-  const recorded = [
-    ...machines.flatMap(({ lineage }) => lineage?.leftIds ?? []),
-    ...sources.flatMap(({ data }) => data?.contents?.leftIds ?? []),
-    ...more,
-  ];
-  // Skip the IDs that are still members: `quorate leave` records a member before it removes it, and may have been
-  // interrupted in between.
-  const members = clusters.flatMap((cluster) => cluster.sources[0]?.data?.members ?? []);
-  return [...new Set(recorded)].filter((id) => !members.some((member) => member.id === id));
 }
 
 function reject(reason: string, advice = "run the command again to see the new plan"): never {

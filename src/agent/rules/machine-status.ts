@@ -50,6 +50,10 @@ export interface MachineStatus extends Contact {
   readonly driving?: { readonly id: string; readonly step: AttemptStep } | undefined;
   /** Only an inspection lists backups, and only if there is a location to list. */
   readonly backups?: BackupListing | undefined;
+  /** Why the machine could neither start a new cluster nor join one. Only an inspection tries that. */
+  readonly obstacle?: Problem | undefined;
+  /** The quota according to the member's settings. Only an inspection sets it. */
+  readonly quotaBytes?: number | undefined;
   /** Whether the machine has `--backup-to`. */
   readonly takesBackups: boolean;
   /** Whether it has `--backup-to none`. */

@@ -25,6 +25,7 @@ import {
 } from "./recovery-source.ts";
 import { findShortage } from "./required-space.ts";
 import type { SilentMember } from "./silent-members.ts";
+import { checkJoins, findWeakStart, type PlannedJoin } from "./turnover/check-joins.ts";
 
 /**
  * Limits how far other machines can raise the generation above REPORTED_GENERATION_MAX, or above the chosen machine's
@@ -41,6 +42,8 @@ export interface RecoveryPlan {
   readonly backsUp: boolean;
   readonly generation: number;
   readonly size: number;
+  /** The other machines. One that could not join is only here if the cluster gets its full size without it. */
+  readonly joins: readonly PlannedJoin[];
   /** The silent voters that the operator must still declare gone. The plan must not run while there are any. */
   readonly unconfirmed: readonly SilentMember[];
 }
@@ -48,7 +51,15 @@ export interface RecoveryPlan {
 /** A reason why there is no plan. Its advice tells the operator how to proceed. */
 export type RecoveryObstacle = Problem &
   (
-    | { readonly type: "no-answer" | "unknown-health" | "no-room" | "still-running" }
+    | {
+        readonly type:
+          | "no-answer"
+          | "unknown-health"
+          | "unknown-size"
+          | "no-room"
+          | "unfit"
+          | "still-running";
+      }
     | { readonly type: "no-source" | "conflict"; readonly commands: readonly RecoveryCommand[] }
   );
 
@@ -135,6 +146,16 @@ function decideRecovery(
       problem: `${machine.name} needs ${formatHumanBytes(shortage.requiredBytes)} of free space to build the new cluster, but has ${formatHumanBytes(shortage.freeBytes)}`,
       advice: `free that space on the disk of its ${shortage.folder}, or enlarge the disk, and run the command again`,
     };
+  const size = chooseSize(source, request);
+  if (size === undefined)
+    return {
+      type: "unknown-size",
+      problem: `neither the token nor ${machine.name} knows how many members the cluster should have`,
+      advice: "add --size with that number",
+    };
+  const joins = checkJoins(source, facts, machines);
+  const unfit = checkFitness(machine, machines, joins, size);
+  if (unfit !== undefined) return unfit;
   const unconfirmed = clusters
     .flatMap(({ decisive }) => decisive)
     .filter((member) => !isDeclaredGone(member, request));
@@ -148,8 +169,37 @@ function decideRecovery(
       machine.takesBackups &&
       machine.data?.state === "intact",
     generation: Math.min(chooseGeneration(machines, facts, request), getGenerationLimit(source, sources)),
-    size: chooseSize(source, request) ?? machines.length,
+    size,
+    joins,
     unconfirmed: uniqueBy(unconfirmed, ({ label }) => label),
+  };
+}
+
+/** Stops the plan if the chosen machine could not start the cluster, or if a machine that it needs could not join. */
+function checkFitness(
+  chosen: AnsweringMachine,
+  machines: readonly AnsweringMachine[],
+  joins: readonly PlannedJoin[],
+  size: number,
+): RecoveryObstacle | undefined {
+  const adviseRepair = (name: string, { advice = "repair that" }: Problem): string =>
+    `on ${name}, ${advice}; restart \`quorate join\` there if you have changed its program or settings, and run the command again`;
+  const own = chosen.obstacle ?? findWeakStart(chosen, machines);
+  if (own !== undefined)
+    return {
+      type: "unfit",
+      problem: `${chosen.name} could not start the new cluster: ${own.problem}`,
+      advice: adviseRepair(chosen.name, own),
+    };
+  const unable = joins.filter(({ obstacle }) => obstacle !== undefined);
+  const [first] = unable;
+  if (first?.obstacle === undefined || 1 + joins.length - unable.length >= size) return undefined;
+  const others = unable.slice(1).map(({ name }) => name);
+  const more = others.length === 0 ? "" : ` (nor could ${others.join(" or ")})`;
+  return {
+    type: "unfit",
+    problem: `${first.name} could not join a new cluster on ${chosen.name}${more}: ${first.obstacle.problem}`,
+    advice: `${adviseRepair(first.name, first.obstacle)}; to go on without ${first.name}, stop \`quorate join\` there instead`,
   };
 }
 

@@ -1,4 +1,4 @@
-/** The free space that a recovery needs on the chosen machine. Pure. */
+/** The free space that a recovery needs. Pure. */
 import type { MachineStatus } from "./machine-status.ts";
 
 /** A member keeps one log segment of 64 MB open, and a second one ready. */
@@ -18,13 +18,17 @@ export interface DiskSpace {
   readonly freeBytes: number;
 }
 
-/** Returns the first of the machine's disks that has too little room to build a cluster from a source of this size. */
+/**
+ * Returns the first of the machine's disks that has too little room to build a cluster from a source of this size.
+ * @param copies 1 for a machine that only joins the cluster.
+ */
 export function findShortage(
   { freeBytes, freeWalBytes }: Pick<MachineStatus, "freeBytes" | "freeWalBytes">,
   sourceBytes: number,
+  copies = COPIES,
 ): DiskSpace | undefined {
   const requiredBytes = Math.max(
-    COPIES * sourceBytes + (freeWalBytes === undefined ? LOG_BYTES : 0),
+    copies * sourceBytes + (freeWalBytes === undefined ? LOG_BYTES : 0),
     SPACE_BYTES_MIN,
   );
   if (freeBytes < requiredBytes) return { folder: "data directory", requiredBytes, freeBytes };

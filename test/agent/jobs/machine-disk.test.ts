@@ -45,6 +45,22 @@ test("the log's free space is measured only if its folder is on another file sys
   expect(openDisk({ dataDir, walDir: "/dev/not/yet/created" }).getFreeWalBytes()).toBeTypeOf("number");
 });
 
+test("trying the moves of a recovery leaves the data and its folders as they were", async () => {
+  const logDisk = createTemporaryFolder();
+  const { location } = await storeMember({ walDir: join(logDisk, "wal") });
+  const disk = openDisk(location);
+  disk.prepareToJoin();
+  const list = () => [location.dataDir, logDisk].map((folder) => readdirSync(folder, { recursive: true }));
+  const before = list();
+  await disk.tryMoves(RUNNING);
+  expect(list()).toEqual(before);
+});
+
+test("trying the moves finds that no log can be created", async () => {
+  const disk = openDisk({ dataDir: createTemporaryFolder(), walDir: "/dev/null/wal" });
+  await expect(disk.tryMoves(RUNNING)).rejects.toThrow("cannot move the member's data");
+});
+
 test("a build only accepts a folder that the machine has moved aside", async () => {
   const source = { type: "data", folder: "aside-1/../.." } as const;
   const building = openDisk({ dataDir: createTemporaryFolder() }).build(

@@ -34,7 +34,7 @@ function showRows(...args: Parameters<typeof showTable>): string[] {
 }
 
 function showPlan(machines: Machines, options: PlanOptions = {}) {
-  return formatPlan(plan(machines, options), makeSurvey(machines), { gone: [], ...options }, NOW);
+  return formatPlan(plan(machines, options), { gone: [], ...options }, NOW);
 }
 
 function warn(machines: Machines, more: Partial<Report> = {}, options: PlanOptions = {}) {

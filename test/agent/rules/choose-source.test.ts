@@ -19,7 +19,8 @@ import { choose, decide, followAdvice, type Machines, OTHER_CLUSTER, plan } from
 
 const BACKUP = listBackups(makeBackup(100));
 const ASIDE = { aside: [makeData(1, { folder: "aside-1" })] };
-const FULL = { freeBytes: 0 };
+/** Enough to join a new cluster, but not to build it. */
+const FULL = { freeBytes: 130e6 };
 
 describe("a recovery", () => {
   it.for<[string, Machines, string]>([

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { confirmPlan, createLineage, createOrder, listLeftIds } from "#agent/rules/confirm-plan.ts";
+import { confirmPlan, createLineage, createOrder } from "#agent/rules/confirm-plan.ts";
 import { formatExactCommand } from "#agent/rules/recovery-request.ts";
+import { listLeftIds } from "#agent/rules/turnover/check-joins.ts";
 import {
   DAMAGED,
   listBackups,

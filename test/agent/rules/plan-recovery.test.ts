@@ -310,14 +310,17 @@ describe("the new cluster", () => {
     expect(plan(machines, options).generation).toBe(expected);
   });
 
-  it("takes its size from the operator, its own report, the chosen machine, any report or the number of machines, in that order", () => {
+  it("takes its size from the operator, its own report, the chosen machine or any report, in that order, and never guesses it", () => {
     const report = makeReport({ size: 5 });
     const unaware = TWO.map((machine) => ({ ...machine, size: undefined }));
     expect(plan(TWO, { report, size: 7 }).size).toBe(7);
     expect(plan(TWO, { report }).size).toBe(5);
     expect(plan([makeSurvivor(2, {}, { lineage: makeLineage() })], { report }).size).toBe(3);
     expect(plan(unaware, { report: { ...report, clusterId: "c9" } }).size).toBe(5);
-    expect(plan(unaware).size).toBe(2);
+    expect(decide(unaware)).toMatchObject({
+      type: "unknown-size",
+      advice: expect.stringContaining("--size"),
+    });
   });
 });
 

@@ -60,7 +60,11 @@ test(
   scenario(
     async ({ world, m1, wait, getLeader, fail }, first) => {
       const beforeYes = (): void => {
-        world.network.block((from, to, port) => port === "member" && (from === m1 || to === m1));
+        // The plan checks the peer ports while the members are stopped, so they are only blocked at other times.
+        const isFrozen = (): boolean => m1.member === undefined && m1.volume.state.attempts.length > 0;
+        world.network.block(
+          (from, to, port) => port === "member" && (from === m1 || to === m1) && !isFrozen(),
+        );
         getLeader().propose({ revision: first.committed.revision + 1e6 });
       };
       m1.conditions.add("buildFails");
@@ -128,7 +132,9 @@ describe("the advice leads to a healthy cluster", () => {
     "if the member's program does not run on the chosen machine",
     scenario(async ({ m1, wait, fail, succeed }) => {
       m1.conditions.add("brokenProgram");
-      expect((await fail(LATEST)).message).toMatch(/no data was changed: cannot run etcd; repair that/);
+      expect((await fail(LATEST)).message).toMatch(
+        /no data was changed: .*cannot run etcd; on m1, repair that/,
+      );
       m1.conditions.clear();
       await wait(10);
       await succeed(LATEST);

@@ -129,7 +129,7 @@ export class Attacker implements AgentApi {
       aborted: [],
       takesBackups: false,
       version: "0",
-      freeBytes: 0,
+      freeBytes: 1e10,
       time: this.#world.date,
     });
   }

@@ -105,6 +105,7 @@ export const AGENT_STATES = [
   "obstacle: no-answer",
   "obstacle: unknown-health",
   "obstacle: no-room",
+  "obstacle: unfit",
   "obstacle: still-running",
   "obstacle: no-source",
   "obstacle: conflict",

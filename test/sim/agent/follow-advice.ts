@@ -19,11 +19,12 @@ export function isTrulyGone({ hosts }: World, { id, name, peerUrls }: SilentMemb
 
 /** Returns the command that the operator runs next, given the result of the last one. */
 export function followAdvice(
-  { hosts, random }: World,
+  { hosts, random, size }: World,
   command: Command,
   { decision }: CommandResult,
 ): Command {
   if (decision === undefined) return { machines: command.machines ?? [] };
+  if (decision.type === "unknown-size") return { ...command, size };
   if ("commands" in decision && decision.commands.length > 0)
     return { machines: command.machines ?? [], ...random.pick(decision.commands) };
   return decision.type === "no-source" ? { machines: hosts } : { ...command, machines: hosts };

@@ -32,6 +32,8 @@ export type Condition =
   | "diskFull"
   | "littleSpace"
   | "littleWalSpace"
+  | "walIsMountPoint"
+  | "stateIsReadOnly"
   | "buildFails"
   | "backupsHidden"
   | "bucketReadOnly"

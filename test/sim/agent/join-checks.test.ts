@@ -64,17 +64,19 @@ describe("a newcomer", () => {
 
 test(
   "a weaker member starts with its data, but does not join a recovered cluster until it is corrected",
-  scenario(async ({ world, operator, m3, wait, moveAll }) => {
+  scenario(async ({ world, operator, m3, wait, moveAll, fail }) => {
     restartWith(m3, WEAK);
     await wait(10);
     expect(m3.member?.leader).toBeDefined();
     await moveAll();
-    const recovery = operator.recover({ from: "m1" });
-    await wait(40);
+    expect((await fail({ from: "m1" })).message).toMatch(/m3 could not join .*without client authentication/);
+    m3.powerOff();
+    await operator.recover({ from: "m1" });
     expect(world.clusters).toHaveLength(2);
+    m3.powerOn();
+    await wait(40);
     expect(await readReason(m3)).toContain("without client authentication");
     restartWith(m3, STRONG);
-    await recovery;
   }),
 );
 

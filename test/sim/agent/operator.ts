@@ -92,8 +92,6 @@ export class Operator implements Computer {
               frozen: new Map(),
               excuses: new Map(),
             });
-            // Without the token, the plan shows the number of machines as the size.
-            world.sizeMax = Math.max(world.sizeMax, order.request.size ?? 0);
             return agent.recover(order);
           },
         };
@@ -126,7 +124,8 @@ export class Operator implements Computer {
       );
     });
     const decision = error instanceof RecoveryBlockedError ? error.decision : undefined;
-    if (decision !== undefined && decision.type !== "healthy")
+    // An unknown size is too rare among the seeds to demand it, so a scenario covers it.
+    if (decision !== undefined && decision.type !== "healthy" && decision.type !== "unknown-size")
       world.states.add(`obstacle: ${decision.type === "plan" ? "not declared gone" : decision.type}`);
     return { output, error, decision };
   }

@@ -345,7 +345,7 @@ describe("the plan's advice leads to a healthy cluster", () => {
       expect((await fail()).message).toContain("renew it; to recover anyway, choose the data with --from");
       m1.powerOff().powerOn();
       for (const host of world.hosts) onFreeze(host, () => host.conditions.clear());
-      world.network.block((_, __, port) => port === "member" && world.clusters.length === 1);
+      world.network.block((_, __, port) => port === "member" && m1.volume.state.attemptedGeneration === 0);
       await world.time.sleep(5000);
       await succeed({ from: "m1" });
     }),
@@ -602,7 +602,7 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
     "if a machine cannot record the attempt",
     scenario(async ({ m2, moveAll, fail, succeed }) => {
       await moveAll();
-      m2.conditions.add("diskFull");
+      m2.conditions.add("stateIsReadOnly");
       expect((await fail()).message).toMatch(/cannot freeze m2.*stop `quorate join` there/);
       m2.destroy();
       await succeed();

@@ -51,6 +51,7 @@ export class SimulatedDisk implements Disk {
 
   writeState(state: AgentState): void {
     this.#checkSpace();
+    if (this.#host.has("stateIsReadOnly")) throw new EnvironmentError("data_dir", "cannot store the state");
     this.#write(() => {
       this.#noteAttempts(state);
       this.#volume.state = state;
@@ -116,7 +117,12 @@ export class SimulatedDisk implements Disk {
     this.#checkSpace();
   }
 
+  tryMoves(): Promise<void> {
+    return Promise.resolve().then(() => this.#checkMoves());
+  }
+
   moveAside(): void {
+    this.#checkMoves();
     this.#write(() => {
       checkMoveAside(this.#host);
       this.#clear();
@@ -189,6 +195,7 @@ export class SimulatedDisk implements Disk {
   install(): void {
     const { staged } = this.#volume;
     if (staged === undefined) return;
+    this.#checkMoves();
     if (this.#source === undefined) this.#host.world.states.add("installed after a crash");
     this.#write(() => {
       checkInstall(this.#host, staged);
@@ -273,6 +280,10 @@ export class SimulatedDisk implements Disk {
 
   #checkSpace(): void {
     if (this.#host.has("diskFull")) throw new EnvironmentError("disk_error", "no space left on the device");
+  }
+
+  #checkMoves(): void {
+    if (this.#host.has("walIsMountPoint")) throw new EnvironmentError("data_dir", "/wal is a mount point");
   }
 
   #write(change: () => unknown): void {

@@ -117,14 +117,14 @@ describe("a machine with another version of etcd", () => {
 
   test(
     "says so after a recovery, and stays for the next one",
-    scenario(async ({ operator, m3, wait, moveAll }) => {
+    scenario(async ({ m3, wait, moveAll, succeed }) => {
       await moveAll();
-      m3.version = "3.7.1";
-      const recovery = operator.recover({ from: "m1" });
+      m3.powerOff().version = "3.7.1";
+      await succeed({ from: "m1" });
+      m3.powerOn();
       await wait(40);
       expect((await m3.agent?.api.status())?.activity.reason).toContain("too new");
       m3.version = "3.5.16";
-      await recovery;
     }),
   );
 

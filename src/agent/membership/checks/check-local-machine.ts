@@ -6,10 +6,11 @@ import { RefusedError } from "#lib/errors.ts";
 
 /**
  * Checks that this machine could run a member.
- * @throws RefusedError if the member would not start, or if the agent's port could not be opened.
+ * @throws RefusedError if the member would not start, or if the agent's port could not be opened; the disk's errors.
  */
 export async function checkLocalMachine(context: AgentContext, signal: AbortSignal): Promise<void> {
   const { machine } = context;
+  await machine.disk.tryMoves(signal);
   await tryProgram(context, signal);
   if (context.programVersion === undefined)
     machine.logger.warn("cannot tell the version of etcd, so it is not compared with the cluster's", {
